@@ -1,15 +1,17 @@
-//! Bytes between our own processes: the gRPC contracts, their generated code, and conversions to and from the types of
-//! `metadata`.
+//! The protocol between Millrace processes: the gRPC contracts, their generated code, and conversions to and from the
+//! types of `metadata`.
 //!
-//! Protobuf types stop at the services that speak them. Never here: decisions, Kafka's wire protocol.
+//! Protobuf types do not leave the services that use them.
+//!
+//! Must not: make decisions, or contain Kafka's wire protocol.
 #![deny(clippy::unwrap_used)]
 
 pub mod convert;
 
-/// Generated from `proto/*.proto`, whose comments are the documentation, by the test `generated`.
+/// Code that the test `generated` builds from `proto/*.proto`. The comments in those files are the documentation.
 #[allow(clippy::all, reason = "generated code")]
 #[rustfmt::skip]
 pub mod v1;
 
-/// What all messages can do: so that who sends one can ask for its size.
+/// The trait of all messages, re-exported so that a sender can get a message's size.
 pub use prost::Message;

@@ -1,5 +1,5 @@
-//! `src/v1.rs` is what `proto/*.proto` say. It is kept, not made at each build: what makes it takes longer to build than all
-//! that uses it.
+//! Checks that `src/v1.rs` matches `proto/*.proto`. The file is checked in, because the generator takes longer to build
+//! than all its users.
 
 use std::path::Path;
 

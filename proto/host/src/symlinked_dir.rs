@@ -1,15 +1,16 @@
-//! A directory that was moved to another disk, with a symbolic link in its place: removing it frees that disk.
+//! Removal of a directory that was moved to another disk and replaced by a symbolic link, so that the space on that
+//! disk is freed.
 //!
-//! Must not: touch anything that the link does not lead to, or follow a link that lies there.
+//! Must not: touch anything outside the link's target, or follow a link inside the target.
 
 use std::fs;
 use std::io;
 use std::path::Path;
 
-/// Removes the files in the directory that `link` leads to, the link, and then that directory, unless it still holds
-/// something: a directory in there may be anybody's, such as where the link leads to the root of a disk.
+/// Removes the files in the target directory of `link`, then the link, then the directory if it is empty.
+/// Subdirectories are kept because they may belong to others, for example if the target is the root of a disk.
 ///
-/// The link goes last of what names the files, and when their removal is durable: whoever is interrupted finds it again.
+/// The link is removed only after the removal of the files is durable, so an interrupted removal can be repeated.
 pub(crate) fn remove(link: &Path) -> io::Result<()> {
     let target = match fs::canonicalize(link) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return fs::remove_file(link),
@@ -26,12 +27,12 @@ pub(crate) fn remove(link: &Path) -> io::Result<()> {
     }
     fs::File::open(&target)?.sync_all()?;
     fs::remove_file(link)?;
-    // It stays where it is not empty, and where a disk is mounted or its parent is not ours to change.
+    // This fails, harmlessly, if the directory is not empty, is a mount point, or has a read-only parent.
     let _: io::Result<()> = fs::remove_dir(&target);
     Ok(())
 }
 
-/// False where the link leads to a file, or to a directory that the link itself lies in.
+/// Returns false if the target is a file, or a directory that contains the link.
 fn is_separate_dir(link: &Path, target: &Path) -> io::Result<bool> {
     let link_dir = match link.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => fs::canonicalize(parent)?,

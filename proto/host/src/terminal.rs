@@ -1,11 +1,10 @@
-//! How this process may write to those who look at it.
+//! Terminal capabilities of this process's output.
 
 use std::env;
 use std::ffi::OsStr;
 use std::io::{IsTerminal, stderr};
 
-/// Whether lines on standard error may carry colour codes: it is a terminal, and `NO_COLOR` (no-color.org) is not set
-/// to anything.
+/// Returns true if standard error is a terminal and `NO_COLOR` (no-color.org) is unset or empty.
 #[must_use]
 pub fn stderr_supports_color() -> bool {
     supports_color(stderr().is_terminal(), env::var_os("NO_COLOR").as_deref())

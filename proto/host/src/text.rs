@@ -1,12 +1,12 @@
-//! Text as editors and shells save it: UTF-8 with or without a byte order mark, UTF-16, Latin-1.
+//! Decoding of text files as editors and shells save them: UTF-8 with or without a byte order mark, UTF-16 and Latin-1.
 //!
-//! Must not: know what a text is about.
+//! Must not: interpret the text.
 
 use std::io;
 
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 
-/// The encoding that the beginning of a text shows, and the length of its byte order mark.
+/// Detects the encoding from the first bytes of a text. Returns it with the length of the byte order mark.
 ///
 /// # Errors
 /// `InvalidData` for UTF-32.
@@ -14,7 +14,7 @@ pub fn detect_encoding(prefix: &[u8]) -> io::Result<Option<(&'static Encoding, u
     if prefix.starts_with(b"\xff\xfe\0\0") || prefix.starts_with(b"\0\0\xfe\xff") {
         return Err(encoding_error("the file is encoded as UTF-32"));
     }
-    // Without a mark UTF-16 shows by the zero beside each Latin letter.
+    // Without a byte order mark, UTF-16 is recognised by the zero byte next to each Latin character.
     let is_letter = |unit: u16| matches!(unit, 9 | 10 | 13 | 0x20..=0x7e | 0xa0..=0xff);
     let units = prefix.as_chunks().0;
     let reads_as = |read: fn([u8; 2]) -> u16| {
@@ -25,7 +25,7 @@ pub fn detect_encoding(prefix: &[u8]) -> io::Result<Option<(&'static Encoding, u
         .or_else(|| reads_as(u16::from_be_bytes).then_some((UTF_16BE, 0))))
 }
 
-/// What was typed.
+/// Decodes the contents of a text file.
 ///
 /// # Errors
 /// `InvalidData` with the cause.
@@ -35,7 +35,7 @@ pub fn decode_text(bytes: &[u8]) -> io::Result<String> {
             .decode_without_bom_handling_and_without_replacement(&bytes[bom_len..])
             .ok_or_else(|| encoding_error("the file starts as UTF-16 but contains invalid UTF-16"))?
             .into(),
-        // Line by line: a file may be put together of several, or have been through several editors.
+        // Decode each line separately: the file may have been concatenated, or saved by several editors.
         _ => bytes
             .split_inclusive(|byte| matches!(byte, b'\n' | b'\r'))
             .map(decode_line)
@@ -51,7 +51,7 @@ pub fn decode_text(bytes: &[u8]) -> io::Result<String> {
 
 fn decode_line(bytes: &[u8]) -> std::borrow::Cow<'_, str> {
     let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
-    // Latin-1, with the letters that Windows adds to it.
+    // Windows-1252 is Latin-1 plus the characters that Windows adds.
     str::from_utf8(bytes).map_or_else(|_| WINDOWS_1252.decode_without_bom_handling(bytes).0, Into::into)
 }
 
@@ -76,7 +76,7 @@ mod tests {
         for (bytes, name) in [
             (&b"\xff\xfe\0\0a\0\0\0"[..], "UTF-32"),
             (b"\xff\xfea\0b", "UTF-16"),
-            // What `>>` of PowerShell makes of a file.
+            // The result of appending to a file with PowerShell's `>>`.
             (b"node.id=1\na\0=\0b\0", "partly UTF-16"),
         ] {
             assert!(

@@ -1,4 +1,4 @@
-//! What every disk promises, asked of the real one and of the simulated one; and what only a simulated one can do.
+//! The `Disk` contract, tested on the real and the simulated disk, and the fault injection of the simulated disk.
 
 use std::io::{ErrorKind, IoSlice};
 use std::path::{Path, PathBuf};
@@ -216,7 +216,7 @@ fn full_disk_writes_a_prefix_and_recovers_when_space_is_freed() {
     file.write_at(b"123456", 0).unwrap();
 }
 
-/// A new file in a directory that is durable.
+/// Creates a file whose directory entry is durable.
 fn file(disk: &SimDisk) -> Arc<dyn File> {
     disk.create_dir_all(Path::new("/d")).unwrap();
     let file = disk.open(Path::new("/d/f"), OpenMode::CreateNew).unwrap();

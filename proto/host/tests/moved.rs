@@ -1,4 +1,4 @@
-//! What people do to directories beside us: they move them behind links, and lock them from Java.
+//! Directories that operators have moved behind symbolic links, and directory locks held by Java processes.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -21,7 +21,7 @@ fn names(dir: &Path) -> Vec<String> {
     names
 }
 
-/// The link went, and the records stayed on the other disk for ever.
+/// Removing only the link would leave the records on the other disk forever.
 #[test]
 fn removing_a_symlinked_directory_removes_only_its_target() {
     let (here, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
@@ -30,7 +30,7 @@ fn removing_a_symlinked_directory_removes_only_its_target() {
     file(&moved.join("a.log"));
     file(&other.path().join("a neighbour"));
     symlink(other.path().join("a neighbour"), moved.join("leads out")).unwrap();
-    // By way of another link, and with a path that counts from the link's own directory.
+    // A relative link that leads through a second link.
     symlink(&moved, here.path().join("on the way")).unwrap();
     symlink("on the way", here.path().join("t-0")).unwrap();
 
@@ -68,7 +68,7 @@ fn link_to_nothing_a_file_or_an_ancestor_is_only_unlinked() {
     }
 }
 
-/// Java takes record locks, and earlier versions of this program took the other kind.
+/// Java takes `fcntl` record locks, and earlier Millrace releases took `flock` locks.
 #[test]
 fn lock_conflicts_with_both_flock_and_fcntl_locks() {
     let here = tempfile::tempdir().unwrap();
@@ -87,7 +87,7 @@ fn lock_conflicts_with_both_flock_and_fcntl_locks() {
     drop(others);
 
     let ours = OsDisk.lock(&path).unwrap();
-    // Whoever closes the file in this process must not take the lock with it.
+    // Closing another descriptor of the file in this process must not release the lock.
     drop(opened());
     assert!(fcntl_lock(opened(), now).is_err());
     assert!(flock(opened(), now).is_err());

@@ -1,6 +1,6 @@
-//! Identities, offsets, epochs and terms as newtypes, so that two bare integers never stand side by side.
+//! Newtypes for IDs, offsets, epochs and terms, so that they cannot be mixed up.
 //!
-//! Must not know what the things they name contain.
+//! Must not: depend on the things that they identify.
 
 use std::fmt;
 use std::str::FromStr;
@@ -20,7 +20,7 @@ macro_rules! number {
         }
 
         impl $name {
-            /// The value that follows this one. Overflow is a bug: no counter here can be exhausted in practice.
+            /// Returns the next value. Overflow is a bug, because none of these counters can be exhausted in practice.
             #[must_use]
             pub fn next(self) -> Self {
                 Self(self.0.checked_add(1).expect("counters of this width are never exhausted"))
@@ -66,23 +66,23 @@ number!(
     ControllerId(i32)
 );
 number!(
-    /// Position of a partition within its topic, from 0.
+    /// The index of a partition within its topic, from 0.
     PartitionIndex(i32)
 );
 number!(
-    /// Counts the leaderships of one partition, lost ones included (R3.2).
+    /// The leader epoch of a partition. Losing the leader also increments it (R3.2).
     LeaderEpoch(i32)
 );
 number!(
-    /// Counts the changes applied to one partition (R3.1).
+    /// The number of changes applied to a partition (R3.1).
     PartitionEpoch(i32)
 );
 number!(
-    /// Names one incarnation of a broker: the metadata offset at which its registration was decided (R1.3).
+    /// The epoch of one broker incarnation: the metadata offset at which its registration was decided (R1.3).
     BrokerEpoch(i64)
 );
 number!(
-    /// Position of one record in the metadata log: dense, one per record, never the Raft index.
+    /// The position of a record in the metadata log. Offsets are dense, one per record, and are not Raft indexes.
     MetadataOffset(i64)
 );
 number!(
@@ -90,20 +90,20 @@ number!(
     Term(u64)
 );
 number!(
-    /// A producer id; blocks of them are handed to brokers (R4.70).
+    /// A producer ID. The controller allocates them to brokers in blocks (R4.70).
     ProducerId(i64)
 );
 
 identity!(
-    /// A topic's identity. A name that is created again gets a new one.
+    /// A topic ID. A topic that is recreated under the same name gets a new one.
     TopicId
 );
 identity!(
-    /// A log directory's identity, from its `meta.properties`.
+    /// The ID of a log directory, from its `meta.properties`.
     DirectoryId
 );
 identity!(
-    /// Drawn by a broker process at every start: tells a restart from a retry (R1.1).
+    /// A random ID that a broker generates at each start. It distinguishes a restart from a retry (R1.1).
     IncarnationId
 );
 
@@ -128,12 +128,10 @@ impl fmt::Display for Offset {
     }
 }
 
-/// One partition of one topic incarnation.
+/// A partition, identified by topic ID and index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PartitionId {
-    /// The topic.
     pub topic: TopicId,
-    /// Which of its partitions.
     pub index: PartitionIndex,
 }
 
@@ -146,12 +144,12 @@ impl fmt::Display for PartitionId {
 impl DirectoryId {
     /// The replica exists, its directory is not chosen yet (R3.12). Counts as online.
     pub const UNASSIGNED: Self = Self(Uuid(1));
-    /// The replica's directory is gone (R3.12). Counts as offline.
+    /// The replica's directory is lost (R3.12). Counts as offline.
     pub const LOST: Self = Self(Uuid(2));
     /// The replica's directory is unknown, as before directories were tracked (R3.12). Counts as online.
     pub const MIGRATING: Self = Self(Uuid(0));
 
-    /// The first hundred ids are reserved and never name a real directory (R1.1 row 5).
+    /// Returns true for the first hundred IDs, which are reserved and never name a real directory (R1.1 row 5).
     #[must_use]
     pub fn is_reserved(self) -> bool {
         self.0.0 < 100

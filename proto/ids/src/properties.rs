@@ -1,18 +1,18 @@
-//! The format of `server.properties`: Java's properties, as far as text goes.
+//! The Java properties format, as used by `server.properties`.
 //!
-//! Comments (`#`, `!`), keys and values separated by `=`, `:` or blanks, lines continued by a backslash,
-//! `\t \n \r \f \uXXXX` and escaped separators.
+//! It supports comments (`#`, `!`), keys and values separated by `=`, `:` or whitespace, lines continued by a
+//! backslash, the escapes `\t`, `\r`, `\f`, `\uXXXX` and that for a newline, and escaped separators.
 
 use std::fmt;
 
-/// What is wrong where there is a [`PropertiesError`].
+/// The message of a [`PropertiesError`].
 pub const BAD_UNICODE_ESCAPE: &str =
     "\\u must be followed by four hexadecimal digits; write a literal backslash, as in a path, twice";
 
 /// A `\u` that is not followed by four hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PropertiesError {
-    /// The line it stands in, counted from 1.
+    /// The line number, from 1.
     pub line: usize,
 }
 
@@ -24,7 +24,7 @@ impl fmt::Display for PropertiesError {
 
 impl std::error::Error for PropertiesError {}
 
-/// The pairs of a properties text, in order; a key may come twice.
+/// Parses properties into key-value pairs, in order. A key may appear more than once.
 pub fn parse_properties(text: &str) -> Result<Vec<(String, String)>, PropertiesError> {
     let mut pairs = Vec::new();
     for (line, logical) in logical_lines(text) {
@@ -35,7 +35,7 @@ pub fn parse_properties(text: &str) -> Result<Vec<(String, String)>, PropertiesE
     Ok(pairs)
 }
 
-/// One pair as a line of a properties text that reads back as the same pair.
+/// Formats a key and a value as a properties line that parses back to the same pair.
 pub fn render_property(key: &str, value: &str) -> String {
     let mut line = String::new();
     for letter in key.chars() {
@@ -47,7 +47,7 @@ pub fn render_property(key: &str, value: &str) -> String {
     }
     line.push('=');
     for (index, letter) in value.chars().enumerate() {
-        // Only the blanks in front would be taken for the separator.
+        // Only leading spaces need escaping, because they would be read as the separator.
         let inside = value.chars().take(index).any(|earlier| earlier != ' ');
         escape(letter, (letter == ' ' && !inside).then_some('\\'), &mut line);
     }
@@ -72,7 +72,7 @@ const fn is_blank(letter: char) -> bool {
     matches!(letter, ' ' | '\t' | '\u{c}')
 }
 
-/// Lines with content, continuations joined, each with the number at which it begins.
+/// Returns the non-empty lines with continuations joined, each with its first line number.
 fn logical_lines(text: &str) -> Vec<(usize, Vec<char>)> {
     let normal = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut found = Vec::new();
@@ -96,7 +96,7 @@ fn logical_lines(text: &str) -> Vec<(usize, Vec<char>)> {
     found
 }
 
-/// Key and value of a logical line, still escaped.
+/// Splits a logical line into key and value, both still escaped.
 fn split(line: &[char]) -> (&[char], &[char]) {
     let mut escaped = false;
     let is_end = |letter: &char| {
@@ -122,8 +122,8 @@ fn skip_blanks(part: &[char]) -> &[char] {
     &part[start..]
 }
 
-/// The text without escapes; `None` where a `\u` has no four digits. Halves of a pair make one letter, and a
-/// half alone the replacement character, for our text cannot hold it.
+/// Resolves escapes, or returns `None` if a `\u` lacks four digits. An unpaired surrogate becomes the replacement
+/// character, because a `String` cannot hold it.
 fn unescape(part: &[char]) -> Option<String> {
     let mut units: Vec<u16> = Vec::with_capacity(part.len());
     let mut letters = part.iter();

@@ -1,4 +1,4 @@
-//! 128-bit identifiers in Kafka's text form. Draws none itself: entropy comes inside commands.
+//! 128-bit identifiers in Kafka's text form. This module generates none: callers supply the randomness.
 
 use std::fmt;
 use std::str::FromStr;
@@ -20,7 +20,7 @@ pub struct ParseUuidError;
 const TEXT_LEN: usize = 22;
 
 impl Uuid {
-    /// The id of nothing: "absent" on Kafka's wire.
+    /// The zero ID, which means "absent" in Kafka's protocol.
     pub const ZERO: Self = Self(0);
 
     /// Returns true for [`Uuid::ZERO`].
@@ -29,13 +29,13 @@ impl Uuid {
         self == Self::ZERO
     }
 
-    /// Big-endian bytes, as on Kafka's wire.
+    /// Returns the big-endian bytes, as in Kafka's protocol.
     #[must_use]
     pub fn to_bytes(self) -> [u8; 16] {
         self.0.to_be_bytes()
     }
 
-    /// From big-endian bytes.
+    /// Creates an ID from big-endian bytes.
     #[must_use]
     pub const fn from_bytes(bytes: [u8; 16]) -> Self {
         Self(u128::from_be_bytes(bytes))

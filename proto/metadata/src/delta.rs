@@ -1,6 +1,8 @@
-//! What changed between two images, with the values before and after where a reader needs both.
+//! The difference between two images, with old and new values where a reader needs both.
 //!
-//! A broker acts on this instead of comparing whole images. Must not interpret what the changes mean.
+//! A broker acts on a delta instead of comparing whole images.
+//!
+//! Must not: interpret the changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,41 +17,40 @@ use ids::{BrokerId, PartitionId, ProducerId, TopicId};
 
 pub use crate::replay::ChangedKeys;
 
-/// What leads from one image to another.
+/// The changes that turn one image into another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "MetadataDelta")]
 pub struct Delta {
-    /// What the image stands for after the change.
+    /// The offset and term of the resulting image.
     pub to: SnapshotHeader,
-    /// Registrations that are new, different or gone (`None`).
+    /// Registrations that were added, changed or removed (`None`).
     pub brokers: BTreeMap<BrokerId, Option<Arc<Broker>>>,
-    /// Topics that are new, with all their partitions.
+    /// New topics, with all their partitions.
     pub topics_created: BTreeMap<TopicId, Arc<Topic>>,
-    /// Topics that are gone, as they last were.
+    /// Deleted topics, in their last state.
     pub topics_deleted: BTreeMap<TopicId, Arc<Topic>>,
-    /// Partitions that are new or different, those of new topics included.
+    /// New and changed partitions, including those of new topics.
     pub partitions: BTreeMap<PartitionId, PartitionDelta>,
-    /// Configuration that is different, whole per resource; gone is `None`.
+    /// The complete configuration of each changed resource, or `None` if it was removed.
     pub configs: BTreeMap<ConfigResource, Option<Arc<BTreeMap<String, String>>>>,
-    /// Feature levels that are different, 0 when the feature is off now.
+    /// Changed feature levels. 0 means that the feature is now disabled.
     pub features: BTreeMap<String, i16>,
-    /// Rules, quotas and credentials as they are now, where one of them is different.
+    /// The new ACLs, quotas and credentials, if any of them changed.
     pub security: Option<SecurityImage>,
-    /// Set when producer ids were given away.
+    /// Set if producer IDs were allocated.
     pub next_producer_id: Option<ProducerId>,
 }
 
-/// A partition before and after.
+/// The old and the new state of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionDelta {
-    /// `None` when it is new.
+    /// `None` for a new partition.
     pub before: Option<Arc<Partition>>,
-    /// As it is now.
     pub after: Arc<Partition>,
 }
 
 impl Delta {
-    /// What leads from `before` to `after`, found by comparing them.
+    /// Computes the delta from `before` to `after` by comparing them.
     #[must_use]
     pub fn between(before: &Image, after: &Image) -> Self {
         let mut touched = ChangedKeys {
@@ -76,7 +77,7 @@ impl Delta {
         Self::from_changed_keys(&touched, before, after)
     }
 
-    /// What leads from `before` to `after`, where replay noted all that it changed in between.
+    /// Computes the delta from `before` to `after`, comparing only the keys that replay recorded in `touched`.
     #[must_use]
     pub fn from_changed_keys(touched: &ChangedKeys, before: &Image, after: &Image) -> Self {
         let mut delta = Self {
@@ -130,7 +131,7 @@ impl Delta {
         }
     }
 
-    /// True when the images differ in nothing but how far they got.
+    /// Returns true if the images differ only in offset and term.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.brokers.is_empty()
@@ -143,7 +144,7 @@ impl Delta {
             && self.next_producer_id.is_none()
     }
 
-    /// Makes the image that this delta starts from into the one that it leads to.
+    /// Applies the delta to the image from which it was computed.
     pub fn apply(&self, image: &mut Image) {
         apply_changes(&mut image.brokers, &self.brokers);
         apply_changes(&mut image.configs, &self.configs);

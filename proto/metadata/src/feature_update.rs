@@ -1,5 +1,5 @@
-//! What stands in the way of another level, and what the change writes. The controller decides by it, and the command line
-//! shows by it beforehand.
+//! Feature level changes: what blocks one, and which records it writes. The controller decides with this module, and
+//! the CLI previews with it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,15 +14,13 @@ use crate::record::{ConfigResource, LevelRange, Record};
 use crate::snapshot::snapshot_records;
 use ids::ControllerId;
 
-/// What each controller runs; `None` of one that was not heard.
+/// The features that each controller supports. `None` for a controller that did not respond.
 pub type ControllerFeatures = BTreeMap<ControllerId, Option<SupportedFeatures>>;
 
-/// A node because of which a level cannot be finalised (R4.80).
+/// A node that prevents a level from being finalized (R4.80).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Blocker {
-    /// `broker 2`.
     pub node: String,
-    /// Why, and what to do.
     pub reason: String,
 }
 
@@ -32,7 +30,7 @@ impl fmt::Display for Blocker {
     }
 }
 
-/// Every registered broker, fenced ones too, and every controller that cannot run a level.
+/// Returns every registered broker, including fenced ones, and every controller that does not support a level.
 #[must_use]
 pub fn blockers(image: &Image, controllers: &ControllerFeatures, name: &str, level: i16) -> Vec<Blocker> {
     let unsupported_reason = |ranges: &SupportedFeatures| {
@@ -76,12 +74,11 @@ pub fn blockers(image: &Image, controllers: &ControllerFeatures, name: &str, lev
         .collect()
 }
 
-/// Records of one kind that a lower level cannot say.
+/// The records of one kind that a lower feature level cannot represent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DowngradeLoss {
-    /// Their kind.
     pub requirement: RequiredLevel,
-    /// As a snapshot holds them.
+    /// The records in their snapshot form.
     pub records: Vec<Record>,
 }
 
@@ -92,7 +89,7 @@ impl fmt::Display for DowngradeLoss {
 }
 
 impl DowngradeLoss {
-    /// The records that take them out of the metadata; `None` where nothing can.
+    /// Returns the records that delete this metadata, or `None` if it cannot be deleted.
     #[must_use]
     pub fn removal_records(&self, image: &Image) -> Option<Vec<Record>> {
         let mut removals = Vec::new();
@@ -119,7 +116,7 @@ impl DowngradeLoss {
     }
 }
 
-/// What of an image a feature cannot say any more once it is lowered to `level`.
+/// Returns the metadata that would be lost if the feature were downgraded to `level`.
 #[must_use]
 pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeLoss> {
     let is_dropped = |requirement: &RequiredLevel| {
@@ -130,7 +127,7 @@ pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeL
     if !RequiredLevel::ALL.iter().any(is_dropped) {
         return Vec::new();
     }
-    // Nothing of topics needs a level, and there may be a million partitions.
+    // No topic record requires a level, and there may be a million partitions.
     let mut rest = image.clone();
     rest.topics.clear();
     let mut lost: BTreeMap<RequiredLevel, Vec<Record>> = BTreeMap::new();
@@ -147,8 +144,8 @@ pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeL
         .collect()
 }
 
-/// The records that set a level. Eligible leader replicas begin with one `min.insync.replicas` for all brokers: `minimum`,
-/// unless there is one (R3.37).
+/// Returns the records that set a level. Enabling the ELR needs a single cluster-wide `min.insync.replicas`; `min_isr`
+/// is used unless one is set (R3.37).
 #[must_use]
 pub fn feature_update_records(image: &Image, name: &str, level: i16, min_isr: u32) -> Vec<Record> {
     let mut records = Vec::new();
@@ -179,8 +176,8 @@ fn config_record(resource: ConfigResource, key: &str, value: Option<String>) -> 
     Record::ConfigChanged { resource, key, value }
 }
 
-/// Whether a level was lowered on the way. What was written before may hold what an older release cannot read: whoever comes
-/// later must begin with a snapshot.
+/// Returns true if any feature level was lowered. Earlier records may then be unreadable for an older release, so a
+/// node that joins later must start from a snapshot.
 #[must_use]
 pub fn is_downgrade(before: &Image, after: &Image) -> bool {
     before

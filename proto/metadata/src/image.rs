@@ -1,7 +1,8 @@
-//! The state that the metadata log adds up to. Structure is shared between versions, so keeping two images (decided
-//! and committed) and handing one to every request costs next to nothing.
+//! The metadata image: the state that results from replaying the metadata log. Versions share structure, so keeping two
+//! images (decided and committed) and giving one to every request is cheap.
 //!
-//! Holds facts only: no soft state (heartbeat times) and no decision. How records change it is in [`crate::replay`].
+//! The image holds no soft state, such as heartbeat times, and makes no decisions. [`crate::replay`] applies records to
+//! it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,25 +22,25 @@ use ids::{
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "MetadataImage")]
 pub struct Image {
-    /// The offset that the next record will get: everything below is contained.
+    /// The offset of the next record. The image contains all records below it.
     pub next_offset: MetadataOffset,
-    /// The term in which the last batch was decided; together with `next_offset` it names a lineage.
+    /// The term in which the last batch was decided. Together with `next_offset` it identifies a lineage.
     pub last_term: Term,
     /// Registered brokers, fenced ones included.
     pub brokers: OrdMap<BrokerId, Arc<Broker>>,
-    /// Topics by identity.
+    /// Topics by ID.
     pub topics: OrdMap<TopicId, Arc<Topic>>,
-    /// Topic identities by name.
+    /// Topic IDs by name.
     pub topic_names: OrdMap<String, TopicId>,
     /// Configuration values as given, per resource and key.
     pub configs: OrdMap<ConfigResource, Arc<BTreeMap<String, String>>>,
     /// Finalised features above level 0.
     pub features: OrdMap<String, i16>,
-    /// Who may do what, and how much.
+    /// ACLs, quotas and SCRAM credentials.
     pub security: SecurityImage,
-    /// First producer id that was never given away.
+    /// The first producer ID that was never allocated.
     pub next_producer_id: ProducerId,
-    /// Partitions by broker; replay keeps it in step with `topics`.
+    /// An index of partitions by broker. Replay keeps it consistent with `topics`.
     pub(crate) lookup: PartitionLookup,
 }
 
@@ -47,37 +48,33 @@ pub struct Image {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "BrokerRegistration")]
 pub struct Broker {
-    /// This incarnation.
     pub epoch: BrokerEpoch,
     /// Offset of the `BrokerRegistered` record itself; a broker is caught up when it has applied it (R1.4, R1.23).
     pub registered_at: MetadataOffset,
-    /// The process.
     pub incarnation: IncarnationId,
-    /// Where it can be reached.
     pub endpoints: Vec<Endpoint>,
-    /// What it can run with, sorted by name.
+    /// The supported feature levels, sorted by name.
     pub features: Vec<(String, LevelRange)>,
     /// `broker.rack`.
     pub rack: Option<String>,
     /// Online log directories.
     pub directories: Vec<DirectoryId>,
-    /// Those that get no new replicas, as the broker said last (R3.83).
+    /// The directories that get no new replicas, as the broker last reported (R3.83).
     pub cordoned: Vec<DirectoryId>,
-    /// Not trusted with leadership or in-sync membership.
+    /// A fenced broker can neither lead nor join an ISR.
     pub fenced: bool,
-    /// Shutting down in order.
     pub in_controlled_shutdown: bool,
 }
 
 impl Broker {
-    /// Only active brokers may be elected or join an in-sync set (R1.34).
+    /// Returns true if the broker may be elected or join an ISR (R1.34).
     #[must_use]
     pub fn is_active(&self) -> bool {
         !self.fenced && !self.in_controlled_shutdown
     }
 
-    /// Whether a directory of this broker works, as far as the cluster knows (R3.12). `UNASSIGNED` counts as working:
-    /// new replicas are never that (R3.80), and where those of older metadata lie is not known here.
+    /// Returns true if the metadata shows the directory as online (R3.12). `UNASSIGNED` counts as online: new replicas
+    /// never have it (R3.80), and the location of replicas from older metadata is unknown.
     #[must_use]
     pub fn is_directory_online(&self, directory: DirectoryId) -> bool {
         match directory {
@@ -86,7 +83,7 @@ impl Broker {
         }
     }
 
-    /// The endpoint under a listener name.
+    /// Returns the endpoint of a listener.
     #[must_use]
     pub fn endpoint(&self, listener: &str) -> Option<&Endpoint> {
         self.endpoints
@@ -95,27 +92,24 @@ impl Broker {
     }
 }
 
-/// A topic.
+/// A topic and its partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "TopicImage")]
 pub struct Topic {
-    /// Its identity.
     pub id: TopicId,
-    /// Its name.
     pub name: String,
-    /// Its partitions, indexes dense from 0.
+    /// Indexes are dense from 0.
     pub partitions: OrdMap<PartitionIndex, Arc<Partition>>,
 }
 
 impl Image {
-    /// A topic by name.
+    /// Returns the topic with this name.
     #[must_use]
     pub fn topic_by_name(&self, name: &str) -> Option<&Arc<Topic>> {
         self.topic_names.get(name).and_then(|id| self.topics.get(id))
     }
 
-    /// Whether the directory works that holds a broker's replica of a partition (R3.12). Of a broker that is not
-    /// registered, nothing does.
+    /// Returns true if the broker is registered and the directory of its replica is online (R3.12).
     #[must_use]
     pub fn is_replica_online(&self, partition: &Partition, broker: BrokerId) -> bool {
         let directory = partition.directory_on(broker);
@@ -124,7 +118,7 @@ impl Image {
             .is_some_and(|broker| directory.is_none_or(|directory| broker.is_directory_online(directory)))
     }
 
-    /// A partition by identity.
+    /// Returns the partition with this ID.
     #[must_use]
     pub fn partition(&self, id: PartitionId) -> Option<&Arc<Partition>> {
         self.topics
@@ -132,25 +126,25 @@ impl Image {
             .and_then(|topic| topic.partitions.get(&id.index))
     }
 
-    /// Partitions by the part that brokers play in them.
+    /// Returns the index of partitions by broker.
     #[must_use]
     pub fn lookup(&self) -> &PartitionLookup {
         &self.lookup
     }
 
-    /// The finalised level of a feature, 0 when it is off.
+    /// Returns the finalized level of a feature, or 0 if it is disabled.
     #[must_use]
     pub fn feature_level(&self, name: &str) -> i16 {
         self.features.get(name).copied().unwrap_or(0)
     }
 
-    /// One configuration value as it was given.
+    /// Returns a configuration value as it was written.
     #[must_use]
     pub fn config(&self, resource: &ConfigResource, key: &str) -> Option<&str> {
         self.configs.get(resource)?.get(key).map(String::as_str)
     }
 
-    /// Whether a broker gets no new replicas (R3.83).
+    /// Returns true if a broker gets no new replicas (R3.83).
     #[must_use]
     pub fn is_cordoned(&self, broker: BrokerId) -> bool {
         let all_cordoned = |it: &Arc<Broker>| {
@@ -159,7 +153,8 @@ impl Image {
         self.is_cordoned_dynamically(broker) || self.brokers.get(&broker).is_some_and(all_cordoned)
     }
 
-    /// Whether its override says `*`, which needs no word of the broker.
+    /// Returns true if the broker's `cordoned.log.dirs` override is `*`, which applies without a report from the
+    /// broker.
     #[must_use]
     pub fn is_cordoned_dynamically(&self, broker: BrokerId) -> bool {
         let given = self.config(
@@ -169,7 +164,7 @@ impl Image {
         given.is_some_and(|given| given.trim() == crate::reassignment_keys::ALL)
     }
 
-    /// True before the first record of a cluster.
+    /// Returns true if no record has been applied.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.next_offset == MetadataOffset(0)

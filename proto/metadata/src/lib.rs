@@ -1,11 +1,11 @@
-//! What the cluster *is*, and how a record changes it: ids, records, image, delta, configuration catalogue,
-//! feature levels, and who may do what.
+//! The cluster metadata: records, image, delta, configuration catalogue, feature levels and authorization.
 //!
-//! Reading order: [`record`] (what is said), [`image`] (what it adds up to), [`replay`] (how), [`batch`] and
-//! [`codec`] (how it is carried), [`snapshot_records`] and [`delta`] (how it is handed on), [`history`] and
-//! [`explain`] (how people look at it).
+//! Reading order: [`record`] (the records), [`image`] (the resulting state), [`replay`] (applying records), [`batch`]
+//! and [`codec`] (replication and encoding), [`snapshot`] and [`delta`] (passing state on), [`history`] and [`explain`]
+//! (views for operators).
 //!
-//! Pure. Never here: IO, clocks, entropy, threads, async, hash order, Kafka wire types, gRPC types.
+//! This crate is pure. It has no I/O, clocks, randomness, threads, async code, hash order, Kafka wire types or gRPC
+//! types.
 #![deny(clippy::unwrap_used)]
 
 pub mod batch;

@@ -1,8 +1,10 @@
-//! How a pure crate declares its planted faults. Must not: plant any; those of this crate stand in `mutants`.
+//! The macro with which a pure crate declares its mutants.
+//!
+//! Must not: declare any itself. This crate's mutants are in `mutants`.
 
-/// Declares the planted faults of a crate: `Mutant`, and the switch that selects one for the whole process.
+/// Declares a crate's `Mutant` enum, and the switch that selects one mutant for the whole process.
 ///
-/// Each fault names the rule that it breaks. `select` also knows the faults of this crate.
+/// Each mutant names the rule that it breaks. `select` also accepts the mutants of the `metadata` crate.
 #[macro_export]
 macro_rules! define_mutants {
     ($($(#[$about:meta])* $fault:ident = $name:literal,)+) => {
@@ -13,10 +15,10 @@ macro_rules! define_mutants {
         }
 
         impl Mutant {
-            /// All of them.
+            /// All mutants.
             pub const ALL: &[Self] = &[$(Self::$fault),+];
 
-            /// The name under which it is selected.
+            /// Returns the name that selects this mutant.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self {
@@ -25,12 +27,12 @@ macro_rules! define_mutants {
             }
         }
 
-        /// 0 is none, else the place in `Mutant::ALL` plus one.
+        /// 0 for no mutant, otherwise its index in `Mutant::ALL` plus one.
         #[cfg(feature = "mutants")]
         static SELECTED: std::sync::atomic::AtomicUsize = std::sync::atomic::AtomicUsize::new(0);
 
-        /// Breaks one rule for the whole process from now on, of this crate or of the metadata it replays. The shell
-        /// calls it once, before anything else. False when this build has none of that name.
+        /// Enables a mutant of this crate or of `metadata` for the whole process. The shell calls this once, at
+        /// startup. Returns false if the name is unknown.
         #[cfg(feature = "mutants")]
         #[must_use]
         pub fn select(name: &str) -> bool {
@@ -39,13 +41,13 @@ macro_rules! define_mutants {
             place.is_some() || $crate::mutants::select(name)
         }
 
-        /// Keeps every rule again.
+        /// Disables the selected mutant.
         #[cfg(feature = "mutants")]
         pub fn deselect() {
             SELECTED.store(0, std::sync::atomic::Ordering::Relaxed);
         }
 
-        /// Whether a rule is to be broken.
+        /// Returns true if this mutant is enabled.
         #[must_use]
         pub(crate) fn is_selected(mutant: Mutant) -> bool {
             #[cfg(feature = "mutants")]

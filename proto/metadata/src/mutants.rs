@@ -1,7 +1,7 @@
-//! Planted faults, so that the checks of this project can show that they catch them. Compiled only with the cargo
-//! feature `mutants`, and inert until one is selected.
+//! Mutants: deliberate faults that prove that the project's checks can detect them. They are compiled only with the
+//! cargo feature `mutants`, and do nothing until one is selected.
 //!
-//! Never part of a release, and never a way to change behaviour that is meant.
+//! They are never part of a release, and never a way to change intended behaviour.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -9,7 +9,7 @@ static SKIPPED_CHAIN_CHECK: AtomicBool = AtomicBool::new(false);
 static EPOCH_NOT_BUMPED: AtomicBool = AtomicBool::new(false);
 static SNAPSHOT_WITHOUT_NEXT_OFFSET: AtomicBool = AtomicBool::new(false);
 
-/// Switches a fault on for the life of the process. False when this crate has none of that name.
+/// Enables a mutant for the life of the process. Returns false if the name is unknown.
 #[must_use]
 pub fn select(name: &str) -> bool {
     let fault = match name {
@@ -22,17 +22,17 @@ pub fn select(name: &str) -> bool {
     true
 }
 
-/// Batches apply without the check that they follow the one that they were decided on.
+/// Batches are applied without checking their term and base offset.
 pub(crate) fn skipped_chain_check() -> bool {
     SKIPPED_CHAIN_CHECK.load(Ordering::Relaxed)
 }
 
-/// A new leader gets the leader epoch of the old one.
+/// A new leader keeps the previous leader epoch.
 pub(crate) fn epoch_not_bumped() -> bool {
     EPOCH_NOT_BUMPED.load(Ordering::Relaxed)
 }
 
-/// An image from a dump counts its records instead of taking over the offset that the dump stands for.
+/// An image loaded from a snapshot counts its records instead of using the snapshot's offset.
 pub(crate) fn snapshot_without_next_offset() -> bool {
     SNAPSHOT_WITHOUT_NEXT_OFFSET.load(Ordering::Relaxed)
 }

@@ -1,13 +1,13 @@
-//! Partitions by the part that a broker plays in them: which follow it, which it leads, which have no leader.
+//! An index of partitions by broker: assigned, in the ISR, in the ELR, led, and leaderless.
 //!
-//! Derived from the topics and kept in step by replay; never a second source of truth.
+//! It is derived from the topics and maintained by replay. It is never a second source of truth.
 
 use imbl::{OrdMap, OrdSet};
 
 use crate::partition::Partition;
 use ids::{BrokerId, PartitionId, PartitionIndex, TopicId, Uuid};
 
-/// The index. Asking costs no more than the answer is long.
+/// The partition index. A query takes time proportional to the size of its result.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "BrokersToIsrs")]
 pub struct PartitionLookup {
@@ -19,44 +19,46 @@ pub struct PartitionLookup {
 }
 
 impl PartitionLookup {
-    /// Partitions with a replica on this broker, in order.
+    /// Returns the partitions with a replica on this broker, in order.
     pub fn assigned_to(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
         self.assigned.partitions(broker)
     }
 
-    /// Partitions that have this broker in sync, in order.
+    /// Returns the partitions with this broker in the ISR, in order.
     pub fn with_isr_member(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
         self.isr.partitions(broker)
     }
 
-    /// Partitions that have this broker among the eligible leader replicas, in order.
+    /// Returns the partitions with this broker in the ELR, in order.
     pub fn with_elr_member(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
         self.elr.partitions(broker)
     }
 
-    /// Partitions that this broker leads, in order.
+    /// Returns the partitions that this broker leads, in order.
     pub fn led_by(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
         self.led.partitions(broker)
     }
 
-    /// Partitions without a leader, in order.
+    /// Returns the partitions without a leader, in order.
     pub fn leaderless(&self) -> impl Iterator<Item = PartitionId> + '_ {
         self.leaderless.iter().copied()
     }
 
-    /// How many partitions are without a leader.
+    /// Returns the number of partitions without a leader.
     #[must_use]
     pub fn leaderless_count(&self) -> usize {
         self.leaderless.len()
     }
 
-    /// Whether nothing has changed about who is without a leader since one was made from the other. It costs nothing.
+    /// Returns true if the set of leaderless partitions is unchanged since one index was derived from the other. Takes
+    /// constant time.
     #[must_use]
     pub fn shares_leaderless(&self, other: &Self) -> bool {
         self.leaderless.ptr_eq(&other.leaderless)
     }
 
-    /// Replaces what was known of a partition. Only what differs is touched: a fenced broker changes tens of thousands.
+    /// Updates the entries of a partition. Only differences are touched, because fencing a broker changes tens of
+    /// thousands of partitions.
     pub(crate) fn replace(&mut self, id: PartitionId, before: Option<&Partition>, after: Option<&Partition>) {
         let sets = [&mut self.assigned, &mut self.isr, &mut self.elr, &mut self.led];
         for ((set, old), new) in sets.into_iter().zip(broker_sets(before)).zip(broker_sets(after)) {
@@ -81,14 +83,15 @@ fn broker_sets(partition: Option<&Partition>) -> [&[BrokerId]; 4] {
     })
 }
 
-/// Pairs of a broker and a partition. Neighbours in a topic share an entry, a bit each: a million partitions are seven million pairs.
+/// A set of (broker, partition) pairs. Adjacent partitions of a topic share a bitmap, because a million partitions make
+/// seven million pairs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct PartitionsByBroker(OrdMap<(BrokerTopic, i32), u64>);
 
 type BrokerTopic = (BrokerId, TopicId);
 
 impl PartitionsByBroker {
-    /// The entry, named by its first index, and the bit.
+    /// Returns the bitmap's key, which holds its first partition index, and the partition's bit.
     fn slot(broker: BrokerId, id: PartitionId) -> ((BrokerTopic, i32), u64) {
         (((broker, id.topic), id.index.0 & !63), 1 << (id.index.0 & 63))
     }

@@ -1,20 +1,20 @@
-//! Who somebody is: `User:alice`, `User:CN=broker-1,O=Shop`.
+//! Principals, such as `User:alice` or `User:CN=broker-1,O=Shop`.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// Whom a connection stands for, in Kafka's words.
+/// The authenticated identity of a connection.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[doc(alias = "KafkaPrincipal")]
 pub struct Principal {
-    /// What it is; `User` for everybody that connects.
+    /// The principal type. It is `User` for every connection.
     pub kind: String,
-    /// Its name: for a certificate its subject, as the listener's rules map it.
+    /// For a certificate, the subject after the listener's mapping rules.
     pub name: String,
 }
 
 impl Principal {
-    /// A user of this name.
+    /// Creates a principal of type `User`.
     pub fn user(name: impl Into<String>) -> Principal {
         Principal {
             kind: "User".to_owned(),
@@ -22,7 +22,7 @@ impl Principal {
         }
     }
 
-    /// Whoever did not say who he is.
+    /// Returns `User:ANONYMOUS`, the principal of an unauthenticated connection.
     pub fn anonymous() -> Principal {
         Principal::user("ANONYMOUS")
     }
@@ -37,7 +37,7 @@ impl fmt::Display for Principal {
 impl FromStr for Principal {
     type Err = ();
 
-    /// Reads `Type:name`; the name may have colons of its own.
+    /// Parses `Type:name`. The name may contain colons.
     fn from_str(text: &str) -> Result<Principal, ()> {
         let (kind, name) = text.split_once(':').ok_or(())?;
         let is_valid = !kind.is_empty() && !name.is_empty();

@@ -1,27 +1,27 @@
-//! The keys that say where replicas may move, and how fast. Brokers, controllers and the command line share them.
+//! The configuration keys for cordons and replication throttles, shared by brokers, controllers and the CLI.
 
-/// Of one broker: which of its directories get no new replicas.
+/// The broker key that lists the directories that get no new replicas.
 pub const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 
-/// In place of a list: every directory, or every replica.
+/// The list value that means all directories or all replicas.
 pub const ALL: &str = "*";
 
-/// The keys of one end of a copy.
+/// The throttle keys for one side of replication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ThrottleKeys {
-    /// Of brokers: bytes a second.
+    /// The broker key for the rate, in bytes per second.
     pub rate: &'static str,
-    /// Of topics: for whom it holds, as `partition:broker`.
+    /// The topic key for the throttled replicas, as `partition:broker`.
     pub replicas: &'static str,
 }
 
-/// What a leader sends.
+/// The keys that throttle what a leader sends.
 pub const LEADER: ThrottleKeys = ThrottleKeys {
     rate: "leader.replication.throttled.rate",
     replicas: "leader.replication.throttled.replicas",
 };
 
-/// What a follower fetches.
+/// The keys that throttle what a follower fetches.
 pub const FOLLOWER: ThrottleKeys = ThrottleKeys {
     rate: "follower.replication.throttled.rate",
     replicas: "follower.replication.throttled.replicas",

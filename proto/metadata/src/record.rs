@@ -1,6 +1,6 @@
-//! The records of the metadata log, past tense: what was decided, never what was asked.
+//! The records of the metadata log. They are named in the past tense, because they record decisions and not requests.
 //!
-//! Holds the shapes only. How a record is encoded is in [`crate::codec`], what it changes in [`crate::image`].
+//! This module has only the types. [`crate::codec`] encodes records, and [`crate::replay`] applies them.
 
 use crate::partition::Partition;
 use crate::security::{Acl, QuotaEntity, QuotaKey, Rate, ScramCredential, ScramMechanism};
@@ -11,10 +11,11 @@ use ids::{
 
 pub use crate::partition::LeaderRecovery;
 
-/// One fact of the metadata log. A published (type, version) keeps its meaning for ever: a change is a new version.
+/// A record of the metadata log. A released (type, version) pair never changes its meaning; a change needs a new
+/// version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
-    /// Nothing happened; shows that the log moves (`metadata.max.idle.interval.ms`).
+    /// A record without effect that shows that the log advances (`metadata.max.idle.interval.ms`).
     NoOp,
     /// A broker process registered, or registered again (R1.3, R1.5).
     BrokerRegistered(BrokerRegistered),
@@ -28,7 +29,6 @@ pub enum Record {
     },
     /// A topic was created; its partitions follow in the same batch.
     TopicCreated {
-        /// The new topic's identity.
         topic: TopicId,
         /// Its name, valid by R2.3.
         name: String,
@@ -41,57 +41,51 @@ pub enum Record {
     PartitionChanged(PartitionChanged),
     /// One configuration value was set or removed.
     ConfigChanged {
-        /// Whose configuration.
         resource: ConfigResource,
-        /// Kafka's key.
         key: String,
         /// The text as given; `None` removes the key.
         value: Option<String>,
     },
-    /// A feature was finalised at a level; level 0 removes it (R4.83).
+    /// A feature was finalized at a level. Level 0 disables it (R4.83).
     FeatureLevelSet {
         /// Kafka's feature name.
         name: String,
-        /// The level from now on.
         level: i16,
     },
-    /// A block of producer ids was given away; ids below `next` are never given again (R4.70).
+    /// A block of producer IDs was allocated. IDs below `next` are never allocated again (R4.70).
     ProducerIdsAllocated {
         broker: BrokerId,
-        /// To which incarnation.
         broker_epoch: BrokerEpoch,
         /// First id of the next block.
         next: ProducerId,
     },
-    /// The eligible leader replicas of a topic, or of all, were cleared (R3.34), except where no replica is in sync.
+    /// The ELR of one or all topics was cleared (R3.34), except in partitions with an empty ISR.
     EligibleReplicasCleared {
-        /// Which topic; `None` is every one.
+        /// `None` means all topics.
         topic: Option<TopicId>,
     },
-    /// A rule holds from now on (R4.51).
+    /// An ACL was added (R4.51).
     AclAdded(Acl),
-    /// A rule holds no more (R4.52).
+    /// An ACL was removed (R4.52).
     AclRemoved(Acl),
-    /// A limit was set or removed (R4.32).
+    /// A quota was set or removed (R4.32).
     QuotaSet {
-        /// For whom.
         entity: QuotaEntity,
-        /// Of what.
         key: QuotaKey,
-        /// `None` removes it.
+        /// `None` removes the quota.
         rate: Option<Rate>,
     },
-    /// What a user logs in with was set or removed (R4.40).
+    /// A SCRAM credential was set or removed (R4.40).
     ScramCredentialSet {
         user: String,
-        /// By which mechanism.
         mechanism: ScramMechanism,
-        /// `None` removes it.
+        /// `None` removes the credential.
         credential: Option<ScramCredential>,
     },
-    /// The credentials that a cluster begins with were written; it happens once.
+    /// The initial SCRAM credentials were written. This happens once per cluster.
     AccessBegun,
-    /// These log directories of a broker, and no others, get no new replicas (R3.83). It outlasts a restart.
+    /// The complete set of a broker's cordoned log directories, which get no new replicas (R3.83). It persists across
+    /// restarts.
     DirectoriesCordoned {
         broker: BrokerId,
         /// Sorted.
@@ -108,11 +102,10 @@ pub struct Endpoint {
     pub host: String,
     /// Advertised port.
     pub port: u16,
-    /// How the listener is secured.
     pub security: SecurityProtocol,
 }
 
-/// How a listener is secured. Numbers on the wire are Kafka's.
+/// The security protocol of a listener. The wire numbers are Kafka's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SecurityProtocol {
     /// 0
@@ -126,10 +119,10 @@ pub enum SecurityProtocol {
 }
 
 impl SecurityProtocol {
-    /// All of them, by their numbers.
+    /// All protocols, ordered by number.
     pub const ALL: [Self; 4] = [Self::Plaintext, Self::Ssl, Self::SaslPlaintext, Self::SaslSsl];
 
-    /// Kafka's name for it.
+    /// Returns Kafka's name for the protocol.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Plaintext => "PLAINTEXT",
@@ -143,37 +136,34 @@ impl SecurityProtocol {
 impl std::str::FromStr for SecurityProtocol {
     type Err = ();
 
-    /// Reads its name, in letters of any size.
+    /// Parses a protocol name, ignoring case.
     fn from_str(name: &str) -> Result<Self, ()> {
         let mut all = Self::ALL.into_iter();
         all.find(|one| one.name().eq_ignore_ascii_case(name)).ok_or(())
     }
 }
 
-/// The levels of a feature that a node can run with, both inclusive.
+/// An inclusive range of supported feature levels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "VersionRange")]
 pub struct LevelRange {
-    /// Lowest.
     pub min: i16,
-    /// Highest.
     pub max: i16,
 }
 
-/// A registration as it stands after the record.
+/// The complete state of a broker registration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "RegisterBrokerRecord")]
 pub struct BrokerRegistered {
     pub broker: BrokerId,
-    /// Of this incarnation; kept when the same incarnation registers again (R1.5).
+    /// The epoch is kept when the same incarnation registers again (R1.5).
     pub epoch: BrokerEpoch,
-    /// The offset of the record that registered this incarnation; `None` is this record's own (a dump carries it).
+    /// The offset at which this incarnation registered. Snapshots set it; `None` means this record's own offset.
     pub registered_at: Option<MetadataOffset>,
-    /// The process.
     pub incarnation: IncarnationId,
-    /// Where it can be reached, one per listener.
+    /// One endpoint per listener.
     pub endpoints: Vec<Endpoint>,
-    /// What it can run with, sorted by name.
+    /// The supported feature levels, sorted by name.
     pub features: Vec<(String, LevelRange)>,
     /// `broker.rack`.
     pub rack: Option<String>,
@@ -185,57 +175,53 @@ pub struct BrokerRegistered {
     pub in_controlled_shutdown: bool,
 }
 
-/// What of a registration changed. `None` is "as before".
+/// A change to a broker registration. A field of `None` is unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "BrokerRegistrationChangeRecord")]
 pub struct BrokerRegistrationChanged {
     pub broker: BrokerId,
-    /// Must be the current one, else the log is damaged (R5.70).
+    /// Must be the current epoch; otherwise the log is corrupt (R5.70).
     pub epoch: BrokerEpoch,
-    /// Fenced or not from now on.
     pub fenced: Option<bool>,
-    /// In controlled shutdown or not from now on.
     pub in_controlled_shutdown: Option<bool>,
-    /// The log directories that are online from now on.
+    /// The log directories that are now online.
     pub directories: Option<Vec<DirectoryId>>,
 }
 
-/// A new partition, or in a dump the present state of an old one.
+/// A new partition or, in a snapshot, the current state of an existing one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "PartitionRecord")]
 pub struct PartitionCreated {
     pub partition: PartitionId,
-    /// Its whole state. A partition that was just created has both epochs at 0 and nothing eligible (R2.5).
+    /// A new partition has both epochs at 0 and an empty ELR (R2.5).
     pub state: Partition,
 }
 
-/// What of a partition changed. `None` is "as before".
+/// A change to a partition. A field of `None` is unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "PartitionChangeRecord")]
 pub struct PartitionChanged {
     pub partition: PartitionId,
-    /// The in-sync replicas; may become empty only while eligible leader replicas are kept (R3.17).
+    /// The ISR. It may become empty only if the ELR is enabled (R3.17).
     pub isr: Option<Vec<BrokerId>>,
-    /// The leader. `Some` adds one to the leader epoch, even when it names the same leader (R3.2).
+    /// `Some` increments the leader epoch, even if the leader stays the same (R3.2).
     pub leader: Option<LeaderChange>,
     /// The eligible leader replicas (R3.30).
     pub elr: Option<Vec<BrokerId>>,
     /// The last known leader, kept while there is none (R3.16).
     pub last_known_leader: Option<Option<BrokerId>>,
-    /// The replicas.
     pub replicas: Option<Vec<BrokerId>>,
-    /// Their directories; goes with `replicas`, or alone when a directory was assigned.
+    /// The replicas' directories. Set together with `replicas`, or alone when a directory is assigned.
     pub directories: Option<Vec<DirectoryId>>,
     /// Replicas being added by a reassignment.
     pub adding_replicas: Option<Vec<BrokerId>>,
     /// Replicas being removed by a reassignment.
     pub removing_replicas: Option<Vec<BrokerId>>,
-    /// Whether the leader is recovering from an unclean election.
     pub recovery: Option<LeaderRecovery>,
 }
 
 impl PartitionChanged {
-    /// A change of nothing, to be filled in.
+    /// Creates an empty change.
     #[must_use]
     pub fn new(partition: PartitionId) -> Self {
         Self {
@@ -252,42 +238,38 @@ impl PartitionChanged {
         }
     }
 
-    /// True when no field is set: such a record is never written (R3.10).
+    /// Returns true if no field is set. Such a record is never written (R3.10).
     #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Self::new(self.partition)
     }
 }
 
-/// Who leads from now on.
+/// The new leader of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeaderChange {
-    /// This broker.
     To(BrokerId),
-    /// Nobody: no replica may lead (R1.26).
+    /// No leader, because no replica is eligible (R1.26).
     Nobody,
 }
 
-/// Whose configuration a value belongs to.
+/// The resource to which a configuration value belongs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ConfigResource {
-    /// A topic, by name; the values vanish with the topic.
+    /// A topic, by name. Its values are deleted with it.
     Topic(String),
     /// One broker.
     Broker(BrokerId),
-    /// Every broker that has no value of its own.
+    /// The default for all brokers.
     ClusterDefault,
-    /// A group.
     Group(String),
     /// A client metrics subscription.
     ClientMetrics(String),
 }
 
-/// A partition's position as text needs both parts of its name.
+/// A partition, identified by topic name and index.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TopicPartition {
-    /// Topic name.
     pub topic: String,
-    /// Partition.
     pub partition: PartitionIndex,
 }

@@ -1,8 +1,9 @@
-//! The image as records, and back: what snapshots are made of.
+//! Conversion between an image and the records of a snapshot.
 //!
-//! Order: features, brokers, each topic with its partitions and configuration, other configuration, rules, quotas,
-//! credentials, producer ids.
-//! Must not depend on how the image came about, so that equal images dump equal records.
+//! The order is: features, brokers, each topic with its partitions and configuration, other configuration, ACLs,
+//! quotas, credentials, producer IDs.
+//!
+//! Must not: depend on the history of the image, so that equal images give equal snapshots.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use crate::replay::{ChangedKeys, ReplayError};
 use crate::security::SecurityImage;
 use ids::{BrokerEpoch, BrokerId, MetadataOffset, PartitionId, ProducerId, Term};
 
-/// What a snapshot stands for: its image holds every record below `next_offset`.
+/// The log position of a snapshot, which contains every record below `next_offset`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SnapshotHeader {
     /// The offset that follows the last record contained.
@@ -22,7 +23,7 @@ pub struct SnapshotHeader {
 }
 
 impl Image {
-    /// What a dump of this image stands for.
+    /// Returns the header for a snapshot of this image.
     #[must_use]
     pub fn snapshot_header(&self) -> SnapshotHeader {
         SnapshotHeader {
@@ -31,10 +32,10 @@ impl Image {
         }
     }
 
-    /// The image in a dump.
+    /// Builds an image from a snapshot.
     ///
     /// # Errors
-    /// When the records do not add up to an image.
+    /// The records are inconsistent.
     pub fn from_snapshot(
         header: SnapshotHeader,
         records: impl IntoIterator<Item = Record>,
@@ -55,14 +56,14 @@ impl Image {
         }
         for record in records {
             image.apply_record(&record, &mut touched)?;
-            // Nobody asks, and a million names take their time.
+            // The changed keys are not needed here, and tracking a million of them is slow.
             touched.partitions.clear();
         }
         Ok(image)
     }
 }
 
-/// The records that add up to this image.
+/// Returns the records of a snapshot of this image.
 pub fn snapshot_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
     let features = image
         .features
@@ -87,7 +88,7 @@ pub fn snapshot_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
         .iter()
         .filter(|(resource, _)| !matches!(resource, ConfigResource::Topic(_)))
         .flat_map(|(resource, values)| config_records(resource, values));
-    // To whom the last block went is not part of the image, and nothing reads it.
+    // The owner of the last block is not part of the image, and nothing reads it.
     let producer_ids = (image.next_producer_id > ProducerId(0)).then_some(Record::ProducerIdsAllocated {
         broker: BrokerId(0),
         broker_epoch: BrokerEpoch(0),

@@ -1,4 +1,4 @@
-//! An upgrade, tried on an image and taken back again.
+//! Previews a feature upgrade by applying and reverting it on a copy of the image.
 
 use crate::delta::Delta;
 use crate::feature::{METADATA_VERSION, RequiredLevel, format_changes, format_level};
@@ -8,27 +8,26 @@ use crate::feature_update::{
 use crate::history::{Path, changes};
 use crate::image::Image;
 
-/// What raising one feature would do.
+/// The effects of upgrading one feature.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpgradePreview {
-    /// The feature.
     pub feature: String,
-    /// Its level now.
+    /// The current level.
     pub from: i16,
-    /// The one that is wanted.
+    /// The target level.
     pub to: i16,
-    /// Who is against it.
+    /// The nodes that block the upgrade.
     pub blockers: Vec<Blocker>,
-    /// Why the level could not be lowered again, even at once.
+    /// The reasons why even an immediate downgrade would fail.
     pub downgrade_blockers: Vec<String>,
-    /// What would stay different after it was.
+    /// The changes that would remain after a downgrade.
     pub irreversible_changes: Vec<String>,
-    /// What may be written from then on, and bars the way back once it is.
+    /// The kinds of metadata that the upgrade enables. Once written, they block a downgrade.
     pub enables: Vec<&'static str>,
 }
 
 impl UpgradePreview {
-    /// Raises a feature to a level that this release runs, and lowers it again.
+    /// Simulates an upgrade to a supported level, followed by a downgrade.
     #[must_use]
     pub fn new(image: &Image, controllers: &ControllerFeatures, feature: &str, to: i16) -> Self {
         let from = image.feature_level(feature);
@@ -68,7 +67,7 @@ impl UpgradePreview {
 
 fn with_level(image: &Image, feature: &str, level: i16) -> Image {
     let mut after = image.clone();
-    // What the file of the active controller says is not known here: Kafka's default stands for it.
+    // The active controller's static `min.insync.replicas` is unknown here, so Kafka's default is used.
     let records = feature_update_records(image, feature, level, 1);
     after
         .replay_all(&records)

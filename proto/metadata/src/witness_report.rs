@@ -1,33 +1,33 @@
-//! What brokers see of each other, as their heartbeats tell the controller. It is never in the log.
+//! Witness reports: what brokers observe of each other and send to the controller in heartbeats. They are never written
+//! to the metadata log.
 
 use std::time::Duration;
 
 use ids::{BrokerEpoch, BrokerId};
 
-/// What a witness says of a broker that has answered it before.
+/// A witness's report on a broker that has responded to it before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WitnessReport {
     pub broker: BrokerId,
-    /// Of which incarnation.
+    /// The incarnation that the report is about.
     pub epoch: BrokerEpoch,
-    /// Absent while it answers.
+    /// `None` while the broker responds.
     pub suspicion: Option<Suspicion>,
 }
 
-/// A broker does not answer.
+/// An observation that a broker does not respond.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Suspicion {
-    /// How it does not.
     pub kind: FailureKind,
-    /// For so long at least. Time in which the witness itself stood still is not counted.
+    /// A lower bound. Time during which the witness itself was paused is not counted.
     pub duration: Duration,
 }
 
-/// How a broker does not answer.
+/// The way in which a broker fails to respond.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailureKind {
-    /// New connections to its port are refused, or closed at once: the host is there and the process is not.
+    /// New connections are refused or closed immediately: the host is up, but the process is not.
     ClosedPort,
-    /// Nothing comes back.
+    /// There is no response at all.
     Unresponsive,
 }

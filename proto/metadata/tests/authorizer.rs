@@ -1,4 +1,4 @@
-//! What is decided by rules, against a model that looks through all of them one by one; and whose quota counts.
+//! Tests of the authorizer against a model that scans all ACLs, and of quota precedence.
 
 use std::net::IpAddr;
 
@@ -10,7 +10,7 @@ use metadata::security::{
 use proptest::prelude::*;
 use proptest::sample::select;
 
-/// Names that begin with each other, also in the middle of a character: ä, ö and ü share their first byte.
+/// Names that are prefixes of each other, even within a character: ä, ö and ü share their first byte.
 const NAMES: &[&str] = &[
     "a", "ab", "abc", "abd", "b", "ä", "äb", "ö", "öü", "aä", "aö", "*", "*a", "日", "日本",
 ];
@@ -86,7 +86,7 @@ fn bits(address: IpAddr) -> Vec<bool> {
     bits.collect()
 }
 
-/// Whether the host of a rule covers an address, bit by bit.
+/// Matches an ACL host against an address, bit by bit.
 fn host_matches(host: &str, from: IpAddr) -> bool {
     let (base, length) = match host.split_once('/') {
         None if host == "*" => return true,
@@ -109,7 +109,7 @@ fn matches_resource(acl: &Acl, resource_type: ResourceType, name: &str) -> bool 
         }
 }
 
-/// R4.53 to R4.55, word by word.
+/// A literal implementation of R4.53 to R4.55.
 fn model(
     acl_list: &[Acl],
     open: bool,
@@ -176,7 +176,7 @@ proptest! {
         }
     }
 
-    /// Whoever may write to some topic may write to one of these: every name in a rule, what begins so, and one in no rule.
+    /// If any topic is writable, one of these is: a name in an ACL, an extension of such a name, or a name in no ACL.
     #[test]
     fn authorize_by_resource_type_allows_iff_some_resource_is_allowed(acl_list in acl_lists(12), from in select(ADDRESSES)) {
         let (principal, host): (Principal, IpAddr) = (Principal::user("alice"), from.parse().unwrap());
@@ -259,7 +259,7 @@ proptest! {
     }
 }
 
-/// BC-146: a prefix of one letter did not match.
+/// BC-146: a prefix of one character must match.
 #[test]
 fn a_prefix_may_be_one_letter_long() {
     let acl = Acl {
@@ -335,7 +335,7 @@ fn hosts_are_addresses_ranges_or_names() {
     }
 }
 
-/// BC-157: the default of users or client ids is nobody of that name, and the most specific quota counts.
+/// BC-157: the default entity differs from a user or client named `<default>`, and the most specific quota applies.
 #[test]
 fn most_specific_quota_applies() {
     use EntityName::Default;

@@ -1,5 +1,5 @@
-//! Laws of the image over random histories: what is dumped comes back, batches may be cut anywhere, a delta leads
-//! from one image to the other, and every state on the way is sound.
+//! Properties of the image over random histories: snapshots round-trip, batch boundaries do not matter, a delta turns
+//! one image into the other, and every intermediate image is valid.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ use metadata::security::{
 use metadata::snapshot::snapshot_records;
 use proptest::prelude::*;
 
-/// One step of a history: small numbers that the present image turns into a record that fits.
+/// One step of a history: small numbers from which a valid record for the current image is derived.
 #[derive(Clone, Copy, Debug)]
 struct Choice {
     kind: u8,
@@ -37,7 +37,7 @@ fn pick<T: Copy>(items: &[T], by: u8) -> Option<T> {
     items.get(usize::from(by).checked_rem(items.len())?).copied()
 }
 
-/// A record that fits the image.
+/// Generates a record that is valid for the image.
 fn record(image: &Image, choice: Choice) -> Record {
     let Choice { kind, a, b, c } = choice;
     let brokers: Vec<BrokerId> = image.brokers.keys().copied().collect();
@@ -206,7 +206,7 @@ fn feature_level(a: u8, b: u8) -> Record {
     }
 }
 
-/// A rule is there or not: it comes and goes.
+/// Adds the ACL if it is missing, and removes it otherwise.
 fn acl_changed(image: &Image, a: u8, b: u8, c: u8) -> Record {
     let acl = Acl {
         resource_type: pick(ResourceType::ALL, a).unwrap(),
@@ -254,7 +254,7 @@ fn credential_set(a: u8, b: u8, c: u8) -> Record {
     }
 }
 
-/// A history, and the image after each record.
+/// Returns the records of a history, and the image after each one.
 fn history(choices: &[Choice]) -> (Vec<Record>, Vec<Image>) {
     let mut image = Image::default();
     let mut records = Vec::new();
@@ -287,7 +287,7 @@ fn batches(records: &[Record], cuts: &[u8], term: Term) -> Vec<MetadataBatch> {
     batches
 }
 
-/// What must hold in every image.
+/// Checks the invariants of an image.
 fn check_invariants(image: &Image) {
     let mut led = BTreeSet::new();
     let mut leaderless = BTreeSet::new();
@@ -416,7 +416,7 @@ proptest! {
     fn a_batch_with_a_contradiction_changes_nothing(choices in choices()) {
         let (_, images) = history(&choices);
         let before = images.last().unwrap();
-        // No history draws this id.
+        // No generated history uses this ID.
         let unknown = Record::TopicDeleted { topic: TopicId(Uuid(u128::MAX)) };
         let mut batch = batches(&[Record::NoOp, unknown.clone()], &[8], Term(2)).remove(0);
         batch.base_offset = before.next_offset;

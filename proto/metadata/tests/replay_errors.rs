@@ -1,4 +1,4 @@
-//! Records that cannot follow from the state before them, each refused with what it contradicts.
+//! Tests that each record that contradicts the image is rejected with the right error.
 
 use ids::Uuid;
 use ids::*;
@@ -47,7 +47,7 @@ fn registered(epoch: i64, incarnation: u128) -> Record {
     })
 }
 
-/// Broker 1 and one topic with one partition; the next offset is 5.
+/// Returns an image with broker 1 and one topic with one partition. The next offset is 5.
 fn image() -> Image {
     let mut image = Image::default();
     let records = [
@@ -297,8 +297,8 @@ fn clearing_the_elr_bumps_the_partition_epoch_once() {
     assert_eq!(existing.leader_epoch, LeaderEpoch(5));
 }
 
-/// A minimum that was altered while the only broker with the data was stopped in order left its partition without anybody
-/// who could lead it, for good.
+/// Otherwise, changing `min.insync.replicas` while the only broker with the data is shut down would leave the partition
+/// without an eligible leader forever.
 #[test]
 fn partition_with_an_empty_isr_keeps_its_elr() {
     let mut image = image();

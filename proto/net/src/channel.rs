@@ -1,4 +1,4 @@
-//! gRPC to another node.
+//! gRPC channels to other nodes.
 
 use std::io;
 use std::time::Duration;
@@ -12,17 +12,17 @@ use crate::node_security::NodeSecurity;
 use crate::stream::Stream;
 use metadata::config::split_host_port;
 
-/// How long another node may be silent.
+/// The timeouts of a channel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ChannelTimeouts {
-    /// So long may each of its addresses take to answer a dial, and so long again whoever answered to show who it is.
+    /// The timeout for connecting to each address, and separately for the TLS and SASL handshakes.
     pub connect: Duration,
-    /// A quiet connection is asked this often whether its other end is there, and the answer may take as long; `None` is never.
+    /// The interval and the timeout of keep-alive pings on an idle connection. `None` disables them.
     pub keep_alive: Option<Duration>,
 }
 
-/// A channel to a node's address, as [`crate::written`] writes it: in plain text where no `nodes` are given. It dials when it is used
-/// and again after every loss, and resolves the name each time.
+/// Creates a lazy channel to a `host:port` address, in plaintext if `security` is `None`. It connects on first use and
+/// after every disconnect, and resolves the host name each time.
 pub fn channel(address: &str, timeouts: ChannelTimeouts, security: Option<&NodeSecurity>) -> Channel {
     let (to, security) = (address.to_owned(), security.cloned());
     let connector = service_fn(move |_: Uri| {
@@ -35,15 +35,15 @@ pub fn channel(address: &str, timeouts: ChannelTimeouts, security: Option<&NodeS
     endpoint(address, timeouts).connect_with_connector_lazy(connector)
 }
 
-/// What such a channel says of the address, and how it is kept: for those who dial in another way.
+/// Returns the endpoint, with URI and keep-alive settings, for callers that bring their own connector.
 pub fn endpoint(address: &str, timeouts: ChannelTimeouts) -> Endpoint {
-    // The part behind a `%` says by which of this machine's interfaces, and no URI has it.
+    // A URI cannot contain the IPv6 zone that follows `%`.
     let authority = match address.split_once('%') {
         Some((host, rest)) => format!("{host}]:{}", rest.rsplit(':').next().unwrap_or_default()),
         None => address.to_owned(),
     };
     let parsed = Endpoint::from_shared(format!("http://{authority}"));
-    // What no URI can name is found out when it is dialled.
+    // An address that is not a valid URI fails later, on connect.
     let endpoint = parsed.unwrap_or_else(|_| Endpoint::from_static("http://node"));
     match timeouts.keep_alive {
         None => endpoint,

@@ -1,4 +1,4 @@
-//! Dialling: names are resolved at every dial, and each address of one gets a time of its own.
+//! Outbound TCP connections. The host name is resolved for every attempt, and each address has its own timeout.
 
 use std::io;
 use std::net::SocketAddr;
@@ -12,20 +12,19 @@ use tokio::time::timeout;
 
 use crate::resolve::resolve;
 
-/// How long an address is tried alone before the next one is tried beside it.
+/// The delay before the next address is tried in parallel.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(100);
-/// How long a connection is quiet before its other end is asked whether it is there, how often, and how many questions may
-/// stay without an answer: after five minutes it counts as gone.
+/// TCP keep-alive settings that detect a dead peer after five minutes.
 const KEEP_ALIVE: TcpKeepalive = TcpKeepalive::new()
     .with_time(Duration::from_secs(120))
     .with_interval(Duration::from_secs(30))
     .with_retries(6);
 
-/// Connects to a host. Its addresses are tried in the system's order, each for up to `patience`; one that neither answers nor
-/// refuses does not hold up the others.
+/// Connects to a host. Its addresses are tried in resolver order, each for up to `timeout`. An unresponsive address
+/// does not delay the others.
 ///
 /// # Errors
-/// Those of the first address, when none can be reached; `TimedOut` when it is silent.
+/// The first error, if no address is reachable. `TimedOut` if the host does not respond.
 pub async fn dial(host: &str, port: u16, timeout: Duration) -> io::Result<TcpStream> {
     dial_any(resolve(host, port, timeout).await?, timeout).await
 }
@@ -69,8 +68,8 @@ fn timed_out(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::TimedOut, what)
 }
 
-/// A small write must not wait for more, and an end that has gone without a word must be noticed. A socket that takes neither
-/// has just been closed, which whoever uses it finds out.
+/// Enables `TCP_NODELAY` and keep-alive. Errors are ignored: they mean that the socket was just closed, which its next
+/// use reports.
 pub(crate) fn configure_socket(stream: &TcpStream) {
     let _ = stream.set_nodelay(true);
     let _ = SockRef::from(stream).set_tcp_keepalive(&KEEP_ALIVE);
@@ -83,7 +82,7 @@ mod tests {
 
     use super::*;
 
-    /// An address that neither takes connections nor refuses them: its queue is full.
+    /// Returns an address that neither accepts nor refuses connections, because its backlog is full.
     async fn unresponsive_address() -> (SocketAddr, Vec<Socket>) {
         let listener = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
         listener

@@ -1,17 +1,17 @@
-//! What machines are called, and how addresses are shown.
+//! The local host name, and Java-style address formatting.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 use dns_lookup::{getaddrinfo, getnameinfo};
 
-/// The name under which others look this machine up: the canonical one of its host name, as Java finds it; the host name itself
-/// where nothing says more. Asks the resolver, and so may take its time.
+/// Returns this machine's canonical host name as Java finds it, or the plain host name as a fallback. It queries the
+/// resolver, so it may block.
 pub fn canonical_hostname() -> String {
     let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
     resolve_canonical(&hostname).unwrap_or(hostname)
 }
 
-/// The name of the first address of a host, if that name leads back to the address.
+/// Returns the reverse lookup of a host's first address, if that name resolves back to the address.
 fn resolve_canonical(host: &str) -> Option<String> {
     let addresses = |name: &str| {
         let found = getaddrinfo(Some(name), None, None).ok()?;
@@ -28,7 +28,7 @@ fn resolve_canonical(host: &str) -> Option<String> {
     (is_a_name && addresses(&name)?.contains(&first)).then_some(name)
 }
 
-/// An address as Java shows that of a connection: `/127.0.0.1`, `/0:0:0:0:0:0:0:1`.
+/// Formats an address as Java does for a connection: `/127.0.0.1`, `/0:0:0:0:0:0:0:1`.
 pub fn format_like_java(address: IpAddr) -> String {
     match address.to_canonical() {
         IpAddr::V4(address) => format!("/{address}"),

@@ -1,6 +1,6 @@
-//! One request by HTTP or HTTPS, on a connection of its own.
+//! A minimal HTTP and HTTPS client that uses one connection per request.
 //!
-//! What must never be in it: a second try, or what an answer means.
+//! Must not: retry, or interpret a response.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,10 +19,10 @@ use crate::stream::Stream;
 /// The size limit of [`get`]. The largest metrics page is far smaller.
 const PAGE_BYTES_MAX: usize = 64 << 20;
 
-/// The whole answer to a request, whatever its status.
+/// Sends a request and returns the complete response, whatever its status.
 ///
 /// # Errors
-/// Why none came within `patience` and `bytes_max`, for people.
+/// A human-readable reason if no complete response arrives within `timeout` and `max_bytes`.
 pub async fn send_request(
     (host, port): (&str, u16),
     tls: Option<&Arc<Tls>>,
@@ -44,7 +44,7 @@ pub async fn send_request(
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
             .await
             .map_err(|error| describe_error(&error))?;
-        // It ends with the answer, or when nobody waits for that any more.
+        // The task ends with the response, or when the request is dropped.
         tokio::spawn(connection);
         let response = sender.send_request(request.map(Full::new)).await;
         let (head, body) = response.map_err(|error| describe_error(&error))?.into_parts();
@@ -93,7 +93,7 @@ pub(crate) async fn with_timeout<T>(timeout: Duration, future: impl Future<Outpu
     tokio::time::timeout(timeout, future).await.map_err(timed_out)
 }
 
-/// What hyper says of an error leaves out why.
+/// Appends the source, because hyper's own message omits the cause.
 fn describe_error(error: &hyper::Error) -> String {
     match std::error::Error::source(error) {
         Some(source) => format!("{error}: {source}"),

@@ -1,4 +1,4 @@
-//! A connection that came in to a gRPC server, with who is at its other end.
+//! An inbound connection to a gRPC server, with the caller's identity.
 
 use std::io;
 use std::net::SocketAddr;
@@ -13,28 +13,25 @@ use tonic::transport::server::Connected;
 
 use crate::stream::Stream;
 
-/// Who calls. Services find it among the extensions of a request.
+/// The caller of a gRPC request. Services find it in the request extensions.
 #[derive(Debug, Clone)]
 pub struct Caller {
-    /// From where.
     pub address: SocketAddr,
-    /// Who it is; `None` on a connection in plain text.
+    /// `None` on a plaintext connection without SASL.
     pub peer: Option<Peer>,
 }
 
-/// A connection that came in.
+/// An accepted and authenticated connection.
 #[derive(Debug)]
 pub struct InboundConnection {
-    /// The connection.
     pub stream: Stream,
-    /// Who is at its other end.
     pub caller: Caller,
-    /// When his login ends, and the connection with it: he dials again, and logs in anew.
+    /// Closes the connection when the SASL session expires. The peer then reconnects and authenticates again.
     session_expiry: Option<Pin<Box<Sleep>>>,
 }
 
 impl InboundConnection {
-    /// A connection that lasts as long as a login, or until somebody ends it.
+    /// Creates a connection that closes after `session_lifetime`, if one is given.
     pub(crate) fn new(
         stream: Stream,
         caller: Caller,
@@ -65,7 +62,7 @@ impl AsyncRead for InboundConnection {
     ) -> Poll<io::Result<()>> {
         let is_expired = |expiry: &mut Pin<Box<Sleep>>| expiry.as_mut().poll(cx).is_ready();
         if self.session_expiry.as_mut().is_some_and(is_expired) {
-            // As if he had hung up.
+            // Report end of stream, as if the peer had closed the connection.
             return Poll::Ready(Ok(()));
         }
         Pin::new(&mut self.stream).poll_read(cx, buf)

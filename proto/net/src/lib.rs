@@ -1,6 +1,7 @@
-//! Connections between machines: listening and dialling at every address of a name, plain or by TLS, and gRPC on them.
+//! Networking: listening and connecting on every address of a host name, plaintext or TLS streams, and gRPC on top of
+//! them.
 //!
-//! What must never be in it: a message, a retry, a decision about what somebody may do.
+//! Must not: define messages, retry, or make authorization decisions.
 #![deny(clippy::unwrap_used)]
 
 mod channel;

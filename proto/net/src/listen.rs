@@ -1,4 +1,5 @@
-//! Listening: bound early, so that a taken port is found before anything else is opened; listening only once it is served.
+//! Listening sockets. They are bound early, to detect a port conflict before anything else is opened, and listen only
+//! once the node serves them.
 
 use std::future::poll_fn;
 use std::io;
@@ -12,27 +13,27 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::dial::configure_socket;
 
-/// Connections that may wait to be accepted.
+/// The length of the accept queue.
 const BACKLOG: i32 = 1024;
-/// How many ports are tried until one is free at every address.
+/// The number of ephemeral ports to try until one is free on every address.
 const BIND_ATTEMPTS: usize = 16;
 
-/// Sockets at every address of a host, which do not listen yet.
+/// Sockets that are bound to every address of a host but do not listen yet.
 #[derive(Debug)]
 pub struct BoundSockets {
     sockets: Vec<Socket>,
     addresses: Vec<SocketAddr>,
 }
 
-/// Binds a port at every address that `host` has on this machine; without a host, or with `::`, at every address that there is.
-/// Port 0 is any that is free.
+/// Binds a port on every local address of `host`, or on all interfaces if the host is `None` or `::`. Port 0 picks a
+/// free port.
 ///
 /// # Errors
-/// The system's: the port is taken at one of them, the name means nothing, no address is this machine's.
+/// The port is in use on one of the addresses, the name does not resolve, or no address is local.
 pub fn bind(host: Option<&str>, port: u16) -> io::Result<BoundSockets> {
     let Some(host) = host.filter(|host| *host != "::") else {
         let bind_wildcard = |ip: IpAddr| bind_all(&[SocketAddr::new(ip, port)]);
-        // A machine without IPv6 has the second only.
+        // Fall back to IPv4 on a machine without IPv6.
         return match bind_wildcard(Ipv6Addr::UNSPECIFIED.into()) {
             Err(error) if is_address_unavailable(&error) => bind_wildcard(Ipv4Addr::UNSPECIFIED.into()),
             bound => bound,
@@ -46,7 +47,7 @@ pub fn bind(host: Option<&str>, port: u16) -> io::Result<BoundSockets> {
 fn bind_all(addresses: &[SocketAddr]) -> io::Result<BoundSockets> {
     for _ in 1..BIND_ATTEMPTS {
         match try_bind_all(addresses) {
-            // The port that the system chose at the first address is somebody else's at another one.
+            // The port that the OS chose for the first address is in use on another one.
             Err(error) if is_ephemeral(addresses) && error.kind() == io::ErrorKind::AddrInUse => {}
             bound => return bound,
         }
@@ -75,7 +76,7 @@ fn try_bind_all(addresses: &[SocketAddr]) -> io::Result<BoundSockets> {
                 found.addresses.push(address.ok_or(io::ErrorKind::Unsupported)?);
                 found.sockets.push(socket);
             }
-            // Names often have addresses that the machine does not: of another family, or of a load balancer.
+            // A name often has non-local addresses, such as those of another IP family or of a load balancer.
             Err(error) if is_address_unavailable(&error) => last_error = error,
             Err(error) => return Err(error),
         }
@@ -103,17 +104,17 @@ fn bind_socket(address: SocketAddr) -> io::Result<Socket> {
 }
 
 impl BoundSockets {
-    /// Where it is bound.
+    /// Returns the bound addresses.
     pub fn addresses(&self) -> &[SocketAddr] {
         &self.addresses
     }
 
-    /// The port, the same at every address.
+    /// Returns the port, which is the same for every address.
     pub fn port(&self) -> u16 {
         self.addresses.first().map_or(0, SocketAddr::port)
     }
 
-    /// Listens at once, so that no other process can begin to: whoever connects waits until he is accepted.
+    /// Starts listening now, so that no other process can take the port. Connections queue until they are accepted.
     ///
     /// # Errors
     /// As [`Self::listen`].
@@ -124,10 +125,10 @@ impl BoundSockets {
         Ok(self)
     }
 
-    /// Starts to listen. Inside a runtime only.
+    /// Starts listening. Must be called inside a Tokio runtime.
     ///
     /// # Errors
-    /// The system's; `AddrInUse` when another process listens there.
+    /// An OS error, such as `AddrInUse` if another process listens on the port.
     pub fn listen(self) -> io::Result<Listener> {
         let mut sockets = Vec::new();
         for socket in self.sockets {
@@ -142,22 +143,22 @@ impl BoundSockets {
     }
 }
 
-/// Listens at every address of a host.
+/// A listener on every address of a host.
 #[derive(Debug)]
 pub struct Listener {
     sockets: Vec<TcpListener>,
     addresses: Vec<SocketAddr>,
-    /// Whose turn it is, so that a crowd at one address keeps nobody out at another.
+    /// The next socket to poll. Round-robin keeps a busy address from starving the others.
     next: usize,
 }
 
 impl Listener {
-    /// Where it listens.
+    /// Returns the listening addresses.
     pub fn addresses(&self) -> &[SocketAddr] {
         &self.addresses
     }
 
-    /// Whether somebody on this machine who dials an address arrives here.
+    /// Returns true if a local connection to `address` would reach this listener.
     pub fn accepts_address(&self, address: SocketAddr) -> bool {
         let is_wildcard = |local: &SocketAddr| local.ip().is_unspecified() && local.port() == address.port();
         // Only an address of this machine can be bound.
@@ -165,11 +166,10 @@ impl Listener {
         self.addresses.contains(&address) || (self.addresses.iter().any(is_wildcard) && is_local())
     }
 
-    /// The next connection, and the address of its other end: an IPv4 address as such, whatever socket it came by. May be
-    /// dropped while it waits: nothing is lost.
+    /// Accepts the next connection. An IPv4-mapped peer address is returned as IPv4. This method is cancel-safe.
     ///
     /// # Errors
-    /// The system's, such as no descriptor being left; it can be asked again.
+    /// An OS error, such as running out of file descriptors. The caller may retry.
     pub async fn accept(&mut self) -> io::Result<(TcpStream, SocketAddr)> {
         let (stream, mut peer) = poll_fn(|context| {
             let count = self.sockets.len();
@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn bind_skips_foreign_addresses_but_fails_on_a_port_in_use() {
-        // 192.0.2.0/24 belongs to nobody.
+        // 192.0.2.0/24 is reserved for documentation.
         let with_other = |port| [([127, 0, 0, 1], port).into(), ([192, 0, 2, 1], port).into()];
         let found = bind_all(&with_other(0)).unwrap();
         assert_eq!(found.addresses().len(), 1);

@@ -1,6 +1,7 @@
-//! Where only nodes come in: by TLS or a login they show who they are, and who is none is turned away before a call of his is read.
+//! Authentication on listeners that only nodes may use. A peer authenticates with TLS or SASL, and one that is not a
+//! node is rejected before any request is read.
 //!
-//! In plain text everybody who reaches the listener comes in.
+//! A plaintext listener accepts every connection.
 
 use std::fmt;
 use std::io;
@@ -19,28 +20,29 @@ use crate::pending_handshakes::{PendingHandshakes, TLS_HANDSHAKE_BYTE, TlsAccept
 use crate::sasl_frames::{AuthenticatedPeer, SaslAuthError, authenticate_server};
 use crate::stream::{Stream, close_gracefully};
 
-/// Tells whoever speaks TLS that he is not understood: a fatal alert, `protocol_version`. Without it he would try again for ever.
+/// A fatal `protocol_version` alert for a TLS client on a plaintext listener. Without it, the client would retry
+/// forever.
 const TLS_PROTOCOL_ALERT: [u8; 7] = [0x15, 3, 3, 0, 2, 2, 70];
 
-/// Why somebody does not come in. The display says what to do where something can be done.
+/// The reason why a connection was rejected. The display text includes the fix, if there is one.
 #[derive(Debug)]
 pub enum NodeAuthError {
-    /// He said nothing, as probes do.
+    /// The peer sent nothing, as probes do.
     Disconnected,
-    /// He speaks plain text, and TLS is spoken here.
+    /// The peer uses plaintext on a TLS listener.
     UnexpectedPlaintext,
-    /// He speaks TLS, and plain text is spoken here.
+    /// The peer uses TLS on a plaintext listener.
     UnexpectedTls,
-    /// He showed who he is, and is no node.
+    /// The peer authenticated, but is not a node.
     UnknownNode(String),
-    /// He did not log in, or not as somebody who may.
+    /// SASL authentication was missing or failed, or the user is not a node.
     Sasl(SaslAuthError),
-    /// He did not show who he is, or does not trust this node.
+    /// The handshake failed: the peer did not authenticate, or does not trust this node.
     Handshake(io::Error),
 }
 
 impl NodeAuthError {
-    /// The reason in a word, for whoever counts.
+    /// Returns the reason as a metric label value.
     pub fn kind(&self) -> &'static str {
         match self {
             NodeAuthError::Disconnected => "silent",
@@ -72,7 +74,7 @@ impl fmt::Display for NodeAuthError {
     }
 }
 
-/// The way into one listener for nodes.
+/// The authenticator for one listener that only nodes may use.
 #[derive(Debug)]
 pub struct NodeAuthenticator {
     security: Option<NodeSecurity>,
@@ -80,7 +82,7 @@ pub struct NodeAuthenticator {
 }
 
 impl NodeAuthenticator {
-    /// Where nodes come in, protected as `nodes` say.
+    /// Creates an authenticator. `None` means plaintext without authentication.
     pub fn new(security: Option<NodeSecurity>) -> NodeAuthenticator {
         NodeAuthenticator {
             security,
@@ -88,7 +90,7 @@ impl NodeAuthenticator {
         }
     }
 
-    /// Lets somebody in who has connected from `address`.
+    /// Authenticates a connection from `address`.
     ///
     /// # Errors
     /// [`NodeAuthError`].
@@ -117,7 +119,7 @@ impl NodeAuthenticator {
             let authenticated;
             (stream, authenticated) = self.sasl_handshake(stream, security, server).await?;
             session_lifetime = authenticated.session_lifetime;
-            // What a certificate says counts no more.
+            // The SASL principal replaces the certificate's identity.
             peer = Peer {
                 principal: authenticated.principal,
                 node: None,
@@ -130,7 +132,7 @@ impl NodeAuthenticator {
         Ok(InboundConnection::new(stream, caller, session_lifetime))
     }
 
-    /// Has somebody show by TLS who he is, or at least that he may be spoken to.
+    /// Runs the TLS handshake. It also authenticates the peer, unless SASL follows.
     async fn tls_handshake(
         &self,
         stream: TcpStream,
@@ -170,7 +172,7 @@ impl NodeAuthenticator {
         }
     }
 
-    /// Waits for the first byte of somebody who must speak plain text, and leaves it in the connection.
+    /// Waits for the first byte without consuming it, and rejects a TLS handshake.
     async fn expect_plaintext(&self, stream: TcpStream) -> Result<TcpStream, NodeAuthError> {
         let first = self.handshakes.run(peek_first_byte(&stream)).await;
         match first.flatten() {
@@ -184,14 +186,14 @@ impl NodeAuthenticator {
     }
 }
 
-/// Tells whoever speaks TLS where plain text is spoken, and closes the connection.
+/// Sends a TLS alert to a TLS client on a plaintext listener, and closes the connection.
 pub async fn reject_tls(mut stream: TcpStream) {
-    // He may have gone.
+    // The peer may have disconnected.
     let _ = stream.write_all(&TLS_PROTOCOL_ALERT).await;
     close_gracefully(stream).await;
 }
 
-/// Whoever is gone is no cause for alarm: probes and other nodes look whether somebody listens.
+/// A disconnect is not a handshake failure: probes and other nodes connect just to check the port.
 fn handshake_error(error: io::Error) -> NodeAuthError {
     match error.kind() {
         io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => NodeAuthError::Disconnected,

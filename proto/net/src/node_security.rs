@@ -1,4 +1,4 @@
-//! Nodes among themselves, by TLS, by logins, or by both: at the other end there must be one.
+//! Security between nodes, with TLS, SASL or both. The peer must be a node.
 
 use std::io;
 use std::slice;
@@ -14,28 +14,28 @@ use tokio::net::TcpStream;
 use crate::sasl_frames::authenticate_client;
 use crate::stream::Stream;
 
-/// How a node speaks to other nodes where that is protected, and whom it takes for one.
+/// The TLS and SASL settings for connections between nodes, and the principals that count as nodes.
 #[derive(Debug, Clone)]
 pub struct NodeSecurity {
     tls: Option<Arc<Tls>>,
     sasl_client: Option<Arc<SaslClient>>,
-    /// Where others log in here.
+    /// Set if peers authenticate to this node with SASL.
     sasl_server: Option<Arc<SaslServer>>,
-    /// As whom this node logs in, where its configuration names him.
+    /// This node's SASL user, if its configuration names one.
     own_user: Option<Principal>,
     super_users: Arc<[Principal]>,
 }
 
 impl NodeSecurity {
-    /// By TLS alone: reads the key and the certificates.
+    /// Loads the key and the certificates for TLS without SASL.
     ///
     /// # Errors
-    /// What is wrong with them.
+    /// The stores are invalid.
     pub fn open(settings: &TlsSettings, super_users: &[Principal]) -> Result<NodeSecurity, TlsError> {
         Ok(NodeSecurity::new(Some(Tls::open(settings)?), super_users))
     }
 
-    /// With what was opened before; without TLS it is for logins in plain text.
+    /// Creates the settings from already loaded TLS stores. `None` is for SASL over plaintext.
     pub fn new(tls: Option<Arc<Tls>>, super_users: &[Principal]) -> NodeSecurity {
         NodeSecurity {
             tls,
@@ -46,7 +46,7 @@ impl NodeSecurity {
         }
     }
 
-    /// This node logs in there. What a certificate says of who somebody is counts no more.
+    /// Makes this node authenticate with SASL. Certificates then no longer determine the principal.
     #[must_use]
     pub fn with_sasl_client(self, settings: &SaslClientSettings, fetch: &FetchFn) -> NodeSecurity {
         let own_user = match &settings.credentials {
@@ -60,7 +60,7 @@ impl NodeSecurity {
         }
     }
 
-    /// Others log in here.
+    /// Requires peers to authenticate with SASL.
     #[must_use]
     pub fn with_sasl_server(self, server: Arc<SaslServer>) -> NodeSecurity {
         NodeSecurity {
@@ -69,30 +69,31 @@ impl NodeSecurity {
         }
     }
 
-    /// Keys and certificates, where TLS is spoken.
+    /// Returns the TLS configuration, if TLS is used.
     pub fn tls(&self) -> Option<&Arc<Tls>> {
         self.tls.as_ref()
     }
 
-    /// How this node logs in, where it must. [`Self::connect_tls`] leaves that to others: each protocol has a way of its own.
+    /// Returns the SASL client, if SASL is used. [`Self::connect_tls`] does not run it, because each protocol frames
+    /// SASL differently.
     pub fn sasl_client(&self) -> Option<&Arc<SaslClient>> {
         self.sasl_client.as_ref()
     }
 
-    /// Where others log in, where they must.
+    /// Returns the SASL server, if peers must authenticate with SASL.
     pub(crate) fn sasl_server(&self) -> Option<&Arc<SaslServer>> {
         self.sasl_server.as_ref()
     }
 
-    /// Whether somebody may be a node: as one of `super.users`, or with the same name as this node.
+    /// Checks that a peer is a node: its principal is in `super.users` or equals this node's.
     ///
     /// # Errors
-    /// Why not, with what to do if he should be.
+    /// A message with the reason and the fix.
     pub fn authorize_peer(&self, peer: &Peer) -> Result<(), String> {
         self.authorize_principal(&peer.principal)
     }
 
-    /// The same of who has logged in.
+    /// Like [`Self::authorize_peer`], for a principal.
     pub(crate) fn authorize_principal(&self, principal: &Principal) -> Result<(), String> {
         let is_node =
             self.super_users.contains(principal) || self.own_principal().as_ref() == Some(principal);
@@ -111,11 +112,11 @@ impl NodeSecurity {
         }
     }
 
-    /// Has a node show who it is by TLS, on a connection that came in. Whoever is none is told so in the handshake, and `refusal`
-    /// then has why. Where he logs in after it, he need not show anything yet.
+    /// Runs the server side of the TLS handshake. A peer that is not a node gets an alert, and the reason is stored in
+    /// `refusal`. If SASL follows, the certificate need not be a node's.
     ///
     /// # Errors
-    /// Why it is refused.
+    /// The handshake failed.
     pub(crate) async fn accept(
         &self,
         stream: TcpStream,
@@ -132,7 +133,7 @@ impl NodeSecurity {
             match peer.and_then(|peer| security.authorize_peer(&peer)) {
                 Ok(()) => true,
                 Err(reason) => {
-                    // It is judged once.
+                    // The check runs once per handshake.
                     let _ = refusal.set(reason);
                     false
                 }
@@ -144,11 +145,11 @@ impl NodeSecurity {
         Stream::accept_with(stream, config, tls).await
     }
 
-    /// Protects a connection that went out to a node, where TLS is spoken. Its certificate must be that of a node, unless this end
-    /// logs in there.
+    /// Runs the client side of the TLS handshake, if TLS is used. The peer's certificate must be a node's, unless this
+    /// node authenticates with SASL.
     ///
     /// # Errors
-    /// Why the other end is not trusted, or does not trust this one.
+    /// The peer is not trusted, or does not trust this node.
     pub async fn connect_tls(&self, stream: TcpStream, host: &str) -> io::Result<(Stream, Peer)> {
         let Some(tls) = &self.tls else {
             return Ok((Stream::Plain(stream), Peer::anonymous()));
@@ -162,10 +163,10 @@ impl NodeSecurity {
         Ok((stream, peer))
     }
 
-    /// Protects a connection to a listener for gRPC, and logs in there where it must.
+    /// Secures a connection to a gRPC listener with TLS and SASL, as configured.
     ///
     /// # Errors
-    /// As [`Self::connect_tls`]; why the login is refused.
+    /// As [`Self::connect_tls`], or SASL authentication failed.
     pub async fn handshake(&self, stream: TcpStream, host: &str) -> io::Result<Stream> {
         let (mut stream, _) = self.connect_tls(stream, host).await?;
         if let Some(sasl_client) = &self.sasl_client {

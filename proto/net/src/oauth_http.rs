@@ -1,6 +1,6 @@
-//! Fetches keys and tokens for logins: from files, by HTTP and by HTTPS.
+//! Fetches the JWKS and OAuth tokens from files, over HTTP and over HTTPS.
 //!
-//! What must never be in it: a second try, or what is done with what came.
+//! Must not: retry, or interpret the fetched data.
 
 use std::io;
 use std::path::PathBuf;
@@ -19,14 +19,14 @@ use tokio::task::spawn_blocking;
 
 use crate::http::{self, with_timeout};
 
-/// So long may it take until all has come.
+/// The timeout for a complete fetch.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
-/// Real sets of keys have a few thousand bytes.
+/// A real JWKS has a few thousand bytes.
 const MAX_BODY_BYTES: usize = 1024 * 1024;
-/// So much of what comes with a refusal is told.
+/// The number of characters of an error response that are included in the message.
 const MAX_ERROR_CHARS: usize = 200;
 
-/// Fetches whatever is wanted.
+/// Returns the fetch function for `file:`, `http:` and `https:` URLs.
 pub fn fetcher() -> FetchFn {
     Arc::new(|target| fetch(target, FETCH_TIMEOUT).boxed())
 }
@@ -38,7 +38,7 @@ async fn fetch(target: FetchTarget, timeout: Duration) -> FetchResult {
     }
 }
 
-/// `file:/path`, `file:///path`, or with `localhost` between the slashes.
+/// Accepts `file:/path`, `file:///path` and `file://localhost/path`.
 async fn fetch_file(path: &str) -> FetchResult {
     let path = path.strip_prefix("//localhost").unwrap_or(path);
     let path = path.strip_prefix("//").unwrap_or(path);
@@ -69,7 +69,7 @@ async fn fetch_http(target: &FetchTarget, timeout: Duration) -> FetchResult {
         return Err("a user name or password in the URL is not supported".to_owned());
     }
     let port = authority.port_u16().unwrap_or(if is_secure { 443 } else { 80 });
-    // An IPv6 address stands in brackets there.
+    // A URL has brackets around an IPv6 address.
     let host = authority.host().trim_start_matches('[').trim_end_matches(']');
     let tls = match is_secure {
         false => None,
@@ -81,7 +81,7 @@ async fn fetch_http(target: &FetchTarget, timeout: Duration) -> FetchResult {
 
 async fn load_tls(settings: Option<TlsSettings>) -> Result<Arc<Tls>, String> {
     let settings = settings.ok_or("no TLS settings are configured for this https: URL")?;
-    // Files are read.
+    // Opening the stores reads files, which blocks.
     let loaded = spawn_blocking(move || Tls::open(&settings)).await;
     let loaded = loaded.map_err(|error| error.to_string())?;
     loaded.map_err(|error| error.to_string())
@@ -149,7 +149,7 @@ mod tests {
         }
     }
 
-    /// Asks somebody who answers always the same; gives what was asked, and what came of it.
+    /// Fetches from a stub server with a fixed response. Returns the request that it received, and the result.
     async fn fetch_from_stub(mut target: FetchTarget, response: &[u8]) -> (String, FetchResult) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -159,7 +159,7 @@ mod tests {
             let mut request = vec![0; 4096];
             let count = stream.read(&mut request).await.unwrap();
             request.truncate(count);
-            // Whoever has heard enough does not wait for the rest.
+            // The client may close the connection before it has read everything.
             let _ = stream.write_all(response).await;
             String::from_utf8(request)
                 .unwrap()
@@ -260,7 +260,7 @@ mod tests {
 
     #[tokio::test]
     async fn files_are_read() {
-        // Cargo runs tests where the package is.
+        // Cargo runs tests in the package directory.
         let here = std::env::current_dir().unwrap().join("Cargo.toml");
         let name = here.to_str().unwrap().replace("Cargo", "%43argo");
         for scheme in ["file:", "file://", "file://localhost"] {

@@ -1,6 +1,6 @@
-//! Where those wait who have connected and not shown yet who they are: by TLS, or by a login.
+//! Limits for connections that have not yet completed their TLS or SASL handshake.
 //!
-//! They cost next to nothing: a few KiB each, a time limit, and a bound on their number.
+//! Each costs a few KiB and has a timeout, and their number is bounded.
 
 use std::collections::VecDeque;
 use std::io;
@@ -13,30 +13,30 @@ use tokio::sync::oneshot;
 
 use crate::stream::Stream;
 
-/// How long a handshake may take; that of a busy client on a bad line takes a second or two.
+/// The handshake timeout. A busy client on a poor network needs a second or two.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How many may wait. A newcomer takes the place of whoever waits longest: those who connect and say nothing keep nobody out.
+/// The maximum number of pending handshakes. A new one evicts the oldest, so idle connections cannot lock others out.
 const MAX_PENDING: usize = 1024;
-/// The first byte of every connection by TLS.
+/// The first byte of every TLS connection.
 pub(crate) const TLS_HANDSHAKE_BYTE: u8 = 0x16;
 
-/// Why somebody was not let in.
+/// The reason why a TLS connection was not accepted.
 #[derive(Debug)]
 pub enum TlsAcceptError {
-    /// He does not speak TLS. The connection is untouched: the words that he began with are still in it.
+    /// The peer does not use TLS. No bytes have been consumed from the stream.
     PlainText(TcpStream),
-    /// The handshake failed, or took too long; `tls::reason` says it in words.
+    /// The handshake failed or timed out. `tls::describe_error` gives a readable message.
     Failed(io::Error),
 }
 
-/// Those who wait at one listener.
+/// The pending handshakes of one listener.
 #[derive(Debug, Default)]
 pub struct PendingHandshakes {
     pending: Mutex<VecDeque<oneshot::Sender<()>>>,
 }
 
 impl PendingHandshakes {
-    /// Has somebody who has connected show who he is.
+    /// Runs the server side of a TLS handshake.
     ///
     /// # Errors
     /// [`TlsAcceptError`].
@@ -49,7 +49,7 @@ impl PendingHandshakes {
             .await
     }
 
-    /// The same with a handshake of one's own.
+    /// Like [`Self::accept_tls`], with a custom handshake.
     pub(crate) async fn accept_tls_with<F>(
         &self,
         stream: TcpStream,
@@ -70,7 +70,7 @@ impl PendingHandshakes {
             .unwrap_or_else(|timed_out| Err(TlsAcceptError::Failed(timed_out)))
     }
 
-    /// Waits for somebody as long as he may take, and as there is room.
+    /// Runs a handshake until it completes, times out or is evicted.
     ///
     /// # Errors
     /// `TimedOut`.
@@ -92,14 +92,14 @@ impl PendingHandshakes {
             pending.retain(|item| !item.is_closed());
         }
         if MAX_PENDING <= pending.len() {
-            // Dropped: whoever waits for it is told.
+            // Dropping the sender evicts the oldest handshake.
             pending.pop_front();
         }
         pending.push_back(slot);
     }
 }
 
-/// What a connection begins with, left in it; `None` where it ended before.
+/// Returns the first byte without consuming it, or `None` at end of stream.
 pub(crate) async fn peek_first_byte(stream: &TcpStream) -> io::Result<Option<u8>> {
     let mut first = [0];
     let count = stream.peek(&mut first).await?;

@@ -1,8 +1,10 @@
-//! Names to addresses, by the system's resolver. It may take many seconds over a name and cannot be interrupted, while a dial
-//! waits for less than one and comes again at once.
+//! Host name resolution with the system resolver. A lookup may take many seconds and cannot be cancelled, while a
+//! connection attempt times out in under a second and is retried immediately.
 //!
-//! So questions have threads of their own, which hold up neither files nor the end of the process; only a few are open for one
-//! name; and whoever waits takes the first answer, also one to a dial that has given up. Must not remember an answer.
+//! So lookups run on their own threads, which block neither file I/O nor process exit. Only a few are in flight per
+//! name, and a waiter takes the first result, even from a lookup whose caller has timed out.
+//!
+//! Must not: cache results.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,20 +14,20 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::broadcast;
 
-/// Questions that may be open for one name. More than one, for a question may have been lost.
+/// The maximum number of lookups in flight per name. It is more than one, because a query may be lost.
 const MAX_IN_FLIGHT: usize = 4;
 
 type HostPort = (String, u16);
 type LookupResult = Result<Vec<SocketAddr>, (io::ErrorKind, String)>;
 
-/// How many questions are open for each name, and where their answers go.
+/// For each name, the number of lookups in flight and the channel for their results.
 static IN_FLIGHT: Mutex<BTreeMap<HostPort, (usize, broadcast::Sender<LookupResult>)>> =
     Mutex::new(BTreeMap::new());
 
-/// The addresses that a host has now.
+/// Resolves a host to its current addresses.
 ///
 /// # Errors
-/// The resolver's; `TimedOut` when it says nothing within `patience`.
+/// A resolver error, or `TimedOut` if there is no result within `timeout`.
 pub async fn resolve(host: &str, port: u16, timeout: Duration) -> io::Result<Vec<SocketAddr>> {
     if let Ok(address) = host.parse::<IpAddr>() {
         return Ok(vec![SocketAddr::new(address, port)]);
@@ -37,7 +39,7 @@ pub async fn resolve(host: &str, port: u16, timeout: Duration) -> io::Result<Vec
     let first = async {
         loop {
             match results.recv().await {
-                // There is a newer one.
+                // A newer result is available.
                 Err(broadcast::error::RecvError::Lagged(_)) => {}
                 result => return result.map_err(io::Error::other),
             }
@@ -47,7 +49,7 @@ pub async fn resolve(host: &str, port: u16, timeout: Duration) -> io::Result<Vec
     result.map_err(|(kind, reason)| io::Error::new(kind, reason))
 }
 
-/// Asks, unless enough others have; gives the answers from now on.
+/// Starts a lookup unless enough are in flight, and subscribes to the results.
 fn start_lookup(
     name: HostPort,
     resolver: impl FnOnce(&HostPort) -> io::Result<Vec<SocketAddr>> + Send + 'static,
@@ -69,7 +71,7 @@ fn finish_lookup(name: &HostPort, result: io::Result<Vec<SocketAddr>>) {
     let Some((count, results)) = in_flight.get_mut(name) else {
         return;
     };
-    // All may have given up.
+    // All waiters may have timed out.
     let _ = results.send(result.map_err(|error| (error.kind(), error.to_string())));
     *count -= 1;
     if *count == 0 {

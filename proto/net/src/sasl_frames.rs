@@ -1,7 +1,10 @@
-//! Nodes that log in by SASL before the first word of gRPC, in frames of our own: four bytes of length, then what they count.
+//! SASL authentication between nodes, before gRPC starts. It uses Millrace's own framing: a four-byte length, then the
+//! payload.
 //!
-//! Whoever dials sends the name of a mechanism and then a token; whoever was dialled answers each token with a byte that says how
-//! it stands, and what belongs to it. Must not: know a mechanism, or what comes after.
+//! The client sends a mechanism name and then a token. The server responds to each token with a status byte and a
+//! payload.
+//!
+//! Must not: know any mechanism, or the protocol that follows.
 
 use std::fmt;
 use std::io;
@@ -13,34 +16,34 @@ use metadata::principal::Principal;
 use sasl::{AuthenticatedUser, Refusal, SaslClient, SaslServer, SaslStep, ServerExchange};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
-/// What begins an answer.
+/// The status byte that starts a response.
 const STATUS_CONTINUE: u8 = 0;
 const STATUS_OK: u8 = 1;
 const STATUS_FAILED: u8 = 2;
 
-/// No mechanism has a name as long as this, and no answer is as long as that.
+/// Upper bounds for the length of a mechanism name and of a response.
 const MAX_MECHANISM_BYTES: u32 = 64;
 const MAX_RESPONSE_BYTES: u32 = 64 * 1024;
-/// With this, gRPC begins where nobody logs in.
+/// The first bytes of a gRPC client that skips SASL.
 const HTTP2_PREFACE: u32 = u32::from_be_bytes(*b"PRI ");
 
-/// Why somebody who should log in does not come in.
+/// The reason why SASL authentication of a peer failed.
 #[derive(Debug)]
 pub enum SaslAuthError {
-    /// He speaks gRPC at once.
+    /// The peer started gRPC without SASL.
     NotAttempted,
-    /// He wants to log in by a mechanism that is not enabled, and has been told so.
+    /// The peer chose a mechanism that is not enabled. It was sent the error.
     UnsupportedMechanism(String),
-    /// He was refused, and has been told so.
+    /// The peer's credentials were rejected. It was sent the error.
     Rejected(String),
-    /// He logged in, may not come in, and has been told so.
+    /// The peer authenticated, but is not a node. It was sent the error.
     UnknownNode(String),
     /// The connection failed.
     Io(io::Error),
 }
 
 impl SaslAuthError {
-    /// The reason in a word, for whoever counts.
+    /// Returns the reason as a metric label value.
     pub(crate) fn kind(&self) -> &'static str {
         match self {
             SaslAuthError::NotAttempted => "no_login",
@@ -73,19 +76,18 @@ impl From<io::Error> for SaslAuthError {
     }
 }
 
-/// Somebody who has logged in.
+/// A peer that has authenticated with SASL.
 #[derive(Debug)]
 pub struct AuthenticatedPeer {
-    /// Who he is.
     pub principal: Principal,
-    /// For how long, if not for as long as the connection.
+    /// `None` if the session lasts as long as the connection.
     pub session_lifetime: Option<Duration>,
 }
 
-/// Logs in at whoever was dialled.
+/// Runs the client side of the SASL exchange.
 ///
 /// # Errors
-/// `PermissionDenied` with the reason in words when he refuses, or is not who he should be.
+/// `PermissionDenied` with a readable reason if the server rejects the client or fails to prove its own identity.
 pub async fn authenticate_client(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     sasl_client: &SaslClient,
@@ -103,7 +105,7 @@ pub async fn authenticate_client(
         let next = match response.split_first() {
             Some((&STATUS_CONTINUE, challenge)) => exchange.evaluate_challenge(challenge).map_err(denied)?,
             Some((&STATUS_OK, last)) => {
-                // Only now is it known that he is who he should be.
+                // The final message proves the server's identity.
                 return match exchange.evaluate_challenge(last).map_err(denied)? {
                     None => Ok(()),
                     Some(_) => Err(denied("the peer ended the SASL exchange too early")),
@@ -122,7 +124,7 @@ pub async fn authenticate_client(
     }
 }
 
-/// A server of gRPC that knows of no logins says something else, or hangs up.
+/// A gRPC server without SASL sends something else, or closes the connection.
 fn map_read_error(error: io::Error) -> io::Error {
     match error.kind() == io::ErrorKind::UnexpectedEof || oversized_length(&error).is_some() {
         true => denied(
@@ -133,7 +135,8 @@ fn map_read_error(error: io::Error) -> io::Error {
     }
 }
 
-/// Has somebody log in who has dialled; `judge` says whether he may come in. Whoever is refused is told so, late.
+/// Runs the server side of the SASL exchange; `authorize` decides whether the principal may connect. A failure is sent
+/// after the configured delay.
 ///
 /// # Errors
 /// [`SaslAuthError`].
@@ -168,7 +171,7 @@ pub async fn authenticate_server(
         },
     };
     tokio::time::sleep(server.settings().failure_delay).await;
-    // He may have gone.
+    // The peer may have disconnected.
     let _ = write_response(stream, STATUS_FAILED, message.as_bytes()).await;
     Err(reason)
 }
@@ -191,7 +194,7 @@ fn failure_log_message(refusal: &Refusal) -> String {
     }
 }
 
-/// Hears all tokens; gives who he is, with the last word to him.
+/// Processes all tokens, and returns the final server message with the authenticated peer.
 async fn run_exchange(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     server: &SaslServer,
@@ -249,7 +252,7 @@ fn encode_frame(payload: &[u8]) -> Vec<u8> {
     [&length.to_be_bytes()[..], payload].concat()
 }
 
-/// The next frame. What it says of its length is believed only as far as bytes come.
+/// Reads the next frame. Memory grows with the bytes that arrive, not with the declared length.
 async fn read_frame(stream: &mut (impl AsyncRead + Unpin), max_bytes: u32) -> io::Result<Vec<u8>> {
     let length = stream.read_u32().await?;
     if max_bytes < length {
@@ -274,7 +277,7 @@ impl fmt::Display for FrameTooLong {
 
 impl std::error::Error for FrameTooLong {}
 
-/// The length that a frame would have had.
+/// Returns the declared length if the error is an oversized frame.
 fn oversized_length(error: &io::Error) -> Option<u32> {
     let inner = error.get_ref()?.downcast_ref::<FrameTooLong>()?;
     Some(inner.0)

@@ -1,4 +1,4 @@
-//! A connection, plain or by TLS.
+//! A plaintext or TLS connection.
 
 use std::io;
 use std::pin::Pin;
@@ -14,29 +14,27 @@ use rustls::pki_types::ServerName;
 use rustls::{Connection, ServerConfig};
 use tls::{Peer, Tls};
 
-/// How long the last word may take to reach the other end.
+/// The time allowed for a final message to reach the peer.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A connection.
+/// A TCP connection, with or without TLS.
 #[derive(Debug)]
 pub enum Stream {
-    /// In plain text.
     Plain(TcpStream),
-    /// By TLS.
     Tls(Box<TlsStream<TcpStream>>),
 }
 
 impl Stream {
-    /// Has the other end show who it is, on a connection that came in.
+    /// Runs the server side of the TLS handshake, and returns the peer's identity.
     ///
     /// # Errors
-    /// Why it is refused.
+    /// The handshake failed.
     pub async fn accept(stream: TcpStream, tls: &Tls) -> io::Result<(Stream, Peer)> {
         let config = tls.server().ok_or(io::ErrorKind::Unsupported)?;
         Stream::accept_with(stream, config, tls).await
     }
 
-    /// The same by a configuration that `tls` gave.
+    /// Like [`Self::accept`], with a server configuration obtained from `tls`.
     pub(crate) async fn accept_with(
         stream: TcpStream,
         config: Arc<ServerConfig>,
@@ -56,12 +54,12 @@ impl Stream {
         Ok((Stream::Tls(Box::new(stream.into())), peer))
     }
 
-    /// Protects a connection that went out to `host`.
+    /// Runs the client side of the TLS handshake with `host`.
     ///
     /// # Errors
-    /// Why the other end is not trusted, or does not trust this one.
+    /// The peer is not trusted, or does not trust this side.
     pub async fn connect_tls(stream: TcpStream, host: &str, tls: &Tls) -> io::Result<(Stream, Peer)> {
-        // No certificate names the interface by which an address is reached (`fe80::1%eth0`).
+        // A certificate never includes an IPv6 zone (`fe80::1%eth0`).
         let host = host.split('%').next().unwrap_or(host);
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
         let stream = TlsConnector::from(tls.client()).connect(name, stream).await?;
@@ -71,7 +69,7 @@ impl Stream {
         Ok((Stream::Tls(Box::new(stream.into())), peer))
     }
 
-    /// The socket below.
+    /// Returns the underlying socket.
     pub fn socket(&self) -> &TcpStream {
         match self {
             Stream::Plain(stream) => stream,
@@ -80,19 +78,20 @@ impl Stream {
     }
 }
 
-/// Closes a connection whose last word the other end must hear: were anything of it left unread here, the system would take that
-/// word back.
+/// Closes a connection so that the peer receives the last message. Closing with unread input would reset the connection
+/// and could discard that message.
 pub(crate) async fn close_gracefully(mut stream: impl AsyncRead + AsyncWrite + Unpin) {
     let drain = async {
         stream.shutdown().await?;
         while stream.read(&mut [0; 1024]).await? != 0 {}
         io::Result::Ok(())
     };
-    // Whoever does not close his end, or has gone, is not waited for.
+    // Do not wait long for a peer that has gone or does not close its side.
     let _ = tokio::time::timeout(LINGER_TIMEOUT, drain).await;
 }
 
-/// With TLS 1.3 whoever connects hears only now that he was refused. Those who pass an error on keep nothing of it but its words.
+/// With TLS 1.3, a client learns of a rejection only on its first read. Callers keep only an error's text, so it must
+/// be readable.
 fn describe_tls_error(error: io::Error) -> io::Error {
     match error.kind() {
         io::ErrorKind::InvalidData => io::Error::new(error.kind(), tls::describe_error(&error)),
@@ -101,7 +100,7 @@ fn describe_tls_error(error: io::Error) -> io::Error {
 }
 
 impl Stream {
-    /// The socket, and what protects it: for whoever reads and writes in his own way.
+    /// Returns the socket and the TLS session, for callers that do their own I/O.
     pub fn into_parts(self) -> (TcpStream, Option<Connection>) {
         match self {
             Stream::Plain(stream) => (stream, None),

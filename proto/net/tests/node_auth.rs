@@ -1,4 +1,4 @@
-//! Who comes in where only nodes may, and what the others hear.
+//! Tests for TLS authentication on node listeners, and for the errors that rejected peers get.
 
 use std::io;
 use std::time::Duration;
@@ -23,7 +23,7 @@ impl TestCa {
         TestCa(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
     }
 
-    /// Somebody called `CN=name`, who takes `CN=node` and `CN=other node` for nodes.
+    /// Returns the settings of `CN=name`, which accepts `CN=node` and `CN=other node` as nodes.
     fn node_security(&self, name: &str, versions: &[TlsVersion]) -> NodeSecurity {
         let mut params = CertificateParams::new(vec!["127.0.0.1".into()]).unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
@@ -52,7 +52,7 @@ impl TestCa {
     }
 }
 
-/// What the gate says to the one who connects, beside what `client` makes of it.
+/// Connects `client` to the authenticator, and returns the results of both sides.
 async fn run_handshake<T>(
     authenticator: NodeAuthenticator,
     client: impl AsyncFnOnce(TcpStream) -> T,
@@ -69,14 +69,14 @@ async fn run_handshake<T>(
         .expect("both come to an end")
 }
 
-/// Speaks as a node, and waits for a word.
+/// Connects like a node, and waits for the first byte of a response.
 async fn connect_and_read(security: &NodeSecurity, stream: TcpStream) -> io::Result<usize> {
     let (mut stream, _) = security.connect_tls(stream, "127.0.0.1").await?;
     stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await?;
     stream.read(&mut [0; 1]).await
 }
 
-/// Whether somebody was sent this fatal alert.
+/// Returns true if the read failed with this fatal alert.
 fn received_alert(received: &io::Result<usize>, alert: AlertDescription) -> bool {
     let message = io::Error::new(io::ErrorKind::InvalidData, rustls::Error::AlertReceived(alert));
     received
@@ -101,7 +101,7 @@ async fn node_is_accepted_with_its_principal() {
     }
 }
 
-/// It looked to him as if the network failed, and he tried again for ever.
+/// Without the alert, the client would see a network failure and retry forever.
 #[tokio::test]
 async fn client_certificate_from_the_same_ca_gets_access_denied() {
     let authority = TestCa::new();

@@ -1,4 +1,4 @@
-//! Who logs in where only nodes may, and what the others hear.
+//! Tests for SASL authentication on node listeners, and for the errors that rejected peers get.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 const SCRAM: SaslMechanism = SaslMechanism::Scram(ScramMechanism::Sha256);
 
-/// Everybody's password is `secret`.
+/// A provider in which every user has the password `secret`.
 struct AnyUserCredentials;
 
 impl CredentialProvider for AnyUserCredentials {
@@ -30,12 +30,12 @@ fn fetch() -> FetchFn {
     Arc::new(|_| Box::pin(async { Err("nothing is fetched".to_owned()) }))
 }
 
-/// Where `node` and whoever logs in as `own` are nodes.
+/// Returns an authenticator that accepts the users `node` and `own` as nodes.
 fn authenticator() -> NodeAuthenticator {
     authenticator_with_sessions(BTreeMap::new())
 }
 
-/// The same where logins last so long.
+/// Like `authenticator`, with these session lifetimes.
 fn authenticator_with_sessions(sessions: BTreeMap<SaslMechanism, Duration>) -> NodeAuthenticator {
     let password = || Secret::new("secret");
     let users = ["node", "own", "shop"].map(|name| (name.to_owned(), password()));
@@ -64,7 +64,7 @@ fn caller(user: &str, password: &str, mechanism: SaslMechanism) -> NodeSecurity 
     NodeSecurity::new(None, &[Principal::user("node")]).with_sasl_client(&sasl_client, &fetch())
 }
 
-/// What the gate says to the one who connects, beside what `client` makes of it.
+/// Connects `client` to the authenticator, and returns the results of both sides.
 async fn run_handshake<T>(
     authenticator: NodeAuthenticator,
     client: impl AsyncFnOnce(TcpStream) -> T,
@@ -184,7 +184,7 @@ async fn sasl_mismatch_is_reported_in_both_directions() {
     let message = admitted.unwrap_err().to_string();
     assert!(message.contains("the peer did not authenticate"), "{message}");
 
-    // What a server of gRPC begins with, and then it leaves.
+    // Send the first bytes of a gRPC server, then close.
     let node = caller("node", "secret", SaslMechanism::Plain);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
@@ -205,7 +205,7 @@ async fn sasl_mismatch_is_reported_in_both_directions() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// Whatever it is, it ends, and nobody comes in by it.
+    /// Any input ends the exchange, and none authenticates.
     #[test]
     fn random_bytes_never_authenticate(
         name in prop::sample::select(vec![&b"PLAIN"[..], b"SCRAM-SHA-256", b"x"]),
@@ -218,7 +218,7 @@ proptest! {
         output.extend(&rest);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let (admitted, ()) = runtime.block_on(run_handshake(authenticator(), async |mut stream: TcpStream| {
-            // He may be refused before he has said everything.
+            // The server may reject the client before it has sent everything.
             let _ = stream.write_all(&output).await;
         }));
         prop_assert!(admitted.is_err());

@@ -1,6 +1,8 @@
-//! Connections as they are accepted, while descriptors last.
+//! An accept loop that survives running out of file descriptors.
 //!
-//! What runs out is not broken: accepting goes on, and the operator is told once. Must not: read a byte of a connection.
+//! Exhaustion is not fatal: accepting continues, with a rate-limited warning.
+//!
+//! Must not: read from a connection.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -11,12 +13,12 @@ use net::Listener;
 use tokio::net::TcpStream;
 use tracing::warn;
 
-/// How long accepting pauses when the system gives no connection.
+/// The pause after a failed accept.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
-/// How often the same is told.
+/// The minimum time between warnings.
 const WARN_INTERVAL: Duration = Duration::from_secs(600);
 
-/// Where connections come in.
+/// The accept loop of one listener.
 #[derive(Debug)]
 pub struct Acceptor {
     listener: Listener,
@@ -26,7 +28,7 @@ pub struct Acceptor {
 }
 
 impl Acceptor {
-    /// The door at a listener; the name is for the operator.
+    /// Wraps a listener. `name` appears in log lines.
     pub fn new(name: &str, listener: Listener) -> Acceptor {
         let clock = OsClock::new();
         Acceptor {
@@ -37,8 +39,8 @@ impl Acceptor {
         }
     }
 
-    /// The next connection, and how much room it leaves. Where the reserve has begun, the caller lets in only those it
-    /// cannot do without, and says so with [`Self::warn_out_of_fds`].
+    /// Returns the next connection and the remaining file descriptor headroom. Once the reserve is reached, the caller
+    /// admits only essential connections, and calls [`Self::warn_out_of_fds`].
     pub async fn accept(&mut self) -> (TcpStream, SocketAddr, FdHeadroom) {
         loop {
             match self.listener.accept().await {
@@ -56,7 +58,7 @@ impl Acceptor {
         }
     }
 
-    /// Connections are closed for want of descriptors.
+    /// Warns, rate-limited, that connections are being closed because file descriptors ran out.
     pub fn warn_out_of_fds(&mut self) {
         if self.should_warn() {
             warn!(

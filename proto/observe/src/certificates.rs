@@ -1,4 +1,4 @@
-//! When the certificates in use end, for alarms before they do, and whether those that were to follow them are refused.
+//! Metrics for certificate expiry and for rejected certificate reloads.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use tls::Tls;
 use crate::collector::Collected;
 use crate::metrics::Metrics;
 
-/// Shows every certificate that these hold beside those that are shown already, for as long as the process lives.
+/// Adds the certificates of these TLS configurations to the metrics, for the life of the process.
 pub fn register_certificates(metrics: &Metrics, configs: Vec<Arc<Tls>>) {
     let registered = Arc::clone(&metrics.tls_configs);
     let is_first = {

@@ -1,20 +1,20 @@
-//! Numbers that are found out at the moment at which somebody looks.
+//! Metrics that are computed at scrape time.
 
 use prometheus::proto::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
 
-/// What was found out so far.
+/// The metrics collected so far in one scrape.
 #[derive(Default)]
 pub struct Collected {
     families: Vec<MetricFamily>,
 }
 
 impl Collected {
-    /// A number that goes up and down.
+    /// Adds a gauge.
     pub fn gauge(&mut self, name: &str, help: &str, value: f64) {
         self.gauge_with_labels(name, help, &[], value);
     }
 
-    /// The same with labels, of whose values there must be few.
+    /// Adds a gauge with labels, which must have few distinct values.
     pub fn gauge_with_labels(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: f64) {
         let mut gauge = Gauge::default();
         gauge.set_value(value);
@@ -23,12 +23,12 @@ impl Collected {
         self.put(name, help, MetricType::GAUGE, metric);
     }
 
-    /// Something that only goes up; its name ends with `_total`.
+    /// Adds a counter. Its name must end with `_total`.
     pub fn counter_with_labels(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: u64) {
         self.put_counter(name, help, labels, value as f64);
     }
 
-    /// Seconds that only become more; its name ends with `_seconds_total`.
+    /// Adds a counter of seconds. Its name must end with `_seconds_total`.
     pub fn seconds_total(&mut self, name: &str, help: &str, seconds: f64) {
         self.put_counter(name, help, &[], seconds);
     }
@@ -42,7 +42,8 @@ impl Collected {
     }
 
     fn put(&mut self, name: &str, help: &str, kind: MetricType, metric: Metric) {
-        // A name stands in the text once, with all its values below it. Siblings mostly follow each other.
+        // Each name appears once, with all its samples. Samples of one name are usually consecutive, so search from the
+        // end.
         let mut latest_first = self.families.iter_mut().rev();
         if let Some(family) = latest_first.find(|family| family.name() == name) {
             family.mut_metric().push(metric);

@@ -1,5 +1,5 @@
-//! Requests for what somebody may not do: counted by what was wanted, and told when it begins and then once a minute. A client
-//! that tries again and again must not fill a disk with what is told of him.
+//! Authorization denials: counted by operation and resource type, and logged at once and then once a minute, so that a
+//! retrying client cannot fill the disk.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,24 +14,21 @@ use crate::collector::Collected;
 use crate::log_limiter::{KeyedLogLimiter, LogInterval, LogLimiter};
 use crate::metrics::Metrics;
 
-/// So much of a name is told. Only topics have names that are never longer.
+/// The maximum length of a logged resource name. Only topic names are limited to this length.
 const MAX_NAME_CHARS: usize = 249;
 
-/// What was denied to this process' clients.
+/// The counters and the rate-limited log of this process's authorization denials.
 pub struct DenialLog {
     clock: Arc<dyn Clock>,
     state: Arc<Mutex<DenialState>>,
 }
 
-/// One denial, in Kafka's words.
+/// One denial, with Kafka's names for the operation and the resource type.
 #[derive(Clone, Copy, Debug)]
 pub struct Denial<'a> {
     pub principal: &'a str,
-    /// Where he is.
     pub from: IpAddr,
-    /// What he wanted to do.
     pub operation: &'static str,
-    /// To what kind of resource.
     pub resource_type: &'static str,
     pub name: &'a str,
 }
@@ -40,7 +37,7 @@ struct DenialState {
     /// By operation and type of resource.
     counts: BTreeMap<(&'static str, &'static str), u64>,
     causes: KeyedLogLimiter<DenialKey>,
-    /// All that there was no room for.
+    /// The limiter for denials beyond the key limit of `causes`.
     overflow: LogLimiter,
 }
 
@@ -63,7 +60,7 @@ struct DenialKey {
     name: String,
 }
 
-/// How often it was, where that is to be told now.
+/// The line to log now, with the number of denials that it covers.
 #[derive(Debug, PartialEq, Eq)]
 enum LogAction {
     Single(u64),
@@ -72,7 +69,7 @@ enum LogAction {
 }
 
 impl DenialLog {
-    /// None yet. Shown as `millrace_requests_denied_total`.
+    /// Creates an empty log, and registers `millrace_requests_denied_total`.
     #[must_use]
     pub fn new(metrics: &Metrics, clock: Arc<dyn Clock>) -> DenialLog {
         let state: Arc<Mutex<DenialState>> = Arc::default();
@@ -81,7 +78,7 @@ impl DenialLog {
         DenialLog { clock, state }
     }
 
-    /// There was one.
+    /// Counts a denial, and logs it unless it is rate-limited.
     pub fn record(&self, denial: Denial<'_>) {
         let action = self.state.lock().record(denial, self.clock.now());
         let Denial {
@@ -105,7 +102,7 @@ impl DenialLog {
     }
 }
 
-/// As much of a name as is told, with nothing in it that would begin another line.
+/// Truncates a name and escapes it, so that it cannot start a new log line.
 fn truncate_name(name: &str) -> String {
     name.chars()
         .take(MAX_NAME_CHARS)

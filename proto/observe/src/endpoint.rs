@@ -1,8 +1,9 @@
 //! The HTTP endpoint: `/metrics`, `/livez`, `/servingz`, `/readyz`.
 //!
-//! It answers as long as the process runs its tasks, whatever state the node is in: a probe that asks whether a
-//! process lives must not kill one that recovers its logs. Must not be in the way of the node's own work: few
-//! connections, small requests, short times.
+//! It responds in any node state, as long as the process runs its tasks, so that a liveness probe does not kill a node
+//! that is recovering its logs.
+//!
+//! Must not: interfere with the node's work. Connections, request sizes and timeouts are all small.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -27,40 +28,40 @@ use tracing::{debug, warn};
 
 use crate::acceptor::Acceptor;
 
-/// Connections served at a time. A newcomer takes the place of the oldest: those who hold their connections and take in
-/// nothing must not keep a probe from being answered.
+/// The maximum number of connections. A new one evicts the oldest, so that clients that never read cannot block a
+/// probe.
 const MAX_CONNECTIONS: usize = 16;
-/// Answers to `/metrics` that are put together at a time.
+/// The maximum number of `/metrics` responses that are built concurrently.
 const MAX_CONCURRENT_SCRAPES: usize = 2;
-/// A connection that says nothing for so long is closed.
+/// The time after which an idle connection is closed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 const PROMETHEUS_TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 
-/// Why a node does not serve at present, for people.
+/// A human-readable reason why a node is not serving or not ready.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NotReady(pub String);
 
-/// What is asked of a process that is watched.
+/// The source of a process's metrics and probe results.
 pub trait HealthSource: Send + Sync + 'static {
-    /// Its metrics in Prometheus' text form.
+    /// Returns the metrics in Prometheus text format.
     ///
     /// # Errors
-    /// Why there are none, for people.
+    /// A human-readable reason.
     fn metrics(&self) -> Result<String, String>;
 
-    /// Whether it does what it is there for, though others may not be able to count on it yet.
+    /// Checks that the node serves requests, even if other nodes cannot rely on it yet.
     ///
     /// # Errors
-    /// Why not.
+    /// The reason why it does not.
     fn serving(&self) -> Result<(), NotReady> {
         self.ready()
     }
 
-    /// Whether it serves, and holds what the others need if the next one of its kind goes.
+    /// Checks that the node serves requests, and holds what the cluster needs if the next node of its kind stops.
     ///
     /// # Errors
-    /// Why not.
+    /// The reason why it is not ready.
     fn ready(&self) -> Result<(), NotReady>;
 }
 
@@ -68,22 +69,22 @@ pub trait HealthSource: Send + Sync + 'static {
 #[derive(Debug)]
 pub struct MetricsEndpoint(BoundSockets);
 
-/// Binds `host:port` at every address of the host; port 0 is any.
+/// Binds `host:port` on every address of the host. Port 0 picks a free port.
 ///
 /// # Errors
-/// The system's: the port is taken, the name means nothing, the address is not this machine's.
+/// The port is in use, the name does not resolve, or the address is not local.
 pub fn bind(host: &str, port: u16) -> io::Result<MetricsEndpoint> {
     net::bind(Some(host), port)?.listen_early().map(MetricsEndpoint)
 }
 
 impl MetricsEndpoint {
-    /// Where it is bound.
+    /// Returns the bound addresses.
     #[must_use]
     pub fn addresses(&self) -> &[SocketAddr] {
         self.0.addresses()
     }
 
-    /// Serves for as long as it is polled; never ends. Inside a runtime only.
+    /// Serves requests for as long as the future is polled. Must be called inside a Tokio runtime.
     pub async fn serve(self, health: Arc<dyn HealthSource>) {
         let listener = match self.0.listen() {
             Ok(listener) => listener,
@@ -96,7 +97,7 @@ impl MetricsEndpoint {
         let mut connections: VecDeque<AbortHandle> = VecDeque::new();
         let mut acceptor = Acceptor::new("metrics.listener", listener);
         loop {
-            // They are few, and are answered whatever others hold.
+            // Ignore the descriptor headroom: these connections are few, and must work when clients hold all others.
             let (stream, _, _) = acceptor.accept().await;
             connections.retain(|connection| !connection.is_finished());
             if MAX_CONNECTIONS <= connections.len()
@@ -113,7 +114,7 @@ impl MetricsEndpoint {
     }
 }
 
-/// Who answers.
+/// The state shared by request handlers.
 #[derive(Clone)]
 struct HandlerContext {
     health: Arc<dyn HealthSource>,
@@ -167,13 +168,13 @@ fn probe_response(result: Result<(), NotReady>, ok_body: &str) -> Response<Full<
     }
 }
 
-/// Gathering looks at every partition and at files of the system: not on a thread that serves sockets.
+/// Runs on a blocking thread, because a scrape visits every partition and reads system files.
 async fn scrape(context: HandlerContext) -> Result<String, String> {
     let permit = context.scrapes.acquire_owned().await;
     let permit = permit.map_err(|error| error.to_string())?;
     let health = context.health;
     let task = move || {
-        // Held to the end, also when whoever asked has gone.
+        // Hold the permit until the scrape ends, even if the client has disconnected.
         let _permit = permit;
         health.metrics()
     };

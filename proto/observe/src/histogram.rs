@@ -1,7 +1,7 @@
-//! How long something takes: counts in buckets that grow with the time, read as quantiles of the recent past.
+//! Latency histograms with exponential buckets, exported as quantiles over a recent window.
 //!
-//! Kafka shows quantiles of a sample that fades; operators chart them by `quantile`. A bucket is an eighth of its
-//! power of two wide, so a quantile is right to one part in eight, whatever the load.
+//! Kafka exports quantiles of a decaying sample, and operators chart them by `quantile`. Each bucket spans an eighth of
+//! its power of two, so a quantile is accurate to one part in eight under any load.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,21 +18,21 @@ use crate::collector::metric_with_labels;
 
 /// Buckets for each power of two.
 const SUB_BUCKETS: u64 = 8;
-/// Microseconds up to 2^27, two minutes; what is longer counts as that.
+/// Durations up to 2^27 microseconds, about two minutes. Longer ones count as that.
 const MAX_EXPONENT: u64 = 27;
 const BUCKETS: usize = (SUB_BUCKETS * (MAX_EXPONENT - 2)) as usize;
 const QUANTILES: [f64; 4] = [0.5, 0.95, 0.99, 0.999];
-/// How old the counts are at least that the quantiles start from.
+/// The minimum age of the baseline counts from which quantiles are computed.
 const WINDOW: Duration = Duration::from_secs(60);
 
-/// How long one thing takes.
+/// A histogram of the durations of one operation.
 pub struct LatencyHistogram {
     buckets: Box<[AtomicU64]>,
     sum_us: AtomicU64,
     window: Mutex<Window>,
 }
 
-/// Counts of earlier, taken when somebody looked.
+/// Earlier bucket counts, saved at scrape time.
 struct Window {
     older: Vec<u64>,
     newer: Vec<u64>,
@@ -60,14 +60,14 @@ impl Default for LatencyHistogram {
 }
 
 impl LatencyHistogram {
-    /// It took so long this time.
+    /// Records one duration.
     pub fn record(&self, elapsed: Duration) {
         let us = u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX);
         self.buckets[bucket_index(us)].fetch_add(1, Ordering::Relaxed);
         self.sum_us.fetch_add(us, Ordering::Relaxed);
     }
 
-    /// How often it was recorded.
+    /// Returns the number of recorded durations.
     pub fn count(&self) -> u64 {
         self.counts().iter().sum()
     }
@@ -95,7 +95,7 @@ impl LatencyHistogram {
 }
 
 impl Window {
-    /// What was counted since one to two windows ago, given what is counted now.
+    /// Returns the counts added in the last one to two windows, given the current totals.
     fn recent(&mut self, counts: &[u64], now: Moment) -> Vec<u64> {
         let started = *self.newer_at.get_or_insert(now);
         if WINDOW <= now.since(started) {
@@ -117,7 +117,7 @@ fn bucket_index(us: u64) -> usize {
     usize::try_from(bucket).unwrap_or(BUCKETS).min(BUCKETS - 1)
 }
 
-/// The first microsecond that is behind the bucket.
+/// Returns the exclusive upper bound of a bucket, in microseconds.
 fn bucket_upper_bound(bucket: usize) -> u64 {
     let bucket = bucket as u64;
     if bucket < SUB_BUCKETS {
@@ -127,7 +127,7 @@ fn bucket_upper_bound(bucket: usize) -> u64 {
     (SUB_BUCKETS + step + 1) << (power - 3)
 }
 
-/// The end of the bucket in which the quantile lies, in milliseconds; no number where nothing was counted.
+/// Returns the upper bound of the quantile's bucket in milliseconds, or NaN if there are no samples.
 fn quantile_ms(counts: &[u64], fraction: f64) -> f64 {
     let total: u64 = counts.iter().sum();
     let rank = (fraction * total as f64).ceil() as u64;
@@ -141,7 +141,7 @@ fn quantile_ms(counts: &[u64], fraction: f64) -> f64 {
     f64::NAN
 }
 
-/// The same thing for each value of a label.
+/// A family of histograms, one for each value of a label.
 #[derive(Clone)]
 pub struct LatencyHistogramVec {
     inner: Arc<Inner>,
@@ -180,7 +180,7 @@ impl LatencyHistogramVec {
         }
     }
 
-    /// The times of one value; whoever records keeps it.
+    /// Returns the histogram for a label value. The caller should keep it.
     pub fn with_label(&self, value: &str) -> Arc<LatencyHistogram> {
         let mut members = self.inner.members.lock();
         Arc::clone(members.entry(value.to_owned()).or_default())
@@ -245,7 +245,7 @@ mod tests {
         assert!((100.0..113.0).contains(&median(at(1))));
         assert!((100.0..113.0).contains(&median(at(61))));
 
-        // The slow one is now older than the window.
+        // The slow sample is now older than the window.
         assert!(median(at(122)).is_nan());
         histogram.record(Duration::from_millis(1));
         assert!((1.0..1.2).contains(&median(at(123))));

@@ -1,12 +1,12 @@
-//! How a process is watched: named metrics in Prometheus' text form, the HTTP endpoint for them and for probes, what is
-//! logged, the signals that people send it, the doors that stay open when descriptors run short, who is not let in at them,
-//! what is denied to whom, and when certificates end.
+//! Observability: Prometheus metrics, the HTTP endpoint for metrics and probes, logging, signal handling, accepting
+//! connections when file descriptors run out, rejected connections, authorization denials and certificate expiry.
 //!
-//! Names are Kafka's, as its operators chart them: an MBean `domain:type=T,name=N` is `domain_t_n` in lower case, with
-//! `_total` in place of `PerSec` and `_percent` in place of `Percent`. Times keep Kafka's unit, milliseconds.
+//! Metric names follow Kafka's: the MBean `domain:type=T,name=N` becomes `domain_t_n` in lower case, with `_total` for
+//! `PerSec` and `_percent` for `Percent`. Times are in milliseconds, as in Kafka.
 //!
-//! Counting is one atomic addition: no lock, nothing allocated. Everything else happens when somebody looks. Must not
-//! know what is counted, or decide whether a process is ready.
+//! Counting is one atomic addition, without locks or allocation. All other work happens at scrape time.
+//!
+//! Must not: know what is counted, or decide whether a process is ready.
 #![deny(clippy::unwrap_used)]
 
 mod acceptor;

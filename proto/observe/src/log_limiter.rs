@@ -124,7 +124,7 @@ mod tests {
         Moment::from_start(Duration::from_secs(seconds))
     }
 
-    /// A broker that could not create the offsets topic logged that ten times a second.
+    /// Without the limiter, a broker that cannot create the offsets topic would log that ten times a second.
     #[test]
     fn a_key_is_logged_at_once_and_then_once_a_minute_with_a_count() {
         let mut limiter = KeyedLogLimiter::default();

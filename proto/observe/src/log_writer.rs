@@ -1,8 +1,10 @@
-//! What a process says about itself, on its way to whoever reads it.
+//! A non-blocking writer for log output.
 //!
-//! Nobody waits for a reader, and nothing fails with one: a thread of its own writes, and until then lines are kept up to a
-//! bound. What is lost (nobody reads, the reader has gone, its disk is full) is counted, and told as soon as lines can be
-//! written again. Must not: know what a line says.
+//! A slow or failed reader never blocks the process or makes it fail: a dedicated thread writes, and lines are buffered
+//! up to a limit. Lost lines (the reader is stalled or gone, or its disk is full) are counted, and reported when
+//! writing resumes.
+//!
+//! Must not: interpret lines.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Write};
@@ -15,27 +17,30 @@ use parking_lot::{Condvar, Mutex};
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime as _, SystemTime};
 
-/// As much is kept for a reader that does not read. The oldest lines go first: the last ones say why a process ended.
+/// The buffer limit for a stalled reader. The oldest lines are dropped first, because the last ones explain why a
+/// process exited.
 const MAX_BUFFERED_BYTES: usize = 4 << 20;
-/// Lines are written together up to this size, which a pipe takes in one piece: several processes may write to one.
+/// The maximum size of one write. A pipe writes this much atomically, and several processes may share one.
 const MAX_CHUNK_BYTES: usize = 4096;
-/// How long a line is held back where another process has made its file one that does not wait.
+/// The retry delay if another process has made the file descriptor non-blocking.
 const WOULD_BLOCK_BACKOFF: Duration = Duration::from_millis(20);
-/// How long a process that ends waits for a reader that takes nothing in, and for one that does.
+/// The time that an exiting process waits for a stalled reader, and for one that makes progress.
 const STALL_TIMEOUT: Duration = Duration::from_secs(1);
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long something may take that waits for no reader.
+/// The flush timeout for callers that must not wait for the reader.
 const BRIEF_FLUSH_TIMEOUT: Duration = Duration::from_millis(100);
-/// As much of a pipe everybody may have, and what surely fits into it: the last lines, for a reader that wakes up later.
+/// The largest pipe that an unprivileged process may have, and the amount that surely fits: the last lines, for a
+/// reader that resumes later.
 const MAX_PIPE_BYTES: usize = 1 << 20;
 const MAX_TAIL_BYTES: usize = MAX_PIPE_BYTES / 2;
 
-/// Where lines go.
+/// A buffered, non-blocking destination for log lines.
 pub struct LogWriter {
     shared: Arc<Shared>,
-    /// The system may have no thread left, just when that is to be said.
+    /// False if the thread could not be spawned. Lines are then written inline, so that this failure can still be
+    /// logged.
     has_thread: bool,
-    /// Makes room for the last lines where nobody reads.
+    /// Enlarges the pipe, so that the last lines fit when the reader is stalled.
     grow_pipe: Box<dyn Fn() + Send + Sync>,
 }
 
@@ -51,36 +56,36 @@ struct LineQueue {
     pending_bytes: usize,
     lost: u64,
     is_writing: bool,
-    /// Pieces that were written or lost.
+    /// The number of chunks written or lost.
     chunks_done: u64,
 }
 
-/// The far end.
+/// The underlying output.
 struct Sink {
     out: Box<dyn Write + Send>,
-    /// It took the first part of a line only.
+    /// True if the last write ended in the middle of a line.
     has_partial_line: bool,
 }
 
-/// What is written at once.
+/// The lines of one write.
 struct Chunk {
     bytes: Vec<u8>,
     lines: u64,
 }
 
-/// Standard error, for a process that must not wait for it.
+/// Returns the non-blocking writer for standard error.
 pub fn stderr() -> &'static LogWriter {
     static STDERR: OnceLock<LogWriter> = OnceLock::new();
     STDERR.get_or_init(|| LogWriter::for_stream(io::stderr()))
 }
 
-/// Standard output, likewise.
+/// Returns the non-blocking writer for standard output.
 pub fn stdout() -> &'static LogWriter {
     static STDOUT: OnceLock<LogWriter> = OnceLock::new();
     STDOUT.get_or_init(|| LogWriter::for_stream(io::stdout()))
 }
 
-/// A standard stream without the buffer and the lock that others may hold.
+/// A standard stream that bypasses the standard library's buffer and lock, which another thread may hold.
 struct Unbuffered<F>(Arc<F>);
 
 impl<F: AsFd> Write for Unbuffered<F> {
@@ -98,7 +103,7 @@ impl LogWriter {
         let stream = Arc::new(stream);
         let mut writer = LogWriter::new(Unbuffered(Arc::clone(&stream)));
         writer.grow_pipe = Box::new(move || {
-            // It may be no pipe.
+            // The stream may not be a pipe.
             let _ = rustix::pipe::fcntl_setpipe_size(&*stream, MAX_PIPE_BYTES);
         });
         writer
@@ -128,7 +133,7 @@ impl LogWriter {
         }
     }
 
-    /// Takes in one line, or several that belong together, with the end of each.
+    /// Queues one line, or several that belong together. Each must end with a newline.
     pub fn write_line(&self, line: &[u8]) {
         let mut lines = self.shared.lines.lock();
         lines.push(line.to_vec());
@@ -139,8 +144,8 @@ impl LogWriter {
         }
     }
 
-    /// Waits until everything is written, for the end of a process. A reader that takes nothing in is not waited for: the last
-    /// lines are left in its pipe, where there is one.
+    /// Waits until all lines are written, before the process exits. It does not wait for a stalled reader: the last
+    /// lines are left in the pipe, if there is one.
     pub fn drain(&self) {
         self.drain_within(STALL_TIMEOUT, FLUSH_TIMEOUT);
         let mut lines = self.shared.lines.lock();
@@ -152,7 +157,7 @@ impl LogWriter {
         }
     }
 
-    /// As [`Self::drain`], in so short a time that one may go on afterwards.
+    /// Like [`Self::drain`], but with a timeout short enough for a process that keeps running.
     pub fn drain_briefly(&self) {
         self.drain_within(BRIEF_FLUSH_TIMEOUT, BRIEF_FLUSH_TIMEOUT);
     }
@@ -201,7 +206,7 @@ impl LineQueue {
         }
     }
 
-    /// The next lines, behind the word that others are lost.
+    /// Takes the next lines, preceded by a notice if lines were lost.
     fn take_chunk(&mut self) -> Chunk {
         let (mut bytes, mut lines) = (Vec::new(), std::mem::take(&mut self.lost));
         if 0 < lines {
@@ -219,10 +224,10 @@ impl LineQueue {
     }
 }
 
-/// As a line of the log has it.
+/// Formats the notice about lost lines like a log line.
 fn lost_lines_message(lines: u64) -> String {
     let mut message = String::new();
-    // A text takes everything in.
+    // Writing to a `String` cannot fail.
     let _ = SystemTime.format_time(&mut Writer::new(&mut message));
     message
         + &format!(
@@ -232,7 +237,7 @@ fn lost_lines_message(lines: u64) -> String {
 }
 
 impl Shared {
-    /// Waits for lines and writes some.
+    /// Waits for lines and writes one chunk.
     fn write_next(&self) {
         let mut lines = self.lines.lock();
         self.changed
@@ -243,7 +248,7 @@ impl Shared {
         let written = self.sink.lock().write(&chunk.bytes);
         let mut lines = self.lines.lock();
         if written.is_err() {
-            // Where to would that be told? With the next lines that can be written.
+            // The loss is reported with the next lines that can be written.
             lines.lost += chunk.lines;
         }
         lines.is_writing = false;
@@ -286,7 +291,7 @@ mod tests {
 
     use super::*;
 
-    /// A far end that does for each write what it is told to, and waits until it is.
+    /// A writer that blocks until the test supplies the result of each write.
     struct ScriptedWriter {
         results: Receiver<io::Result<usize>>,
         written: Sender<String>,
@@ -319,13 +324,13 @@ mod tests {
         writer.drain_within(Duration::from_secs(600), Duration::from_secs(600));
     }
 
-    /// Everything that is written until now.
+    /// Returns everything written so far.
     fn all_written(writer: &LogWriter, written: &Receiver<String>) -> String {
         drain(writer);
         written.try_iter().collect()
     }
 
-    /// Whoever logged waited for the reader, and a broker stood still.
+    /// If logging waited for the reader, a stalled reader would pause the broker.
     #[test]
     fn stalled_reader_blocks_no_writer_and_loses_only_the_oldest_lines() {
         let (writer, results, took) = scripted_writer();
@@ -356,7 +361,7 @@ mod tests {
         );
     }
 
-    /// Whoever comes back after hours still sees why the process ended.
+    /// A reader that resumes hours later still sees why the process exited.
     #[test]
     fn last_lines_are_left_in_the_pipe_of_a_stalled_reader() {
         let (mut reader, writer) = io::pipe().unwrap();
@@ -382,7 +387,7 @@ mod tests {
         assert!(message.contains(" WARN "));
     }
 
-    /// That lines were missing was told to nobody.
+    /// Lost lines must not go unreported.
     #[test]
     fn lost_lines_are_counted_and_reported_when_writing_resumes() {
         let (writer, results, written) = scripted_writer();

@@ -1,15 +1,16 @@
-//! What a process logs, as `RUST_LOG` says it.
+//! The log filter, from `RUST_LOG`.
 
 use tracing_subscriber::filter::Targets;
 
-/// The levels of `RUST_LOG`, such as `debug` or `info,broker=debug`; `default` where it is not set, empty or no such list.
+/// Returns the filter in `RUST_LOG`, such as `debug` or `info,broker=debug`. Uses `default` if the variable is unset,
+/// empty or invalid.
 pub fn log_filter(default: &str) -> Targets {
     let configured = std::env::var("RUST_LOG").unwrap_or_default();
     let default = || parse_filter(default).expect("the default log filter is valid");
     parse_filter(&configured).unwrap_or_else(default)
 }
 
-/// People write blanks behind commas, and leave one at the end.
+/// Tolerates spaces after commas, and a trailing comma.
 fn parse_filter(list: &str) -> Option<Targets> {
     let parts: Vec<&str> = list
         .split(',')

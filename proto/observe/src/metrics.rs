@@ -1,4 +1,4 @@
-//! The registry: what a process counts, by name.
+//! The metrics registry.
 
 use std::fmt;
 use std::sync::{Arc, Weak};
@@ -13,10 +13,10 @@ use crate::collector::Collected;
 use crate::endpoint::HealthSource;
 use crate::histogram::{LatencyHistogram, LatencyHistogramVec};
 
-/// Counts up. A clone counts the same.
+/// A counter. Clones share the value.
 pub type Counter = prometheus::IntCounter;
 
-/// A number that goes up and down. A clone is the same.
+/// A gauge. Clones share the value.
 pub type Gauge = prometheus::IntGauge;
 
 /// All metrics of a process.
@@ -24,14 +24,14 @@ pub type Gauge = prometheus::IntGauge;
 pub struct Metrics {
     registry: Registry,
     collectors: Arc<Mutex<Vec<CollectFn>>>,
-    /// Names, each with the one under which it was released.
+    /// Metric names, each with the alias under which it was released.
     aliases: Arc<Mutex<Vec<(String, String)>>>,
-    /// Whose certificates are shown.
+    /// The TLS configurations whose certificates are exported.
     pub(crate) tls_configs: Arc<Mutex<Vec<Arc<Tls>>>>,
     clock: Arc<dyn Clock>,
 }
 
-/// Finds numbers out when somebody looks.
+/// A function that computes metrics at scrape time.
 type CollectFn = Box<dyn Fn(&mut Collected) + Send>;
 
 impl fmt::Debug for Metrics {
@@ -41,7 +41,7 @@ impl fmt::Debug for Metrics {
 }
 
 impl Metrics {
-    /// Nothing is counted yet but what is known of every process: its memory, files, threads and processor time.
+    /// Creates a registry with only the process metrics: memory, file descriptors, threads and CPU time.
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>) -> Metrics {
         let metrics = Metrics {
@@ -55,58 +55,58 @@ impl Metrics {
         metrics
     }
 
-    /// A counter; its name ends with `_total`.
+    /// Registers a counter. Its name must end with `_total`.
     ///
     /// # Panics
-    /// If the name is taken or is no name, here and below: names are constants of the caller.
+    /// If the name is invalid or already registered, as do the methods below. Names are constants of the caller.
     pub fn counter(&self, name: &str, help: &str) -> Counter {
         self.registered(Counter::new(name, help))
     }
 
-    /// A counter that has siblings with other values of the label.
+    /// Registers a counter for one value of a label.
     pub fn counter_with_label(&self, name: &str, help: &str, label: (&str, &str)) -> Counter {
         self.registered(Counter::with_opts(
             Opts::new(name, help).const_label(label.0, label.1),
         ))
     }
 
-    /// A number that whoever changes it sets.
+    /// Registers a gauge.
     pub fn gauge(&self, name: &str, help: &str) -> Gauge {
         self.registered(Gauge::new(name, help))
     }
 
-    /// The same, with siblings that have other values of the label.
+    /// Registers a gauge for one value of a label.
     pub fn gauge_with_label(&self, name: &str, help: &str, label: (&str, &str)) -> Gauge {
         self.registered(Gauge::with_opts(
             Opts::new(name, help).const_label(label.0, label.1),
         ))
     }
 
-    /// How long something takes, in milliseconds: count, sum, and quantiles of the last one to two minutes.
+    /// Registers a latency histogram in milliseconds: count, sum, and quantiles of the last one to two minutes.
     pub fn histogram(&self, name: &str, help: &str) -> Arc<LatencyHistogram> {
         let group = self.histogram_vec(name, help, "");
         group.with_label("")
     }
 
-    /// The same for each value of a label; a value that was never asked for is not shown. With an empty name of the
-    /// label there is none.
+    /// Registers a histogram for each value of a label. Only values that were requested are exported. An empty `label`
+    /// means no label.
     pub fn histogram_vec(&self, name: &str, help: &str, label: &str) -> LatencyHistogramVec {
         let group = LatencyHistogramVec::new(name, help, label, Arc::clone(&self.clock));
         self.register(group.clone());
         group
     }
 
-    /// Numbers that are found out together, when somebody looks.
+    /// Registers a function that computes metrics at scrape time.
     pub fn register_collector(&self, collect: impl Fn(&mut Collected) + Send + 'static) {
         self.collectors.lock().push(Box::new(collect));
     }
 
-    /// Shows a metric once more, under the name that a release gave it: dashboards and alerts were written against that.
+    /// Also exports a metric under a previously released name, which dashboards and alerts depend on.
     pub fn add_alias(&self, name: &str, alias: &str) {
         self.aliases.lock().push((name.to_owned(), alias.to_owned()));
     }
 
-    /// Shows what the readiness probe is told, for as long as there is somebody to ask.
+    /// Exports the result of the readiness probe as `millrace_ready`. It is 0 once `health` is dropped.
     pub fn register_readiness(&self, health: Weak<impl HealthSource>) {
         self.register_collector(move |collected| {
             let is_ready = health.upgrade().is_some_and(|health| health.ready().is_ok());
@@ -126,10 +126,10 @@ impl Metrics {
         registered.expect("each metric name is registered once");
     }
 
-    /// Everything in Prometheus' text form, version 0.0.4.
+    /// Encodes all metrics in Prometheus text format, version 0.0.4.
     ///
     /// # Errors
-    /// When something that was gathered has no form, for people.
+    /// A human-readable reason if a metric cannot be encoded.
     pub fn encode(&self) -> Result<String, String> {
         let mut families = self.registry.gather();
         let mut collected = Collected::default();
@@ -150,7 +150,7 @@ impl Metrics {
     }
 }
 
-/// Under the names that every Prometheus client uses, and Kafka for its disks.
+/// Uses the standard Prometheus names, and Kafka's names for disk I/O.
 fn collect_process_metrics(collected: &mut Collected) {
     let Ok(usage) = host::process_usage() else {
         return;

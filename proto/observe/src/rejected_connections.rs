@@ -1,5 +1,5 @@
-//! Connections that are turned away at listeners: counted by reason, and told when it begins, then ever more rarely. Somebody who
-//! tries again and again must not fill a disk with what is told of him.
+//! Connections rejected at listeners: counted by reason, and logged at once and then at growing intervals, so that a
+//! retrying client cannot fill the disk.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -21,7 +21,7 @@ const INTERVAL: LogInterval = LogInterval {
     max: Duration::from_hours(1),
 };
 
-/// Those who were turned away by this process.
+/// The counters and the rate-limited log of this process's rejected connections.
 pub struct RejectedConnections {
     clock: Arc<dyn Clock>,
     state: Arc<Mutex<RejectionState>>,
@@ -30,7 +30,7 @@ pub struct RejectedConnections {
 struct RejectionState {
     /// By listener and reason.
     counts: BTreeMap<(String, &'static str), u64>,
-    /// By listener, where from, and what is said of it: who mends one mistake and makes another is told of that at once.
+    /// Keyed by listener, address and message, so that a different error from the same client is logged immediately.
     causes: KeyedLogLimiter<(String, IpAddr, String)>,
 }
 
@@ -44,7 +44,7 @@ impl Default for RejectionState {
 }
 
 impl RejectedConnections {
-    /// Nobody yet. Shown as `millrace_connections_refused_total`.
+    /// Creates an empty log, and registers `millrace_connections_refused_total`.
     #[must_use]
     pub fn new(metrics: &Metrics, clock: Arc<dyn Clock>) -> RejectedConnections {
         let state: Arc<Mutex<RejectionState>> = Arc::default();
@@ -53,7 +53,8 @@ impl RejectedConnections {
         RejectedConnections { clock, state }
     }
 
-    /// Somebody was. `reason` is one of a few words, `why` says it to people, with what to do.
+    /// Counts a rejection, and logs it unless it is rate-limited. `reason` is the metric label; `why` is the readable
+    /// explanation with the fix.
     pub fn record(&self, listener: &str, from: IpAddr, reason: &'static str, why: &dyn Display) {
         let (why, now) = (why.to_string(), self.clock.now());
         let mut state = self.state.lock();
@@ -69,7 +70,7 @@ impl RejectionState {
         *self.counts.entry((listener.to_owned(), reason)).or_default() += 1;
     }
 
-    /// How often it was since it was told last, where it is to be told now.
+    /// Returns the number of rejections since the last line, if a line is due.
     fn record(&mut self, listener: &str, from: IpAddr, why: &str, now: Moment) -> Option<u64> {
         self.causes
             .record((listener.to_owned(), from, why.to_owned()), now)

@@ -1,7 +1,9 @@
-//! The signals that people send a process that runs until it is stopped.
+//! Signal handling for long-running processes.
 //!
-//! SIGTERM, SIGINT and SIGHUP ask it to stop in order; SIGHUP does not where whoever began it chose so, as `nohup` does.
-//! Those that are sent out of habit, to have a thread dump or a new log file, end nothing. Must not: stop anything itself.
+//! SIGTERM, SIGINT and SIGHUP request a graceful shutdown, except that SIGHUP stays ignored if it was ignored at
+//! startup, as under `nohup`. Signals that operators send out of habit, for a thread dump or log rotation, are ignored.
+//!
+//! Must not: stop anything itself.
 
 use std::io;
 use std::sync::Arc;
@@ -12,11 +14,11 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tracing::info;
 
-/// What asks to stop.
+/// The signals that request a shutdown.
 const STOP_SIGNALS: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::HUP];
 
-/// What would end a process that says nothing about it. The last one tells a write that its file may not become larger,
-/// and the write fails with that.
+/// Signals whose default action would kill the process. With SIGXFSZ handled, a write past the file size limit fails
+/// with an error instead.
 const IGNORED_SIGNALS: [Signal; 9] = [
     Signal::QUIT,
     Signal::USR1,
@@ -29,22 +31,22 @@ const IGNORED_SIGNALS: [Signal; 9] = [
     Signal::XFSZ,
 ];
 
-/// More requests to stop than that say nothing new.
+/// Further shutdown requests add no information.
 const MAX_PENDING: usize = 4;
 
-/// The requests to stop.
+/// A stream of shutdown requests.
 #[derive(Debug)]
 pub struct Signals {
     receiver: Receiver<()>,
-    /// Of those who listen; held here too, so that there is never none.
+    /// Keeps the channel open even if no handler task is running.
     _sender: Sender<()>,
 }
 
 impl Signals {
-    /// Takes them over: from now on none of them ends the process. Inside a runtime only.
+    /// Installs all handlers, so that none of these signals kills the process. Must be called inside a Tokio runtime.
     ///
     /// # Errors
-    /// The system's.
+    /// An OS error.
     pub fn install() -> io::Result<Signals> {
         let signals = Signals::install_stop_only()?;
         for ignored in IGNORED_SIGNALS {
@@ -59,10 +61,10 @@ impl Signals {
         Ok(signals)
     }
 
-    /// Takes over only those that ask to stop.
+    /// Installs handlers only for the shutdown signals.
     ///
     /// # Errors
-    /// The system's.
+    /// An OS error.
     pub fn install_stop_only() -> io::Result<Signals> {
         let (sender, receiver) = channel(MAX_PENDING);
         let is_requested = Arc::new(AtomicBool::new(false));
@@ -73,10 +75,10 @@ impl Signals {
             let (sender, is_requested) = (sender.clone(), Arc::clone(&is_requested));
             listen(stop, move || {
                 let was_requested = is_requested.swap(true, Ordering::Relaxed);
-                // A terminal that is closed sends it once itself and once by its shell, and systemd sends it behind SIGTERM:
-                // none of them means to ask again.
+                // A closing terminal and its shell each send SIGHUP, and systemd sends it after SIGTERM. None of these
+                // is a second request.
                 if stop != Signal::HUP || !was_requested {
-                    // One too many says nothing new.
+                    // A request beyond `MAX_PENDING` can be dropped.
                     let _ = sender.try_send(());
                 }
             })?;
@@ -87,7 +89,7 @@ impl Signals {
         })
     }
 
-    /// Waits for the next request to stop.
+    /// Waits for the next shutdown request.
     pub async fn wait_for_stop(&mut self) {
         self.receiver.recv().await;
     }
@@ -109,14 +111,14 @@ mod tests {
 
     use super::*;
 
-    /// A node ended on the spot, as by a power cut, when its terminal was closed or somebody wanted a thread dump.
+    /// Without handlers, closing the terminal or requesting a thread dump would kill a node instantly.
     #[tokio::test]
     async fn stop_signals_are_delivered_and_other_signals_are_ignored() {
         let mut signals = Signals::install().unwrap();
         for ignored in IGNORED_SIGNALS {
             kill_process(getpid(), ignored).unwrap();
         }
-        // Whoever runs the tests may have chosen that they survive a terminal.
+        // The tests may be running with SIGHUP ignored.
         let first = match host::ignores_signal(Signal::HUP.as_raw()) {
             true => Signal::TERM,
             false => Signal::HUP,

@@ -1,4 +1,4 @@
-//! The endpoint as a probe and a scraper see it.
+//! Tests of the HTTP endpoint, as a probe and a scraper see it.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -47,7 +47,7 @@ fn start_endpoint() -> (Runtime, SocketAddr, Arc<FakeNode>) {
     (runtime, address, process)
 }
 
-/// The status and the body of an answer.
+/// Sends a request, and returns the status line and the body.
 fn http_request(address: SocketAddr, line: &str) -> (String, String) {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
@@ -126,7 +126,7 @@ fn idle_or_non_reading_connections_do_not_block_probes() {
     let deaf = (0..100).map(|_| {
         let mut stream = TcpStream::connect(address).unwrap();
         stream.set_write_timeout(Some(Duration::from_millis(50))).unwrap();
-        // Questions without end, whose answers are never taken in. It may be closed meanwhile.
+        // Send many requests and never read the responses. The server may close the connection meanwhile.
         let _ = stream.write_all(&b"GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n".repeat(100));
         stream
     });

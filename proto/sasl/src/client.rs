@@ -1,4 +1,4 @@
-//! The end that logs in.
+//! The client side of SASL.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::scram_keys::random_string;
 use crate::token_source::TokenProvider;
 use crate::{SaslError, oauthbearer, plain};
 
-/// Logs in wherever it is wanted, always as the same one.
+/// A SASL client with fixed credentials, usable for any number of connections.
 #[doc(alias = "SaslClientAuthenticator")]
 pub struct SaslClient {
     mechanism: SaslMechanism,
@@ -40,7 +40,7 @@ impl fmt::Debug for SaslClient {
 }
 
 impl SaslClient {
-    /// Gets ready.
+    /// Creates a client from its settings.
     pub fn open(settings: &SaslClientSettings, fetch: &FetchFn) -> Arc<SaslClient> {
         let credentials = match settings.credentials.clone() {
             SaslCredentials::Password { user, password } => match settings.mechanism {
@@ -61,15 +61,15 @@ impl SaslClient {
         })
     }
 
-    /// The mechanism to ask for.
+    /// Returns the name of the mechanism to request.
     pub fn mechanism(&self) -> &'static str {
         self.mechanism.name()
     }
 
-    /// Begins: with the first token to be sent.
+    /// Starts an exchange, and returns it with the first token to send.
     ///
     /// # Errors
-    /// Why there is none, as when no token can be fetched.
+    /// The first token cannot be built, for example because no OAuth token can be fetched.
     pub async fn start(&self) -> Result<(ClientExchange, Vec<u8>), SaslError> {
         match (&self.credentials, self.mechanism) {
             (ClientCredentials::Plain { user, password }, SaslMechanism::Plain) => {
@@ -97,16 +97,14 @@ impl SaslClient {
     }
 }
 
-/// One login, token by token.
+/// The client state of one SASL exchange.
 pub struct ClientExchange(ExchangeState);
 
 enum ExchangeState {
-    /// It was shown.
     PasswordSent,
     Scram(Box<ScramClient>),
-    /// It was shown.
     TokenSent,
-    /// It was refused, for this reason.
+    /// The server rejected the token for this reason.
     Rejected(String),
 }
 
@@ -117,17 +115,17 @@ impl fmt::Debug for ClientExchange {
 }
 
 impl ClientExchange {
-    /// Takes an answer of the other end; gives the next token to be sent, or nothing when he is in. Whoever is told by the other
-    /// end that the login is done must still hand in what came with it: only then is it known who that other end is.
+    /// Processes a server challenge. Returns the next token to send, or `None` when authentication is complete. The
+    /// caller must also pass in the server's final success message, because it proves the server's identity.
     ///
     /// # Errors
-    /// When the other end is not who it should be, or refuses.
+    /// The server rejects the client, or fails to prove its identity.
     pub fn evaluate_challenge(&mut self, challenge: &[u8]) -> Result<Option<Vec<u8>>, SaslError> {
         match &mut self.0 {
             ExchangeState::PasswordSent => Ok(None),
             ExchangeState::Scram(scram) => scram.evaluate_challenge(challenge).map_err(SaslError),
             ExchangeState::TokenSent if challenge.is_empty() => Ok(None),
-            // The reason comes first; the refusal itself follows when it was taken note of.
+            // The server sends the reason first, and the failure only after the client acknowledges it.
             ExchangeState::TokenSent => {
                 let reason = String::from_utf8_lossy(challenge).escape_debug().to_string();
                 self.0 = ExchangeState::Rejected(reason);

@@ -1,6 +1,6 @@
-//! What logins are checked by: passwords, what a cluster keeps of them, and the keys of whoever signs tokens.
+//! The data against which clients are authenticated: passwords, SCRAM credentials and the JWKS.
 //!
-//! What must never be in it: a message of any mechanism.
+//! Must not: contain the messages of any mechanism.
 
 use std::sync::Arc;
 
@@ -13,24 +13,24 @@ use crate::jwks_refresh::JwksRefresher;
 use crate::jwt::{TokenError, ValidatedToken};
 use crate::{SaslError, jwt, scram_keys};
 
-/// Where credentials are found that a cluster keeps.
+/// A source of the cluster's SCRAM credentials.
 pub trait CredentialProvider: Send + Sync {
-    /// That of a user, as it is now.
+    /// Returns the current credential of a user.
     fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential>;
 }
 
-/// All of it.
+/// All credentials of one listener.
 #[doc(alias = "CredentialCache")]
 pub(crate) struct CredentialStore {
     pub(crate) settings: SaslServerSettings,
     credentials: Arc<dyn CredentialProvider>,
-    /// Behind what unknown users are asked.
+    /// The secret from which decoy credentials for unknown users are derived.
     decoy_secret: [u8; 32],
     oauth: Option<(JwtSettings, JwksRefresher)>,
 }
 
 impl CredentialStore {
-    /// Gets ready. Keys are fetched from now on.
+    /// Creates the store, and starts fetching the JWKS if OAUTHBEARER is enabled.
     pub(crate) fn open(
         settings: &SaslServerSettings,
         credentials: Arc<dyn CredentialProvider>,
@@ -52,7 +52,7 @@ impl CredentialStore {
         })
     }
 
-    /// The credential of a user, and whether there is one: who has none gets one that no password fits.
+    /// Returns a user's credential, and whether the user exists. An unknown user gets a decoy that no password matches.
     pub(crate) fn scram(&self, user: &str, mechanism: ScramMechanism) -> (ScramCredential, bool) {
         match self.credentials.scram(user, mechanism) {
             Some(credential) => (credential, true),
@@ -63,10 +63,10 @@ impl CredentialStore {
         }
     }
 
-    /// Whom a token stands for.
+    /// Validates a token and returns its user.
     ///
     /// # Errors
-    /// Why it is not good.
+    /// The reason why the token is invalid.
     pub(crate) fn validate_token(&self, token: &str, now: WallMs) -> Result<ValidatedToken, TokenError> {
         let (settings, refresher) = self
             .oauth

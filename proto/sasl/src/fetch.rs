@@ -1,4 +1,4 @@
-//! How keys and tokens are fetched: whoever opens connections does it, and files are read by him as well.
+//! The interface for fetching the JWKS and tokens. The caller implements it, for both network and file URLs.
 
 use std::sync::Arc;
 
@@ -6,21 +6,21 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use metadata::config::{Secret, TlsSettings};
 
-/// Something to be fetched.
+/// A request for a JWKS or a token.
 #[derive(Debug, Clone)]
 pub struct FetchTarget {
     /// `file:`, `http:` or `https:`.
     pub url: String,
-    /// Whom an `https:` address must be.
+    /// The TLS settings for an `https:` URL.
     pub tls: Option<TlsSettings>,
-    /// What stands behind `Authorization: Basic`, where that is sent.
+    /// The value for an `Authorization: Basic` header, if one is sent.
     pub basic_auth: Option<Secret>,
-    /// What is posted as a form; `None` only asks for what is there.
+    /// The form to POST. `None` means GET.
     pub form: Option<String>,
 }
 
-/// What came, or why nothing did, in words.
+/// The fetched body, or a readable error.
 pub type FetchResult = Result<Bytes, String>;
 
-/// Fetches.
+/// A function that fetches a [`FetchTarget`].
 pub type FetchFn = Arc<dyn Fn(FetchTarget) -> BoxFuture<'static, FetchResult> + Send + Sync>;

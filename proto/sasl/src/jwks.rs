@@ -1,6 +1,6 @@
-//! The keys of whoever signs tokens (RFC 7517).
+//! A JSON Web Key Set (RFC 7517): the public keys of a token issuer.
 //!
-//! What must never be in it: where they come from.
+//! Must not: know where the keys come from.
 
 use std::fmt;
 
@@ -8,14 +8,14 @@ use jsonwebtoken::jwk::{Jwk, KeyAlgorithm, PublicKeyUse};
 use jsonwebtoken::{AlgorithmFamily, DecodingKey, Header};
 use serde_json::Value;
 
-/// Public keys.
+/// A set of public verification keys.
 #[derive(Clone, Default)]
 pub(crate) struct Jwks(Vec<VerificationKey>);
 
 #[derive(Clone)]
 struct VerificationKey {
     id: Option<String>,
-    /// The only algorithm that it is for, where it has one.
+    /// The only algorithm for which the key may be used, if it names one.
     algorithm: Option<KeyAlgorithm>,
     key: DecodingKey,
 }
@@ -27,10 +27,11 @@ impl fmt::Debug for Jwks {
 }
 
 impl Jwks {
-    /// Reads a set. Keys of kinds that are not known are left out, and so are secrets: others may use them.
+    /// Parses a JWKS. Symmetric keys and keys of unknown types are skipped, because other consumers of the set may need
+    /// them.
     ///
     /// # Errors
-    /// When it is none, or has no key that can check a signature.
+    /// The input is not a JWKS, or has no key that can verify a signature.
     pub(crate) fn parse(json: &[u8]) -> Result<Jwks, String> {
         let set: Value =
             serde_json::from_slice(json).map_err(|error| format!("the JWKS is not valid JSON: {error}"))?;
@@ -43,7 +44,8 @@ impl Jwks {
         }
     }
 
-    /// The keys that may have signed a token; all of a kind where it does not name one.
+    /// Returns the keys that may have signed a token. If the token names no key ID, these are all keys for its
+    /// algorithm.
     pub(crate) fn candidate_keys(&self, header: &Header) -> impl Iterator<Item = &DecodingKey> {
         let algorithm = KeyAlgorithm::from(header.alg);
         let candidates = self.0.iter().filter(move |key| {

@@ -1,6 +1,6 @@
-//! Keeps the keys of whoever signs tokens fresh.
+//! Refreshes the JWKS in the background.
 //!
-//! What must never be in it: a judgement of a token.
+//! Must not: validate tokens.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,15 +14,15 @@ use tracing::{info, warn};
 use crate::fetch::{FetchFn, FetchTarget};
 use crate::jwks::Jwks;
 
-/// Whoever shows a token of an unknown key hurries the next fetch on; he cannot bring it closer than this to the last one.
+/// A token with an unknown key triggers an early refresh, but no sooner than this after the last one.
 const MIN_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
-/// Whatever was configured, nobody is asked more often.
+/// The minimum time between fetches, regardless of the configuration.
 const MIN_DELAY: Duration = Duration::from_millis(100);
 
-/// The keys, or why there are none yet.
+/// The keys, or the reason why there are none yet.
 type JwksState = Result<Arc<Jwks>, String>;
 
-/// Fetches keys for as long as it is there.
+/// A background task that fetches the JWKS until it is dropped.
 #[derive(Debug)]
 #[doc(alias = "RefreshingHttpsJwks")]
 pub(crate) struct JwksRefresher {
@@ -32,7 +32,7 @@ pub(crate) struct JwksRefresher {
 }
 
 impl JwksRefresher {
-    /// Begins to fetch. Must be called where tokio runs.
+    /// Starts fetching. Must be called inside a Tokio runtime.
     pub(crate) fn new(settings: &JwtSettings, fetch: &FetchFn) -> JwksRefresher {
         let (sender, state) = watch::channel(Err("the JWKS has not been fetched yet".to_owned()));
         let refresh_requested = Arc::new(Notify::new());
@@ -50,12 +50,12 @@ impl JwksRefresher {
         }
     }
 
-    /// The keys as they are now.
+    /// Returns the current keys.
     pub(crate) fn keys(&self) -> JwksState {
         self.state.borrow().clone()
     }
 
-    /// Has them fetched soon, since there may be new ones.
+    /// Requests an early refresh, because the issuer may have new keys.
     pub(crate) fn request_refresh(&self) {
         self.request_refresh.notify_one();
     }
@@ -88,7 +88,7 @@ async fn refresh_loop(
                 settings.refresh
             }
             Err(why) => {
-                // Once: it is tried again and again.
+                // Warn only on the first failure, because the fetch is retried indefinitely.
                 if !is_failing {
                     warn!(
                         url = target.url,
@@ -111,7 +111,7 @@ async fn refresh_loop(
         let delay = delay.max(MIN_DELAY);
         let min_delay = delay.min(MIN_REFRESH_INTERVAL);
         sleep(min_delay).await;
-        // It does not matter which of the two ended it.
+        // A refresh request and the timeout both lead to the next fetch.
         let _ = timeout(delay - min_delay, refresh_requested.notified()).await;
     }
 }
@@ -144,7 +144,7 @@ mod tests {
         }
     }
 
-    /// An issuer that answers only where `answers` says so, and the number of times that it was asked.
+    /// Returns an issuer that responds to the requests that `responds` selects, and its request counter.
     fn issuer(responds: fn(u32) -> bool) -> (FetchFn, Arc<AtomicU32>) {
         let request_count = Arc::new(AtomicU32::new(0));
         let count = Arc::clone(&request_count);

@@ -1,7 +1,8 @@
-//! Logging in by SASL: PLAIN, SCRAM and OAUTHBEARER, at both ends.
+//! SASL authentication with PLAIN, SCRAM and OAUTHBEARER, for both sides.
 //!
-//! `server` is the end at which somebody logs in, `login` the one that does it, `fetch` how either gets keys and tokens from
-//! elsewhere. What must never be in it: a socket, a frame of any protocol, a decision about what somebody may do.
+//! `server` and `client` are the two sides, and `fetch` is the interface through which they get keys and tokens.
+//!
+//! Must not: use sockets, know any protocol's framing, or make authorization decisions.
 #![deny(clippy::unwrap_used)]
 
 mod client;
@@ -27,7 +28,7 @@ pub use scram_keys::{derive_credential, generate_salt, scram_keys};
 pub use server::SaslServer;
 pub use server_exchange::ServerExchange;
 
-/// What is wrong with settings, or with the other end; the text is for people and holds no secret.
+/// An error in the settings or from the peer. The text is human-readable and contains no secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct SaslError(pub String);

@@ -1,27 +1,27 @@
-//! OAUTHBEARER (RFC 7628) as Kafka speaks it: the messages around a token.
+//! The OAUTHBEARER messages (RFC 7628), as Kafka implements them.
 //!
-//! What must never be in it: whether the token is good.
+//! Must not: validate tokens.
 
 use std::fmt::Write as _;
 
-/// Between the parts of a message; alone it is how a client takes note of a refusal.
+/// The field separator. On its own, it is the client's acknowledgement of an error.
 const SEPARATOR: char = '\x01';
-/// What a client answers when it was told why its token is refused.
+/// The client's response to an error challenge.
 pub(crate) const ERROR_ACK: &[u8] = b"\x01";
 
-/// What somebody shows.
+/// The client's first message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[doc(alias = "OAuthBearerClientInitialResponse")]
 pub(crate) struct ClientInitialResponse<'a> {
-    /// As whom he wants to act; empty where it is himself.
+    /// The authorization ID. Empty if the client acts as itself.
     pub(crate) authzid: &'a str,
     pub(crate) token: &'a str,
 }
 
-/// Reads it. Extensions may be there and mean nothing here.
+/// Parses the message. Extensions are accepted and ignored.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The reason why the message is malformed.
 pub(crate) fn parse(message: &[u8]) -> Result<ClientInitialResponse<'_>, &'static str> {
     let text = std::str::from_utf8(message).map_err(|_| "the message is not valid UTF-8")?;
     let (header, pairs) = text
@@ -60,10 +60,10 @@ pub(crate) fn parse(message: &[u8]) -> Result<ClientInitialResponse<'_>, &'stati
     }
 }
 
-/// Writes it, for somebody who acts as himself.
+/// Encodes the message without an authorization ID.
 pub(crate) fn encode(token: &str) -> Vec<u8> {
     let mut text = String::with_capacity(token.len() + 20);
-    // Writing to a text never fails.
+    // Writing to a `String` cannot fail.
     let _ = write!(text, "n,,{SEPARATOR}auth=Bearer {token}{SEPARATOR}{SEPARATOR}");
     text.into_bytes()
 }

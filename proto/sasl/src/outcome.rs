@@ -1,37 +1,36 @@
-//! What comes of a login where it is judged.
+//! The server-side outcomes of a SASL exchange.
 //!
-//! What must never be in it: how it is judged.
+//! Must not: contain authentication logic.
 
 use host::WallMs;
 use metadata::principal::Principal;
 
-/// Who has logged in.
+/// A successfully authenticated user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AuthenticatedUser {
-    /// As whom.
     pub principal: Principal,
-    /// When his token ends, if he has one.
+    /// The expiry time of the user's token, if it has one.
     pub expires_at: Option<WallMs>,
 }
 
-/// Why somebody has not.
+/// A failed authentication.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
-    /// What he is told; it does not say whether the user exists.
+    /// The message for the client. It does not reveal whether the user exists.
     pub client_message: String,
-    /// What the operator is told.
+    /// The reason for the server's log.
     pub reason: String,
-    /// Who he says that he is, where he said it.
+    /// The user name that the client claimed, if any.
     pub user: Option<String>,
 }
 
-/// What a token is answered with.
+/// The server's response to a client token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SaslStep {
-    /// Send this, and wait for the next.
+    /// Send this challenge, and wait for the next token.
     Challenge(Vec<u8>),
-    /// Send this; he is in.
+    /// Send this final message. The client is authenticated.
     Authenticated(Vec<u8>, AuthenticatedUser),
-    /// He is not, and it is over.
+    /// Authentication failed, and the exchange is over.
     Rejected(Refusal),
 }

@@ -1,20 +1,20 @@
-//! PLAIN (RFC 4616): `authzid \0 user \0 password`.
+//! The PLAIN message (RFC 4616): `authzid \0 user \0 password`.
 //!
-//! What must never be in it: whether the password is right.
+//! Must not: check passwords.
 
-/// What somebody says of himself.
+/// A parsed PLAIN message.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PlainMessage<'a> {
-    /// As whom he wants to act; empty where it is himself.
+    /// The authorization ID. Empty if the client acts as itself.
     pub(crate) authzid: &'a str,
     pub(crate) user: &'a str,
     pub(crate) password: &'a str,
 }
 
-/// Reads it.
+/// Parses the message.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The reason why the message is malformed.
 pub(crate) fn parse(token: &[u8]) -> Result<PlainMessage<'_>, &'static str> {
     let text = std::str::from_utf8(token).map_err(|_| "the PLAIN message is not valid UTF-8")?;
     let mut parts = text.split('\0');
@@ -36,7 +36,7 @@ pub(crate) fn parse(token: &[u8]) -> Result<PlainMessage<'_>, &'static str> {
     })
 }
 
-/// Writes it, for a user who acts as himself.
+/// Encodes the message without an authorization ID.
 pub(crate) fn encode(user: &str, password: &str) -> Vec<u8> {
     format!("\0{user}\0{password}").into_bytes()
 }

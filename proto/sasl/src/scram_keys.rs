@@ -1,6 +1,6 @@
-//! What SCRAM makes of a password (RFC 5802), by the hash of each mechanism. A password is taken as its bytes, as Kafka does.
+//! SCRAM key derivation (RFC 5802) with each mechanism's hash. As in Kafka, a password is used as raw bytes.
 //!
-//! What must never be in it: a message of the exchange, a source of randomness of its own.
+//! Must not: contain SCRAM messages, or have its own source of randomness.
 
 use bytes::Bytes;
 use hmac::{Hmac, KeyInit as _, Mac as _};
@@ -10,11 +10,12 @@ use metadata::security::{ScramCredential, ScramMechanism};
 use sha2::{Digest as _, Sha256, Sha512};
 use subtle::ConstantTimeEq as _;
 
-/// Random bytes behind a text: two for each of its characters.
+/// The number of random bytes for a random string: two per character.
 const TEXT_BYTES: usize = 50;
 const TEXT_ALPHABET: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";
 
-/// What is kept of a password. An empty `salt` is taken; iterations below one count as one.
+/// Derives the stored credential from a password. An empty `salt` is accepted, and fewer than one iteration counts as
+/// one.
 pub fn derive_credential(
     password: &str,
     salt: &[u8],
@@ -31,24 +32,24 @@ pub fn derive_credential(
     }
 }
 
-/// The stored key and the server key that belong to a salted password.
+/// Returns the stored key and the server key for a salted password.
 pub fn scram_keys(mechanism: ScramMechanism, salted_password: &[u8]) -> (Bytes, Bytes) {
     let client_key = hmac(mechanism, salted_password, b"Client Key");
     let server_key = hmac(mechanism, salted_password, b"Server Key");
     (hash(mechanism, &client_key).into(), server_key.into())
 }
 
-/// A new salt: 25 characters, as Kafka's tools make them, so that nobody can tell by whom a user was made.
+/// Generates a salt of 25 characters, like Kafka's tools, so that a salt does not reveal which tool created the user.
 pub fn generate_salt(entropy: &dyn Entropy) -> Bytes {
     random_string(entropy).into()
 }
 
-/// The client's key, which proves that one knows the password.
+/// Returns the client key, which proves knowledge of the password.
 pub(crate) fn client_key(mechanism: ScramMechanism, salted_password: &[u8]) -> Vec<u8> {
     hmac(mechanism, salted_password, b"Client Key")
 }
 
-/// The password after all iterations.
+/// Computes the salted password with PBKDF2.
 pub(crate) fn salted_password(
     mechanism: ScramMechanism,
     password: &str,
@@ -89,25 +90,25 @@ pub(crate) fn hmac(mechanism: ScramMechanism, key: &[u8], message: &[u8]) -> Vec
     }
 }
 
-/// One text over the other, bit by bit; as long as the shorter one.
+/// XORs two byte strings. The result is as long as the shorter one.
 pub(crate) fn xor(one: &[u8], other: &[u8]) -> Vec<u8> {
     one.iter().zip(other).map(|(one, other)| one ^ other).collect()
 }
 
-/// Whether two secrets are the same. How long it takes tells nothing of either, not even how long it is.
+/// Compares two secrets. The timing reveals nothing about either, not even the length.
 pub(crate) fn constant_time_eq(one: &[u8], other: &[u8]) -> bool {
     let (one, other) = (Sha256::digest(one), Sha256::digest(other));
     bool::from(one.ct_eq(&other))
 }
 
-/// 129 random bits as digits and small letters.
+/// Returns 129 random bits as digits and lower-case letters.
 pub(crate) fn random_string(entropy: &dyn Entropy) -> String {
     let mut random = [0; TEXT_BYTES];
     entropy.fill(&mut random);
     to_base36(&random)
 }
 
-/// What an unknown user is asked to log in with, so that he is not told apart from a known one: always the same for a name.
+/// Returns a fake credential that makes an unknown user indistinguishable from a known one. It is stable for each name.
 pub(crate) fn decoy_credential(mechanism: ScramMechanism, secret: &[u8], user: &str) -> ScramCredential {
     let random = hmac(ScramMechanism::Sha512, secret, user.as_bytes());
     ScramCredential {

@@ -1,6 +1,6 @@
-//! The end at which somebody logs in.
+//! The server side of SASL.
 //!
-//! What must never be in it: a password, or anything else that logins are checked by.
+//! Must not: contain passwords or other credentials.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::credential_store::{CredentialProvider, CredentialStore};
 use crate::fetch::FetchFn;
 use crate::server_exchange::ServerExchange;
 
-/// Has callers log in.
+/// The SASL server of one listener.
 pub struct SaslServer(Arc<CredentialStore>);
 
 impl fmt::Debug for SaslServer {
@@ -24,11 +24,11 @@ impl fmt::Debug for SaslServer {
 }
 
 impl SaslServer {
-    /// Gets ready. Keys for tokens are fetched from now on, so it must be called where tokio runs. As long as none have come,
-    /// nobody logs in by a token.
+    /// Creates a server and starts fetching the JWKS, so it must be called inside a Tokio runtime. OAUTHBEARER
+    /// authentication fails until the JWKS arrives.
     ///
     /// # Errors
-    /// When OAUTHBEARER is enabled and nothing says how tokens are checked.
+    /// OAUTHBEARER is enabled without token validation settings.
     pub fn open(
         settings: &SaslServerSettings,
         credentials: Arc<dyn CredentialProvider>,
@@ -38,17 +38,17 @@ impl SaslServer {
         Ok(Arc::new(SaslServer(Arc::new(store))))
     }
 
-    /// What it was told.
+    /// Returns the server's settings.
     pub fn settings(&self) -> &SaslServerSettings {
         &self.0.settings
     }
 
-    /// Begins with somebody who has chosen a mechanism; `None` where it is not enabled.
+    /// Starts an exchange for a mechanism. Returns `None` if the mechanism is not enabled.
     pub fn start(&self, mechanism: &str) -> Option<ServerExchange> {
         self.start_exchange(mechanism, "authentication")
     }
 
-    /// The same with somebody who is in, and renews his login.
+    /// Like [`Self::start`], for re-authentication.
     pub fn start_reauthentication(&self, mechanism: &str) -> Option<ServerExchange> {
         self.start_exchange(mechanism, "re-authentication")
     }

@@ -1,6 +1,6 @@
-//! One login at the end where it is judged.
+//! The server side of one SASL exchange.
 //!
-//! What must never be in it: `async`. Whoever serves connections answers each token at once.
+//! Must not: be `async`. The connection handler responds to each token immediately.
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,26 +19,26 @@ use crate::{oauthbearer, plain};
 const AUTHZID_MISMATCH: &str =
     "Authentication failed: Client requested an authorization id that is different from username";
 
-/// What is wrong with a token is for the operator.
+/// The error sent to the client. The specific reason goes only to the server's log.
 const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 
-/// One login, token by token.
+/// The server state of one SASL exchange.
 pub struct ServerExchange {
     store: Arc<CredentialStore>,
     mechanism: SaslMechanism,
-    /// What it is for, in Kafka's words.
+    /// `authentication` or `re-authentication`, as in Kafka's error messages.
     purpose: &'static str,
     state: ExchangeState,
 }
 
 enum ExchangeState {
     Initial,
-    /// Whoever proves it is let in only where there is such a user.
+    /// Waiting for the proof. It is accepted only if the user exists.
     Scram {
         challenge: Box<ScramServer>,
         user_exists: bool,
     },
-    /// He has been told, and is refused when he has taken note.
+    /// The error challenge was sent. The exchange fails when the client acknowledges it.
     TokenRejected(Box<Refusal>),
     Done,
 }
@@ -65,12 +65,12 @@ impl ServerExchange {
         }
     }
 
-    /// By which mechanism.
+    /// Returns the mechanism of this exchange.
     pub fn mechanism(&self) -> SaslMechanism {
         self.mechanism
     }
 
-    /// Why he will be refused, as long as he was told and has not taken note of it: some clients never do.
+    /// Returns the failure that awaits the client's acknowledgement. Some clients never send one.
     pub fn pending_refusal(&self) -> Option<&Refusal> {
         match &self.state {
             ExchangeState::TokenRejected(refusal) => Some(refusal),
@@ -78,7 +78,7 @@ impl ServerExchange {
         }
     }
 
-    /// Answers the next token.
+    /// Processes the next client token.
     pub fn evaluate_response(&mut self, token: &[u8], now: WallMs) -> SaslStep {
         let state = std::mem::replace(&mut self.state, ExchangeState::Done);
         let response = match (state, self.mechanism) {
@@ -121,7 +121,7 @@ impl ServerExchange {
 
     fn handle_scram_first(&mut self, mechanism: ScramMechanism, token: &[u8]) -> Result<SaslStep, Refusal> {
         let first = parse_client_first(token).map_err(|reason| self.malformed(reason))?;
-        // Said before anything is looked up, so that it tells nothing of the users.
+        // Check this before any lookup, so that the error reveals nothing about which users exist.
         check_authzid(&first.authzid, &first.user)?;
         if first.is_token_auth {
             return Err(self.invalid_credentials("delegation tokens are not supported", Some(&first.user)));
@@ -180,7 +180,7 @@ impl ServerExchange {
         self.invalid_credentials(reason, None)
     }
 
-    /// Refuses in the words that Kafka has for whatever it does not explain.
+    /// Builds a failure with Kafka's generic error message.
     fn invalid_credentials(&self, reason: &str, user: Option<&str>) -> Refusal {
         Refusal {
             client_message: format!(

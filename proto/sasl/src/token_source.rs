@@ -1,6 +1,6 @@
-//! Tokens to log in with, from whoever gives them.
+//! Fetches and caches OAuth tokens for a SASL client.
 //!
-//! What must never be in it: a judgement of a token: the other end has the keys.
+//! Must not: validate tokens. Only the server has the keys.
 
 use std::sync::Arc;
 
@@ -16,14 +16,14 @@ use tracing::warn;
 use crate::fetch::{FetchFn, FetchTarget};
 use crate::jwt;
 
-/// What a form has as it is.
+/// The characters that are percent-encoded in a form.
 const FORM_ENCODE_SET: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'_')
     .remove(b'.')
     .remove(b'*');
 
-/// Gives tokens, and asks for a new one when four fifths of the last one's time are over.
+/// A token cache that refreshes a token after 80% of its lifetime.
 pub(crate) struct TokenProvider {
     target: FetchTarget,
     fetch: FetchFn,
@@ -43,7 +43,7 @@ impl TokenProvider {
             let user_and_secret = format!("{id}:{}", secret.reveal());
             Secret::new(BASE64_STANDARD.encode(user_and_secret))
         });
-        // A file has the token itself.
+        // A file contains the bare token.
         let is_file = source.url.starts_with("file:");
         let scope = source.scope.as_deref().map(|scope| {
             let scope = utf8_percent_encode(scope, FORM_ENCODE_SET);
@@ -63,12 +63,12 @@ impl TokenProvider {
         }
     }
 
-    /// A token that is still good.
+    /// Returns an unexpired token.
     ///
     /// # Errors
-    /// Why there is none.
+    /// The reason why no token is available.
     pub(crate) async fn token(&self) -> Result<Secret, String> {
-        // Whoever comes meanwhile waits for the same answer.
+        // Concurrent callers wait for the same fetch.
         let mut cached = self.cached.lock().await;
         if let Some(cached) = cached.as_ref()
             && self.clock.wall() < cached.refresh_at
@@ -114,8 +114,8 @@ impl TokenProvider {
             .ok_or_else(|| "the token is empty or contains invalid characters".to_owned())
     }
 
-    /// A token is kept where it says when it ends. Files are read each time: it costs nothing, and whoever writes them does so when
-    /// there is a new one.
+    /// Caches a token that has an expiry time. A file is read every time: that is cheap, and picks up a new token
+    /// immediately.
     fn cache_entry(&self, token: &Secret) -> Option<CachedToken> {
         self.target.form.as_ref()?;
         let expires_at = jwt::unverified_expiry(token.reveal())?;
@@ -149,7 +149,7 @@ mod tests {
         }
     }
 
-    /// A token that nobody has signed, and that ends 100 seconds after `made`.
+    /// Returns a token with a fake signature that expires 100 seconds after `issued_at`.
     fn token(issued_at: i64) -> String {
         let claims =
             base64::prelude::BASE64_URL_SAFE_NO_PAD.encode(format!("{{\"exp\":{}}}", issued_at + 100));
@@ -159,7 +159,7 @@ mod tests {
     #[tokio::test]
     async fn token_is_requested_as_in_kafka_and_refreshed_before_expiry() {
         let clock = Arc::new(SimClock::new(WallMs(START * 1_000)));
-        // When the next token is made; below zero the issuer is away.
+        // The issue time of the next token. A negative value makes the issuer unavailable.
         let issued_at = Arc::new(AtomicI64::new(START));
         let issuer = Arc::clone(&issued_at);
         let fetch: FetchFn = Arc::new(move |target: FetchTarget| {
@@ -189,7 +189,7 @@ mod tests {
         clock.advance(Duration::from_secs(1));
         assert_eq!(tokens.token().await.unwrap().reveal(), token(START + 80));
 
-        // The issuer goes away: the last token is good until it ends.
+        // While the issuer is unavailable, the last token is used until it expires.
         issued_at.store(-1, Ordering::Relaxed);
         clock.advance(Duration::from_secs(99));
         assert_eq!(tokens.token().await.unwrap().reveal(), token(START + 80));

@@ -1,4 +1,4 @@
-//! Both ends against each other, with passwords.
+//! Tests of the client against the server, with PLAIN and SCRAM.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ fn no_fetch() -> FetchFn {
     Arc::new(|target| async move { Err(format!("{} is not there", target.url)) }.boxed())
 }
 
-/// Knows alice for PLAIN and SCRAM-SHA-256.
+/// Returns a server with the user alice for PLAIN and SCRAM-SHA-256.
 fn server() -> Arc<SaslServer> {
     let settings = SaslServerSettings {
         prefix: String::new(),
@@ -58,7 +58,7 @@ fn new_client(mechanism: SaslMechanism, user: &str, password: &str) -> Arc<SaslC
     )
 }
 
-/// Has somebody log in; gives how it ended and after how many tokens.
+/// Runs an exchange, and returns the outcome and the number of client tokens.
 fn run_exchange(mechanism: SaslMechanism, user: &str, password: &str) -> (SaslStep, usize) {
     let sasl_client = new_client(mechanism, user, password);
     let mut server = server().start(sasl_client.mechanism()).unwrap();
@@ -124,7 +124,7 @@ fn client_cannot_tell_whether_a_user_exists() {
             (wrong.client_message.as_str(), unknown.client_message.as_str()),
             (client_message, client_message)
         );
-        // The operator is told.
+        // The server's log does distinguish the two cases.
         assert_eq!(wrong.reason, "wrong password");
         assert!(
             unknown.reason.starts_with("there is no such user"),

@@ -1,4 +1,4 @@
-//! Both ends against each other, with tokens.
+//! Tests of the client against the server, with OAUTHBEARER.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ impl CredentialProvider for NoCredentials {
     }
 }
 
-/// Signs tokens, gives them away at `/token`, and its keys at `/keys`.
+/// A fake issuer that serves signed tokens at `/token` and its keys at `/keys`.
 struct Issuer(KeyPair);
 
 impl Issuer {
@@ -76,7 +76,7 @@ fn settings() -> JwtSettings {
     }
 }
 
-/// What a good token says.
+/// Returns the claims of a valid token.
 fn valid_claims() -> Value {
     json!({
         "iss": "https://issuer", "aud": ["other", "kafka"], "scp": "write read", "client": "orders", "sub": "4711",
@@ -95,7 +95,7 @@ async fn server(tokens: JwtSettings, fetch: &FetchFn) -> Arc<SaslServer> {
         failure_delay: Duration::ZERO,
     };
     let server = SaslServer::open(&settings, Arc::new(NoCredentials), fetch).unwrap();
-    // The keys come as soon as somebody else has his turn: there is one thread.
+    // The runtime has one thread, so yielding lets the JWKS fetch complete.
     tokio::task::yield_now().await;
     server
 }
@@ -104,7 +104,7 @@ fn message(token: &str) -> Vec<u8> {
     format!("n,,\x01auth=Bearer {token}\x01\x01").into_bytes()
 }
 
-/// Shows a token; who is refused is told so first, and takes note.
+/// Presents a token, and acknowledges the error challenge if it is rejected.
 fn authenticate(server: &Arc<SaslServer>, token: &str) -> Result<sasl::AuthenticatedUser, Refusal> {
     let now = WallMs(NOW * 1_000);
     let mut exchange = server.start("OAUTHBEARER").unwrap();
@@ -131,7 +131,7 @@ fn authenticate(server: &Arc<SaslServer>, token: &str) -> Result<sasl::Authentic
     }
 }
 
-/// Whoever has a token of the issuer.
+/// Returns the settings of a client that gets its tokens from the issuer.
 fn oauth_client_settings() -> SaslClientSettings {
     SaslClientSettings {
         mechanism: SaslMechanism::OauthBearer,

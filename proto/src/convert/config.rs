@@ -1,4 +1,4 @@
-//! Whose configuration a message is about.
+//! Conversions for configuration resources.
 
 use ids::BrokerId;
 use metadata::record::ConfigResource;

@@ -1,4 +1,4 @@
-//! Endpoints and feature ranges of a registration.
+//! Conversions for the endpoints and feature ranges of a broker registration.
 
 use metadata::record::{Endpoint, LevelRange, SecurityProtocol};
 
@@ -48,7 +48,7 @@ impl TryFrom<v1::BrokerEndpoint> for Endpoint {
     }
 }
 
-/// A feature's name with the levels that a node can run with.
+/// Converts to a feature name and its supported levels.
 impl TryFrom<v1::FeatureRange> for (String, LevelRange) {
     type Error = MalformedField;
 

@@ -1,16 +1,16 @@
-//! The feature levels that a node runs.
+//! Conversions for supported feature levels.
 
 use metadata::feature::{self, SupportedFeatures};
 
 use crate::v1;
 
-/// Those of this release.
+/// Returns the feature ranges of this release.
 #[must_use]
 pub fn supported_features() -> Vec<v1::FeatureRange> {
     feature_ranges(feature::supported_features())
 }
 
-/// Those of any release.
+/// Converts feature ranges to messages.
 #[must_use]
 pub fn feature_ranges(ranges: SupportedFeatures) -> Vec<v1::FeatureRange> {
     ranges
@@ -23,7 +23,7 @@ pub fn feature_ranges(ranges: SupportedFeatures) -> Vec<v1::FeatureRange> {
         .collect()
 }
 
-/// Those that a controller says it runs. One that says nothing is of a release that did not.
+/// Converts the ranges that a controller reports. An empty report comes from a release that did not send one.
 #[must_use]
 pub fn controller_features(reported: &[v1::FeatureRange]) -> SupportedFeatures {
     match reported.is_empty() {

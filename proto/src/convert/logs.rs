@@ -1,4 +1,4 @@
-//! What a broker says of a log.
+//! Conversions for a broker's report on its log.
 
 use ids::{LeaderEpoch, PartitionId};
 use metadata::image::{LogEndPosition, LogReport};

@@ -1,5 +1,5 @@
-//! Conversions between messages and the types of `metadata`. What a message says wrongly is told in words, for the
-//! service to refuse.
+//! Conversions between gRPC messages and the types of `metadata`. An invalid message gives a readable error, with which
+//! the service rejects it.
 
 mod config;
 mod endpoint;
@@ -11,18 +11,16 @@ mod witness_report;
 pub use levels::{controller_features, feature_ranges, supported_features};
 pub use topic::parse_partition;
 
-/// A field that does not say what it must.
+/// An invalid field in a message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {problem}")]
 pub struct MalformedField {
-    /// Which field.
     pub field: &'static str,
-    /// What is wrong with it.
     pub problem: String,
 }
 
 impl MalformedField {
-    /// A complaint about a field.
+    /// Creates an error for a field.
     #[must_use]
     pub fn new(field: &'static str, problem: impl std::fmt::Display) -> Self {
         Self {
@@ -32,10 +30,10 @@ impl MalformedField {
     }
 }
 
-/// Reads an id in its text form.
+/// Parses an ID in its text form.
 ///
 /// # Errors
-/// [`MalformedField`] when it is none.
+/// [`MalformedField`] if the text is not a valid ID.
 pub fn parse_id(field: &'static str, text: &str) -> Result<ids::Uuid, MalformedField> {
     text.parse()
         .map_err(|problem| MalformedField::new(field, format!("{:?}: {problem}", text)))

@@ -1,13 +1,13 @@
-//! Partitions in messages: a topic's id and an index.
+//! Conversions for partitions, which messages identify by topic ID and index.
 
 use ids::{PartitionId, PartitionIndex, TopicId};
 
 use super::{MalformedField, parse_id};
 
-/// The partition that a message names.
+/// Parses the partition that a message names.
 ///
 /// # Errors
-/// [`MalformedField`] when the topic's id is none.
+/// [`MalformedField`] if the topic ID is invalid.
 pub fn parse_partition(topic_id: &str, index: i32) -> Result<PartitionId, MalformedField> {
     Ok(PartitionId {
         topic: TopicId(parse_id("topic_id", topic_id)?),

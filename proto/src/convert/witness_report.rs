@@ -1,4 +1,4 @@
-//! What a broker says of another.
+//! Conversions for witness reports.
 
 use std::time::Duration;
 

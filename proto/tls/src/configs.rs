@@ -1,4 +1,4 @@
-//! What one `ssl.*` group comes to at one time: the configurations of both ends of a connection.
+//! The rustls client and server configurations built from one group of `ssl.*` keys at one point in time.
 
 use std::sync::Arc;
 
@@ -19,23 +19,24 @@ use crate::principal_mapping::PrincipalMapper;
 use crate::suites;
 use crate::trust::{ClientVerifier, ServerVerifier, TrustRoots};
 
-/// Both ends, and what they are made of.
+/// The client and server configurations, and the key and certificates that they were built from.
 #[derive(Debug)]
 #[doc(alias = "DefaultSslEngineFactory")]
 pub(crate) struct TlsConfigs {
     pub server: Option<Arc<ServerConfig>>,
-    /// What checks the certificates of clients, where they are asked for one.
+    /// The verifier of client certificates, if they are requested.
     client_verifier: Option<ClientVerifier>,
     pub client: Arc<ClientConfig>,
     pub identity: Option<Arc<Identity>>,
     pub principal: Option<Principal>,
-    /// The certificates of the trust store, or those that the system trusts.
+    /// The certificates of the trust store, or those of the system.
     pub trusted: Arc<Vec<CertificateDer<'static>>>,
-    /// Those in use that somebody here must renew.
+    /// The certificates in use that the operator must renew.
     pub certificates: Vec<CertificateInfo>,
 }
 
 impl TlsConfigs {
+    /// Builds the configurations from the settings and the loaded stores.
     pub fn new(
         settings: &TlsSettings,
         rules: &PrincipalMapper,
@@ -73,7 +74,7 @@ impl TlsConfigs {
         })
     }
 
-    /// The server, where `judge` must also agree to a client's certificate.
+    /// Returns a server configuration in which `check` must also accept the client's certificate.
     pub fn server_with_check(
         &self,
         settings: &TlsSettings,
@@ -100,7 +101,8 @@ fn server_config(
     };
     let mut server = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.key.clone())));
     if settings.client_auth != ClientAuth::None {
-        // A session that is taken up again brings its certificate along unchecked, though it may have expired or lost its trust.
+        // A resumed session skips certificate verification, although the certificate may have expired or lost its
+        // trust.
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
     }
@@ -128,7 +130,7 @@ fn client_config(
         }
         None => builder.with_no_client_auth(),
     };
-    // As above: each connection looks at the certificate of the server anew.
+    // As on the server: verify the peer's certificate on every connection.
     client.resumption = Resumption::disabled();
     Ok(client)
 }

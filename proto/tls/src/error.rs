@@ -1,24 +1,24 @@
-//! What is wrong, in one line that names the key to mend. No secret ever gets in.
+//! TLS configuration errors. Each is one line that names the key to fix, and never contains a secret.
 
 use std::fmt;
 
 use metadata::config::{Store, StoreType};
 
-/// Why `ssl.*` gives no protection. The display is one line and names the key.
+/// An error in the `ssl.*` settings or stores. It displays as one line that names the key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct TlsError(pub String);
 
-/// What a store is for.
+/// The purpose of a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum StorePurpose {
-    /// The own key and certificate.
+    /// The local private key and certificate.
     Key,
-    /// Whom to trust.
+    /// The trusted certificates.
     Trust,
 }
 
-/// Where a store stands in the configuration.
+/// The configuration key and file of a store, for error messages.
 #[derive(Debug, Clone)]
 pub(crate) struct StoreConfigKey {
     prefix: String,
@@ -27,6 +27,7 @@ pub(crate) struct StoreConfigKey {
 }
 
 impl StoreConfigKey {
+    /// Creates the key of a store with this listener prefix.
     pub fn new(prefix: &str, purpose: StorePurpose, store: &Store) -> StoreConfigKey {
         let file = match store {
             Store::File { path, .. } => Some(path.display().to_string().escape_debug().to_string()),
@@ -39,7 +40,7 @@ impl StoreConfigKey {
         }
     }
 
-    /// The key that says where the store is.
+    /// Returns the configuration key that locates the store.
     pub fn key(&self) -> String {
         let name = match (self.purpose, &self.file) {
             (StorePurpose::Key, Some(_)) => "keystore.location",
@@ -50,7 +51,7 @@ impl StoreConfigKey {
         format!("{}ssl.{name}", self.prefix)
     }
 
-    /// Another key of the same store: `password`, `type`.
+    /// Returns another key of the same store, such as `password` or `type`.
     pub fn sibling_key(&self, name: &str) -> String {
         let store = match self.purpose {
             StorePurpose::Key => "keystore",
@@ -59,17 +60,17 @@ impl StoreConfigKey {
         format!("{}ssl.{store}.{name}", self.prefix)
     }
 
-    /// The key of the password that opens the private key.
+    /// Returns the configuration key for the private key's password.
     pub fn key_password(&self) -> String {
         format!("{}ssl.key.password", self.prefix)
     }
 
-    /// The error that something is wrong with this store.
+    /// Builds an error about this store.
     pub fn error(&self, what: impl fmt::Display) -> TlsError {
         TlsError(format!("{self}: {what}"))
     }
 
-    /// The error that the store is written in another way than the configuration says.
+    /// Builds the error for a store whose format differs from the configured type.
     pub fn type_mismatch(&self, found: StoreType) -> TlsError {
         let name = match found {
             StoreType::Jks => "JKS",

@@ -1,4 +1,4 @@
-//! When certificates end, and whom to remind of it.
+//! Certificate expiry times and warnings.
 
 use std::collections::BTreeMap;
 
@@ -9,21 +9,20 @@ use crate::error::{StoreConfigKey, StorePurpose};
 use crate::identity::{Identity, format_time};
 use crate::subject;
 
-/// A certificate that is in use, for those who watch when it expires.
+/// A certificate in use, for expiry monitoring.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CertificateInfo {
-    /// The key that names where it is from, such as `ssl.keystore.location`.
+    /// The configuration key of its store, such as `ssl.keystore.location`.
     pub key: String,
-    /// Its subject.
     pub subject: String,
-    /// When it ends, in milliseconds since 1970.
+    /// The expiry time, in milliseconds since 1970.
     pub not_after: i64,
 }
 
 const DAY: i64 = 24 * 60 * 60;
 const WARN_BEFORE: i64 = 30 * DAY;
 
-/// The certificates of the stores. Those that the system trusts are its own affair.
+/// Lists the certificates of the configured stores. The system's trusted certificates are not included.
 pub(crate) fn certificates_in_use(
     settings: &TlsSettings,
     identity: Option<&Identity>,
@@ -52,12 +51,12 @@ pub(crate) fn certificates_in_use(
     found
 }
 
-/// Which certificates were spoken of, and when last.
+/// The time of the last expiry warning for each certificate.
 #[derive(Debug, Default)]
 pub(crate) struct ExpiryWarnings(BTreeMap<CertificateInfo, i64>);
 
 impl ExpiryWarnings {
-    /// Reminds of each certificate that ends soon: once a day, and when it has ended.
+    /// Returns the warnings that are due: one a day for a certificate that expires soon, and one when it expires.
     pub fn due(&mut self, certificates: &[CertificateInfo], now: i64) -> Vec<String> {
         self.0.retain(|known, _| certificates.contains(known));
         let mut warnings = Vec::new();

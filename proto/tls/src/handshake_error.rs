@@ -1,4 +1,4 @@
-//! Why a connection was not protected, in words for whoever runs one of its ends.
+//! Readable messages for TLS handshake failures.
 
 use std::io;
 
@@ -10,7 +10,7 @@ use crate::identity::format_time;
 
 const UNKNOWN_CRITICAL_EXTENSION: &str = "has an unsupported critical extension";
 
-/// Why a connection was not protected, in words for whoever reads the log.
+/// Describes a TLS failure for an operator who reads the log.
 pub fn describe_error(error: &io::Error) -> String {
     let inner = error.get_ref();
     if let Some(error) = inner.and_then(|inner| inner.downcast_ref::<Error>()) {
@@ -78,7 +78,7 @@ fn describe_certificate_error(error: &CertificateError) -> String {
         }
         CertificateError::BadEncoding => "cannot be parsed".to_owned(),
         CertificateError::UnhandledCriticalExtension => UNKNOWN_CRITICAL_EXTENSION.to_owned(),
-        // The library has no words for this, only a name.
+        // rustls has no variant for this error, only a name.
         CertificateError::Other(other) if other.0.to_string() == "UnsupportedCriticalExtension" => {
             UNKNOWN_CRITICAL_EXTENSION.to_owned()
         }
@@ -87,7 +87,7 @@ fn describe_certificate_error(error: &CertificateError) -> String {
     format!("the peer's certificate {what}")
 }
 
-/// `DnsName("a.example")` as the library shows it, without what is around it.
+/// Extracts the name from rustls's `DnsName("a.example")` notation.
 fn strip_name_wrapper(name: &str) -> &str {
     let inner = name.split_once('(').map_or(name, |(_, inner)| inner);
     inner.trim_end_matches(')').trim_matches('"')

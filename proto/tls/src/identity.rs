@@ -1,4 +1,4 @@
-//! The own certificate as others judge it: whose it is, for which names, from when until when.
+//! The local certificate: its subject, alternative names and validity period.
 
 use std::collections::BTreeSet;
 
@@ -11,12 +11,12 @@ use crate::error::{StoreConfigKey, TlsError};
 use crate::store::IdentityKey;
 use crate::subject;
 
-/// The own key with what its certificate says.
+/// The local private key with the fields of its certificate.
 #[derive(Debug)]
 pub(crate) struct Identity {
     pub key: IdentityKey,
     pub subject: String,
-    /// Its alternative names, such as `DNS:broker-1`.
+    /// The subject alternative names, such as `DNS:broker-1`.
     pub alt_names: BTreeSet<String>,
     /// In seconds since 1970.
     not_before: i64,
@@ -25,6 +25,7 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
+    /// Parses the certificate of a key.
     pub fn from_key(store_key: &StoreConfigKey, key: IdentityKey) -> Result<Identity, TlsError> {
         let der = key.cert.first().map(AsRef::as_ref).unwrap_or_default();
         let parsed = x509_parser::parse_x509_certificate(der);
@@ -38,7 +39,7 @@ impl Identity {
         })
     }
 
-    /// Nobody would take it at another time.
+    /// Rejects a certificate outside its validity period, because no peer would accept it.
     pub fn check_validity(&self, store_key: &StoreConfigKey, now: i64) -> Result<(), TlsError> {
         if self.not_after < now {
             let (subject, not_after) = (&self.subject, format_time(self.not_after));
@@ -56,7 +57,8 @@ impl Identity {
         Ok(())
     }
 
-    /// Whoever is known by a certificate stays known by the next one, unless the settings allow the change.
+    /// Checks that a new certificate keeps the subject and the alternative names of the previous one, unless the
+    /// settings allow changes.
     pub fn check_replacement(
         &self,
         store_key: &StoreConfigKey,
@@ -85,7 +87,7 @@ impl Identity {
     }
 }
 
-/// The alternative names of a certificate, as `keytool` takes them: `DNS:…`, `IP:…`, `URI:…`.
+/// Returns a certificate's alternative names in `keytool` notation: `DNS:…`, `IP:…`, `URI:…`.
 fn alternative_names(parsed: &X509Certificate<'_>) -> Vec<String> {
     let Ok(Some(names)) = parsed.subject_alternative_name() else {
         return Vec::new();
@@ -104,7 +106,7 @@ fn alternative_names(parsed: &X509Certificate<'_>) -> Vec<String> {
     names.value.general_names.iter().map(text).collect()
 }
 
-/// A time as people read it, from seconds since 1970.
+/// Formats seconds since 1970 as a UTC date and time.
 pub(crate) fn format_time(seconds: i64) -> String {
     match ASN1Time::from_timestamp(seconds) {
         Ok(time) => {

@@ -1,10 +1,10 @@
-//! TLS as `ssl.*` describes it: keys and certificates out of their files, the configurations of both ends of a
-//! connection, and whom a certificate stands for.
+//! TLS as configured by `ssl.*`: loading keys and certificates, building client and server configurations, and mapping
+//! certificates to principals.
 //!
-//! Others hold a [`Tls`]. Behind it `watch` notices replaced files, `source` reads them with the help of `store`, `held` makes
-//! configurations of what was read, and `trust` judges the certificates of others during each handshake.
+//! Other crates hold a [`Tls`]. Inside, `reload` detects replaced files, `source` reads them with `store`, `configs`
+//! builds the configurations, and `trust` verifies peer certificates in each handshake.
 //!
-//! What must never be in it: a socket, a decision about what somebody may do, cryptography.
+//! Must not: use sockets, make authorization decisions, or implement cryptography.
 #![deny(clippy::unwrap_used)]
 
 mod configs;

@@ -1,4 +1,4 @@
-//! Who is at the other end, by the certificate that it showed.
+//! The identity of a TLS peer, from its certificate.
 
 use metadata::config::{NodeId, Role};
 use metadata::principal::Principal;
@@ -10,18 +10,17 @@ use crate::error::TlsError;
 use crate::principal_mapping::PrincipalMapper;
 use crate::subject;
 
-/// Who is at the other end, as its certificate says.
+/// The identity that a peer's certificate establishes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer {
-    /// Whom it stands for.
     pub principal: Principal,
-    /// The one node whose certificate it is, where the certificate names one (`URI:millrace:broker:1`): it may claim to be no
-    /// other.
+    /// The node that the certificate names (`URI:millrace:broker:1`), if any. The peer may not claim to be another
+    /// node.
     pub node: Option<(Role, NodeId)>,
 }
 
 impl Peer {
-    /// Somebody who did not say who he is.
+    /// Returns the identity of a peer without a certificate.
     pub fn anonymous() -> Peer {
         Peer {
             principal: Principal::anonymous(),
@@ -29,7 +28,7 @@ impl Peer {
         }
     }
 
-    /// Whom a certificate stands for; `key` holds the rules.
+    /// Derives the identity from a certificate. `key` names the mapping rules in errors.
     pub(crate) fn from_certificate(
         certificate: &CertificateDer<'_>,
         rules: &PrincipalMapper,
@@ -49,7 +48,7 @@ impl Peer {
     }
 }
 
-/// What looks like the name of a node and is none would give its owner more than was meant, so it is refused.
+/// Rejects a malformed node name, because ignoring it would give the certificate more rights than intended.
 fn node_identity(cert: &X509Certificate<'_>) -> Result<Option<(Role, NodeId)>, TlsError> {
     let invalid = |name: &str| {
         let name = name.escape_debug();

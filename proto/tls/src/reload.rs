@@ -1,4 +1,4 @@
-//! Notices replaced stores and says what became of them.
+//! Reloads replaced stores, and reports the results.
 
 use std::sync::Arc;
 
@@ -14,10 +14,10 @@ use crate::store::{self, Passwords};
 
 type TrustedCertificates = Arc<Vec<CertificateDer<'static>>>;
 
-/// What the stores come to: the own certificate, and whom to trust.
+/// The local identity and the trusted certificates.
 type LoadedStores = (Option<Arc<Identity>>, TrustedCertificates);
 
-/// A line for the log.
+/// A log line about a reload.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum ReloadEvent {
     Info(String),
@@ -25,13 +25,14 @@ pub(crate) enum ReloadEvent {
 }
 
 impl ReloadEvent {
+    /// Returns the text of the line.
     pub fn text(&self) -> &str {
         let (ReloadEvent::Info(text) | ReloadEvent::Warning(text)) = self;
         text
     }
 }
 
-/// The stores, and what is wrong with them.
+/// The sources of the key store and the trust store, and their current reload error.
 #[derive(Debug)]
 pub(crate) struct StoreReloader {
     key: Option<StoreSource<Arc<Identity>>>,
@@ -74,7 +75,7 @@ impl StoreReloader {
         Ok((reloader, (configs, trusted)))
     }
 
-    /// What was replaced by something good since the last look.
+    /// Returns the new stores if a file was replaced by a valid one since the last poll.
     pub fn poll(
         &mut self,
         settings: &TlsSettings,
@@ -114,13 +115,13 @@ impl StoreReloader {
         })
     }
 
-    /// What is wrong with the stores as they are now.
+    /// Returns the error in the current store files, if any.
     pub fn reload_error(&self) -> Option<String> {
         self.reload_error.as_ref().map(|errors| errors.text.clone())
     }
 
-    /// Tells of trouble once, and not before it has lasted from one look to the next: a file that is being written is
-    /// whole a moment later.
+    /// Reports an error once, and only if it persists for two polls, because a file may be in the middle of being
+    /// written.
     fn report_errors(&mut self, found: &[TlsError], events: &mut Vec<ReloadEvent>) {
         let texts: Vec<String> = found.iter().map(ToString::to_string).collect();
         let text = texts.join("; ");

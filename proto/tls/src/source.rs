@@ -1,4 +1,4 @@
-//! Where a store comes from, and whether it is still the same.
+//! The source of a store, and detection of changes to it.
 
 use std::fmt;
 use std::hash::{DefaultHasher, Hasher};
@@ -11,26 +11,26 @@ use metadata::config::{Store, StoreType, TlsSettings};
 use crate::error::{StoreConfigKey, StorePurpose, TlsError};
 use crate::store::Passwords;
 
-/// Far above any store of keys and certificates.
+/// A size limit far above that of any real store.
 const BYTES_MAX: u64 = 16 << 20;
 
-/// A key store may be a folder with these, as Kubernetes mounts a Secret of the type `kubernetes.io/tls`.
+/// The files of a key store that is a directory, as Kubernetes mounts a Secret of type `kubernetes.io/tls`.
 const K8S_SECRET_FILES: [&str; 2] = ["tls.key", "tls.crt"];
 
 type FileStamps = Vec<(PathBuf, FileStamp)>;
 type ParseFn<T> = fn(&StoreConfigKey, StoreType, &[u8], &Passwords) -> Result<T, TlsError>;
 
-/// A store that may be replaced, and what is made of it.
+/// A reloadable store that parses to a `T`.
 pub(crate) struct StoreSource<T> {
     pub config_key: StoreConfigKey,
     store: Store,
     passwords: Passwords,
     parse: ParseFn<T>,
     stamps: Option<FileStamps>,
-    /// Which content is in use, and which was read last. The contents themselves would be secrets lying about.
+    /// Hashes of the content in use and of the content last read. The contents are not kept, because they are secret.
     active_hash: u64,
     last_hash: u64,
-    /// What the content that was read last is, if it is not in use.
+    /// The parse result of the content last read, if that content is not in use.
     pending: Option<Result<T, TlsError>>,
 }
 
@@ -71,8 +71,8 @@ impl<T> StoreSource<T> {
         Ok((source, value))
     }
 
-    /// What has taken the place of the store that is in use, if `judge` has nothing against it. What is wrong with it goes to
-    /// `trouble`, at each look anew until it is mended.
+    /// Returns the replacement for the store in use, if there is one and `check` accepts it. An error is added to
+    /// `errors` on every call until it is fixed.
     pub fn reload(
         &mut self,
         check: impl FnOnce(&StoreConfigKey, &T) -> Result<(), TlsError>,
@@ -86,7 +86,7 @@ impl<T> StoreSource<T> {
                     return Some(value);
                 }
                 Err(error) => {
-                    // Time or another certificate can still make it right.
+                    // Keep the value: it may become valid with time, or with another certificate.
                     self.pending = Some(Ok(value));
                     error
                 }
@@ -144,7 +144,7 @@ impl<T> fmt::Debug for StoreSource<T> {
     }
 }
 
-/// All that a store holds, and the state of each file that it was read from.
+/// Returns the bytes of a store, and the stamp of each file that was read.
 fn read_store(path: &Path, purpose: StorePurpose) -> io::Result<(Vec<u8>, FileStamps)> {
     match host::read_with_stamp(path, BYTES_MAX) {
         Err(error) if error.kind() == io::ErrorKind::IsADirectory && purpose == StorePurpose::Key => {}
@@ -166,7 +166,7 @@ fn read_store(path: &Path, purpose: StorePurpose) -> io::Result<(Vec<u8>, FileSt
     Ok((all, stamps))
 }
 
-/// Never zero, which stands for nothing read.
+/// Never returns zero, which means that nothing was read.
 fn fingerprint(bytes: &[u8]) -> u64 {
     let mut hasher = DefaultHasher::new();
     hasher.write(bytes);

@@ -1,10 +1,10 @@
-//! The subject of a certificate as text, to the letter as Java's `X500Principal.getName()` writes it: that text is what
-//! `super.users`, mapping rules and ACLs name.
+//! Formats a certificate subject exactly as Java's `X500Principal.getName()` does. `super.users`, mapping rules and
+//! ACLs refer to that text.
 
 use x509_parser::asn1_rs::{Tag, ToDer};
 use x509_parser::x509::{AttributeTypeAndValue, RelativeDistinguishedName, X509Name};
 
-/// The attributes that have a name; all others are written as numbers.
+/// The attributes that have a keyword. All others are written as OIDs.
 const NAMES: &[(&str, &str)] = &[
     ("2.5.4.3", "CN"),
     ("2.5.4.6", "C"),
@@ -17,7 +17,7 @@ const NAMES: &[(&str, &str)] = &[
     ("0.9.2342.19200300.100.1.25", "DC"),
 ];
 
-/// Java's spelling of a name: as RFC 2253 has it, the last part first.
+/// Formats a name as Java does, following RFC 2253, with the last RDN first.
 pub(crate) fn to_rfc2253(name: &X509Name<'_>) -> String {
     let mut parts: Vec<String> = name.iter_rdn().map(format_rdn).collect();
     parts.reverse();
@@ -61,7 +61,7 @@ fn is_text(tag: Tag) -> bool {
 fn escape_value(value: &str) -> String {
     let is_blank = |c: char| c == ' ' || c == '\r';
     let inner = value.trim_matches(is_blank);
-    // Of a value that is nothing but blanks all stand in front.
+    // In a value of only spaces, all of them count as leading.
     let lead = value.len() - value.trim_start_matches(is_blank).len();
     let mut text = String::with_capacity(value.len());
     for (at, c) in value.char_indices() {
@@ -82,7 +82,7 @@ mod tests {
 
     use super::*;
 
-    /// Names as a certificate has them, and what Java 17 writes for them.
+    /// DER-encoded names, and Java 17's output for them.
     const JAVA_CASES: &[(&str, &str)] = &[
         (
             "302f310b3009060355040613024445310d300b060355040a0c0453686f703111300f06035504030c0862726f6b65722d31",
@@ -133,7 +133,7 @@ mod tests {
         }
     }
 
-    /// A name of one common name.
+    /// Returns a DER-encoded name with a single common name.
     fn common_name(value: &str) -> Vec<u8> {
         let field =
             |tag: u8, content: Vec<u8>| [vec![tag, u8::try_from(content.len()).unwrap()], content].concat();
@@ -143,7 +143,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever somebody is called, his name cannot be taken for that of another.
+        /// Escaping is unambiguous, so one subject cannot be mistaken for another.
         #[test]
         fn a_name_can_be_read_back(value in r#"[ -~\r\n]{0,20}|[ ,=+<>#;"\\a]{0,20}"#) {
             let text = format_der(&common_name(&value));

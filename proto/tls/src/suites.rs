@@ -1,4 +1,4 @@
-//! What is spoken: versions of the protocol, and suites by the names that Java gives them.
+//! TLS protocol versions, and cipher suites by their Java names.
 
 use metadata::config::{TlsSettings, TlsVersion};
 use rustls::crypto::{CryptoProvider, ring};
@@ -6,7 +6,8 @@ use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
 use crate::error::TlsError;
 
-/// The cryptography, with the suites that the settings allow. Names that are not served are left out, as long as others remain.
+/// Returns the crypto provider with the enabled cipher suites. Unsupported names are ignored, as long as one suite
+/// remains.
 pub(crate) fn provider(settings: &TlsSettings) -> Result<CryptoProvider, TlsError> {
     let mut provider = ring::default_provider();
     let versions = versions(settings);
@@ -33,7 +34,7 @@ pub(crate) fn provider(settings: &TlsSettings) -> Result<CryptoProvider, TlsErro
     Ok(provider)
 }
 
-/// The allowed suites that are left out because they are not served.
+/// Returns the configured cipher suites that are not supported.
 pub(crate) fn unsupported_suites(settings: &TlsSettings) -> Vec<&str> {
     let supported: Vec<String> = ring::default_provider()
         .cipher_suites
@@ -46,7 +47,7 @@ pub(crate) fn unsupported_suites(settings: &TlsSettings) -> Vec<&str> {
         .collect()
 }
 
-/// The versions that the settings allow.
+/// Returns the enabled protocol versions.
 pub(crate) fn versions(settings: &TlsSettings) -> Vec<&'static SupportedProtocolVersion> {
     let versions = settings.versions.iter().map(|version| match version {
         TlsVersion::V1_2 => &rustls::version::TLS12,
@@ -55,7 +56,7 @@ pub(crate) fn versions(settings: &TlsSettings) -> Vec<&'static SupportedProtocol
     versions.collect()
 }
 
-/// Java names the suites of TLS 1.3 as the standard does, the library names their version as well.
+/// Java uses the standard names for TLS 1.3 suites, while rustls prefixes them with `TLS13_`.
 fn java_name(suite: &SupportedCipherSuite) -> String {
     let name = suite.suite().as_str().unwrap_or_default();
     name.replacen("TLS13_", "TLS_", 1)

@@ -1,4 +1,4 @@
-//! Lays the generated code out: one module per API, one Rust struct per message and nested struct.
+//! Generates the message code: one module per API, and one Rust struct per message and nested struct.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -7,10 +7,10 @@ use crate::names;
 use crate::schema::{Api, Field, Message, Versions};
 use crate::values;
 
-/// The field in which responses say for how long their client is to ask nothing more.
+/// The response field with the time for which the client must pause its requests.
 const THROTTLE: &str = "throttleTimeMs";
 
-/// `messages.rs`: all APIs.
+/// Generates `messages.rs`, with all APIs.
 pub fn messages(apis: &[Api]) -> Result<String, String> {
     let mut out = String::new();
     for api in apis {
@@ -25,7 +25,7 @@ pub fn messages(apis: &[Api]) -> Result<String, String> {
     Ok(out)
 }
 
-/// `api_keys.rs`: one line per API for the macro that defines `ApiKey`, and a macro that visits all of them.
+/// Generates `api_keys.rs`: one line per API for the macro that defines `ApiKey`, and a macro that visits all APIs.
 pub fn api_keys(apis: &[Api]) -> String {
     let mut keys = String::from("api_keys! {\n");
     let mut visit = String::from(
@@ -55,7 +55,7 @@ pub fn api_keys(apis: &[Api]) -> String {
     keys + &visit
 }
 
-/// `schema_texts.rs`: the schema files themselves, from which the tests make messages of their own.
+/// Generates `schema_texts.rs`, with the schema files themselves, from which the tests build their own messages.
 pub fn schema_texts(name: &str, texts: &BTreeMap<String, String>) -> String {
     let list: String = texts.values().map(|text| format!("    {text:?},\n")).collect();
     format!("/// The schema files.\npub const {name}: &[&str] = &[\n{list}];\n")
@@ -106,7 +106,7 @@ fn module(out: &mut String, api: &Api) {
     let _ = writeln!(out, "pub use {module}::{{{name}Request, {name}Response}};");
 }
 
-/// A struct with what reads and writes it.
+/// Generates a struct with its read and write methods.
 pub fn emit_struct(out: &mut String, name: &str, doc: &str, fields: &[Field], message: &Message) {
     let own_defaults = fields.iter().any(|field| values::default(field).is_some());
     let derive = if own_defaults { "" } else { ", Default" };
@@ -227,7 +227,7 @@ fn emit_guarded(out: &mut String, condition: Option<String>, statement: &str) {
     };
 }
 
-/// Whether version `v` is flexible, as an expression.
+/// Returns an expression that is true if version `v` is flexible.
 fn flexible(message: &Message) -> String {
     match message.flexible {
         None => "false".to_string(),
@@ -260,7 +260,7 @@ fn field_text(field: &Field, message: &Message) -> String {
     text + "."
 }
 
-/// A range of versions in words.
+/// Formats a version range for doc comments.
 pub fn versions_text(range: Versions) -> String {
     if range.first == range.last {
         format!("version {}", range.first)

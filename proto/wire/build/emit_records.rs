@@ -1,4 +1,4 @@
-//! Lays out the records of internal topics: one module per kind, with its key and its value.
+//! Generates the record code for internal topics: one module per record kind, with its key and value.
 
 use std::fmt::Write;
 
@@ -6,7 +6,7 @@ use crate::emit::{emit_struct, versions_text};
 use crate::names;
 use crate::schema::{Message, RecordKind};
 
-/// `internal_topics.rs`: all kinds.
+/// Generates `internal_topics.rs`, with all record kinds.
 pub fn records(kinds: &[RecordKind]) -> String {
     let mut out = String::new();
     for kind in kinds {

@@ -3,7 +3,7 @@
 //!
 //! Reads nothing outside the package and writes only to the directory that cargo gives.
 
-// The only way to tell cargo what the output depends on.
+// Standard output is the only way to declare the script's dependencies to cargo.
 #![allow(
     clippy::print_stdout,
     reason = "cargo reads the instructions of a build script from its output"
@@ -42,7 +42,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// The text of every schema file, by the file's name.
+/// Returns the text of every schema file, by file name.
 fn read_all(directory: &Path) -> Result<BTreeMap<String, String>, Box<dyn Error>> {
     let mut texts = BTreeMap::new();
     for entry in fs::read_dir(directory)? {
@@ -54,7 +54,7 @@ fn read_all(directory: &Path) -> Result<BTreeMap<String, String>, Box<dyn Error>
     Ok(texts)
 }
 
-/// Every API, in the order of the keys.
+/// Parses every API, sorted by key.
 fn parse_all(texts: &BTreeMap<String, String>) -> Result<Vec<schema::Api>, Box<dyn Error>> {
     let mut apis = Vec::new();
     for (name, text) in texts {
@@ -69,7 +69,7 @@ fn parse_all(texts: &BTreeMap<String, String>) -> Result<Vec<schema::Api>, Box<d
     Ok(apis)
 }
 
-/// Every kind of record.
+/// Parses every record kind.
 fn parse_records(texts: &BTreeMap<String, String>) -> Result<Vec<schema::RecordKind>, Box<dyn Error>> {
     let parse = |(name, text): (&String, &String)| {
         schema::parse_record(text).map_err(|e| format!("{name}: {e}").into())

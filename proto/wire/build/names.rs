@@ -1,4 +1,4 @@
-//! From Kafka's names to Rust's.
+//! Conversion of Kafka's names to Rust identifiers.
 
 /// `topicData` → `topic_data`, `v3AndBelowTopics` → `v3_and_below_topics`, `kRaftVersion` → `k_raft_version`.
 pub fn snake(name: &str) -> String {
@@ -17,7 +17,7 @@ pub fn snake(name: &str) -> String {
     out
 }
 
-/// The name of a field, escaped where Rust uses the word itself.
+/// Returns the name of a field, as a raw identifier if it is a Rust keyword.
 pub fn field(name: &str) -> String {
     match snake(name).as_str() {
         word @ ("type" | "match") => format!("r#{word}"),

@@ -1,7 +1,7 @@
-//! The schema files: their model and their parser. Knows nothing of Rust code.
+//! The model and the parser of the schema files. This module knows nothing about Rust code.
 //!
-//! One file describes one API, or one kind of record. Indentation by two spaces nests the fields of a struct below the field that first
-//! uses it; later uses name the struct only. `wire/README.md` explains the notation.
+//! One file describes one API or one record kind. The fields of a struct are indented by two spaces below the field
+//! that first uses it; later uses give only its name. `wire/README.md` explains the notation.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub struct Message {
     /// The first version with compact lengths and tagged fields.
     pub flexible: Option<i16>,
     pub fields: Vec<Field>,
-    /// The nested structs by name, also those that the request has defined and the response uses again.
+    /// The nested structs by name, including those that the request defines and the response reuses.
     pub structs: BTreeMap<String, Vec<Field>>,
     /// Names in the order in which this message defines them.
     pub defined: Vec<String>,
@@ -41,15 +41,15 @@ pub struct Field {
     pub name: String,
     pub array: bool,
     pub item: Item,
-    /// Where the field exists.
+    /// The versions that have the field.
     pub versions: Versions,
-    /// Where it may be null.
+    /// The versions in which the field is nullable.
     pub nullable: Option<Versions>,
     pub tag: Option<u32>,
     pub default: Option<String>,
 }
 
-/// What a field, or an element of an array, is.
+/// The type of a field or of an array element.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Item {
     Bool,
@@ -68,13 +68,13 @@ pub enum Item {
 }
 
 impl Versions {
-    /// Whether a field with this range exists wherever `outer` does.
+    /// Returns true if this range includes all of `outer`.
     pub fn covers(self, outer: Versions) -> bool {
         self.first <= outer.first && outer.last <= self.last
     }
 }
 
-/// One kind of record of an internal topic: its number, and what its key and its value are.
+/// One record kind of an internal topic: its number, and the schemas of its key and value.
 #[derive(Debug, Clone)]
 pub struct RecordKind {
     pub name: String,
@@ -94,7 +94,7 @@ pub fn parse(text: &str) -> Result<Api, String> {
     })
 }
 
-/// Parses one schema file of a kind of record; an error names the line.
+/// Parses the schema file of a record kind. An error names the line.
 pub fn parse_record(text: &str) -> Result<RecordKind, String> {
     let (name, kind, [key, value]) = parse_pair(text, "record", ["key", "value"])?;
     Ok(RecordKind {
@@ -123,7 +123,7 @@ fn parse_pair(text: &str, what: &str, sides: [&str; 2]) -> Result<(String, i16, 
     }
 }
 
-/// The lines of a file that say something, with their indentation.
+/// The lines of a file without blank lines and comments, with their indentation.
 struct Lines<'a> {
     left: std::iter::Peekable<std::vec::IntoIter<Line<'a>>>,
 }
@@ -210,7 +210,7 @@ fn fields(lines: &mut Lines<'_>, depth: usize, message: &mut Message) -> Result<
                 return Err(line.error(&format!("{name} must be defined exactly once, at its first use")));
             }
             if nested {
-                // The place is taken before the fields are read, so that definitions stand in reading order.
+                // Record the name before reading the fields, so that definitions stay in source order.
                 message.defined.push(name.clone());
                 let inner = self::fields(lines, depth + 1, message)?;
                 message.structs.insert(name.clone(), inner);
@@ -225,7 +225,7 @@ fn fields(lines: &mut Lines<'_>, depth: usize, message: &mut Message) -> Result<
     Ok(fields)
 }
 
-/// `name type [versions] [tag N] [= default]`
+/// Parses `name type [versions] [tag N] [= default]`.
 fn field(words: &[&str], message: Versions) -> Result<Field, String> {
     let [name, kind, rest @ ..] = words else {
         return Err("expected a field of the form `name type [versions] [tag N] [= default]`".into());
@@ -290,7 +290,7 @@ fn item(word: &str) -> Result<Item, String> {
     })
 }
 
-/// ``, `3`, `3+` or `3-5`; an empty text means all versions of the message.
+/// Parses `3`, `3+` or `3-5`. An empty string means all versions of the message.
 fn versions(text: &str, message: Versions) -> Result<Versions, String> {
     if text.is_empty() {
         return Ok(message);

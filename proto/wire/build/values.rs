@@ -1,11 +1,11 @@
-//! What a field is in Rust: its type, its default, and the expressions that read and write it.
+//! The Rust code for a field: its type, its default, and the expressions that read and write it.
 //!
-//! Names only the methods of `Reader` and `Writer`; how structs are laid out is `emit`'s subject.
+//! This module uses only the methods of `Reader` and `Writer`. `emit` lays out the structs.
 
 use crate::names;
 use crate::schema::{Field, Item, Message, Versions};
 
-/// The type of a field.
+/// Returns the Rust type of a field.
 pub fn rust_type(field: &Field) -> String {
     let item = item_type(&field.item);
     let whole = if field.array { format!("Vec<{item}>") } else { item };
@@ -16,7 +16,7 @@ pub fn rust_type(field: &Field) -> String {
     }
 }
 
-/// A null is `None`, except for records, whose own type has it.
+/// A nullable field is an `Option`, except for records, whose type has its own null.
 fn is_option(field: &Field) -> bool {
     field.nullable.is_some() && field.item != Item::Records
 }
@@ -40,7 +40,7 @@ fn item_type(item: &Item) -> String {
     .to_string()
 }
 
-/// The default as an expression, or nothing where `Default::default()` of the type is it.
+/// Returns the default as an expression, or `None` if it is the type's `Default::default()`.
 pub fn default(field: &Field) -> Option<String> {
     match (field.default.as_deref(), is_option(field)) {
         (Some("null"), _) => None,
@@ -52,7 +52,7 @@ pub fn default(field: &Field) -> Option<String> {
     }
 }
 
-/// Whether the field holds something else than its default: a tagged field is only then written.
+/// Returns an expression that is true if the field differs from its default. A tagged field is written only then.
 pub fn differs_from_default(field: &Field) -> String {
     let expr = format!("self.{}", names::field(&field.name));
     match (default(field), is_option(field)) {
@@ -64,7 +64,7 @@ pub fn differs_from_default(field: &Field) -> String {
     }
 }
 
-/// The condition under which `range` holds, given that the version is one of `message`'s; nothing when it always does.
+/// Returns the condition that the version is in `range`, or `None` if that holds for all versions of `message`.
 pub fn condition(range: Versions, message: Versions) -> Option<String> {
     if range.covers(message) {
         return None;
@@ -80,7 +80,7 @@ pub fn condition(range: Versions, message: Versions) -> Option<String> {
     }
 }
 
-/// Reads the field from `r`.
+/// Returns the expression that reads the field from `r`.
 pub fn read(field: &Field, message: &Message) -> String {
     let name = &field.name;
     let null = null_condition(field, message);
@@ -118,7 +118,7 @@ fn read_item(item: &Item, name: &str) -> String {
     }
 }
 
-/// Writes the field to `w`.
+/// Returns the expression that writes the field to `w`.
 pub fn write(field: &Field, message: &Message) -> String {
     let name = &field.name;
     let expr = format!("self.{}", names::field(name));
@@ -139,14 +139,14 @@ pub fn write(field: &Field, message: &Message) -> String {
     }
 }
 
-/// Whether a place expression is the value or a reference to it.
+/// Distinguishes an expression that is a value from one that is a reference.
 #[derive(Clone, Copy, PartialEq)]
 enum Ownership {
     Owned,
     Borrowed,
 }
 
-/// Writes one value.
+/// Returns the expression that writes one value.
 fn write_item(item: &Item, name: &str, expr: &str, kind: Ownership) -> String {
     let (value, reference) = match kind {
         Ownership::Borrowed => (format!("*{expr}"), expr.to_string()),
@@ -169,7 +169,7 @@ fn write_item(item: &Item, name: &str, expr: &str, kind: Ownership) -> String {
     }
 }
 
-/// Where the field may be null, as an expression; nothing where it never may.
+/// Returns the condition under which the field may be null, or `None` if it never may.
 fn null_condition(field: &Field, message: &Message) -> Option<String> {
     let nullable = field.nullable?;
     if nullable.covers(field.versions) {

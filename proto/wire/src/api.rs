@@ -1,4 +1,4 @@
-//! The APIs: their keys and their versions. Says nothing of what an API is for.
+//! API keys and their versions. This module does not describe what the APIs do.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ApiVersion(pub i16);
 
-/// What ties a response to its request on one connection.
+/// The ID that matches a response to its request on a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CorrelationId(pub i32);
 
@@ -23,7 +23,7 @@ impl fmt::Display for CorrelationId {
     }
 }
 
-/// How the header of an API depends on its version.
+/// The version range and the first flexible version of an API.
 struct ApiSpec {
     versions: RangeInclusive<ApiVersion>,
     flexible: Option<i16>,
@@ -31,10 +31,10 @@ struct ApiSpec {
 
 macro_rules! api_keys {
     ($($name:ident = $key:literal, $first:literal..=$last:literal, $flexible:expr;)*) => {
-        /// An API that a listener of a broker can serve.
+        /// An API that a broker listener can serve.
         ///
-        /// Keys that only a controller of Kafka knows, and those whose last version is gone, are not here: on a broker's
-        /// listener they are unknown.
+        /// Kafka's controller-only APIs and APIs with no remaining versions are omitted, because a broker listener
+        /// treats them as unknown.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[repr(i16)]
         pub enum ApiKey {
@@ -42,10 +42,10 @@ macro_rules! api_keys {
         }
 
         impl ApiKey {
-            /// All of them, by key.
+            /// All APIs, ordered by key.
             pub const ALL: &'static [ApiKey] = &[$(ApiKey::$name,)*];
 
-            /// The API of a key, when there is one.
+            /// Returns the API with this key, if there is one.
             pub fn from_code(code: i16) -> Option<ApiKey> {
                 match code {
                     $($key => Some(ApiKey::$name),)*
@@ -53,7 +53,7 @@ macro_rules! api_keys {
                 }
             }
 
-            /// Kafka's name.
+            /// Returns Kafka's name for the API.
             pub fn name(self) -> &'static str {
                 match self { $(ApiKey::$name => stringify!($name),)* }
             }
@@ -73,17 +73,17 @@ macro_rules! api_keys {
 include!(concat!(env!("OUT_DIR"), "/api_keys.rs"));
 
 impl ApiKey {
-    /// The key on the wire.
+    /// Returns the key on the wire.
     pub fn code(self) -> i16 {
         self as i16
     }
 
-    /// The versions that have a layout, as in Kafka 4.4. (A broker advertises Produce from 0 on .)
+    /// Returns the versions that have a schema, as in Kafka 4.4. A broker advertises Produce from version 0.
     pub fn versions(self) -> RangeInclusive<ApiVersion> {
         self.row().versions
     }
 
-    /// The same without a version that may still change, which only `unstable.api.versions.enable` lets a broker serve.
+    /// Returns the versions without any unstable one, which a broker serves only with `unstable.api.versions.enable`.
     pub fn stable_versions(self) -> RangeInclusive<ApiVersion> {
         let (first, last) = self.versions().into_inner();
         match self {
@@ -92,17 +92,19 @@ impl ApiKey {
         }
     }
 
-    /// Whether the bodies of this version have compact lengths and tagged fields.
+    /// Returns true if this version uses compact lengths and tagged fields.
     pub fn is_flexible(self, version: ApiVersion) -> bool {
         self.row().flexible.is_some_and(|first| version.0 >= first)
     }
 
-    /// 1 or 2. Defined for any version, since the header of a request that is not supported must be read as well.
+    /// Returns 1 or 2. It is defined for any version, because the header of an unsupported request must be read too
+    ///
     pub fn request_header_version(self, version: ApiVersion) -> i16 {
         if self.is_flexible(version) { 2 } else { 1 }
     }
 
-    /// 0 or 1; always 0 for ApiVersions, whose client does not know yet what it may expect.
+    /// Returns 0 or 1. It is always 0 for ApiVersions, because the client does not yet know the broker's versions
+    ///
     pub fn response_header_version(self, version: ApiVersion) -> i16 {
         if self.is_flexible(version) && self != ApiKey::ApiVersions {
             1

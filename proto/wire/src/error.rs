@@ -1,8 +1,8 @@
-//! The error codes of the protocol. Which one answers what is decided elsewhere, in one file of the broker.
+//! The error codes of the protocol. One file of the broker decides which code each failure gets.
 
 use std::fmt;
 
-/// An error code as it stands in a response. Codes that are not known stay as they are.
+/// An error code in a response. Unknown codes are preserved.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 #[doc(alias = "Errors")]
 pub struct ErrorCode(pub i16);
@@ -15,7 +15,7 @@ macro_rules! error_codes {
             /// All known codes.
             pub const ALL: &'static [ErrorCode] = &[$(ErrorCode::$name,)*];
 
-            /// Kafka's name, when the code is known.
+            /// Returns Kafka's name for the code, if it is known.
             pub fn name(self) -> Option<&'static str> {
                 match self.0 {
                     $($code => Some(stringify!($name)),)*
@@ -23,7 +23,7 @@ macro_rules! error_codes {
                 }
             }
 
-            /// Whether a client may succeed by trying again.
+            /// Returns true if a retry may succeed.
             pub fn is_retriable(self) -> bool {
                 match self.0 {
                     $($code => error_codes!(@ $retriable),)*
@@ -178,7 +178,7 @@ error_codes! {
 }
 
 impl ErrorCode {
-    /// Whether this is not [`ErrorCode::NONE`].
+    /// Returns true unless this is [`ErrorCode::NONE`].
     pub fn is_error(self) -> bool {
         self != ErrorCode::NONE
     }

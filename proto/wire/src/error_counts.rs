@@ -1,10 +1,10 @@
-//! How often each error code stands in a message: what `ErrorsPerSec` counts.
+//! Counts of the error codes in a message, for the `ErrorsPerSec` metric.
 
 use smallvec::SmallVec;
 
 use crate::error::ErrorCode;
 
-/// The codes of one message, each with how often it stands there; `NONE` is one of them. Most messages have one or two.
+/// The error codes of one message with their counts, including `NONE`. Most messages have one or two.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ErrorCounts(SmallVec<[(ErrorCode, u32); 2]>);
 
@@ -16,7 +16,7 @@ impl ErrorCounts {
         }
     }
 
-    /// Each code once, in the order in which they came first.
+    /// Returns each code with its count, in order of first occurrence.
     pub fn iter(&self) -> impl Iterator<Item = (ErrorCode, u32)> + '_ {
         self.0.iter().copied()
     }

@@ -1,4 +1,4 @@
-//! Frames: a length of four bytes, a header, a body. Helpers for both ends of a connection; reads no socket itself.
+//! Frames: a four-byte length, a header and a body. These helpers serve both clients and servers, and do no I/O.
 
 use bytes::Bytes;
 
@@ -9,29 +9,23 @@ use crate::reader::{DecodeError, Reader};
 use crate::records::Encoded;
 use crate::writer::{EncodeError, Writer};
 
-/// The size of the length in front of a frame, in bytes.
+/// The size of a frame's length prefix, in bytes.
 pub const PREFIX: usize = 4;
 
-/// A length that no frame has: the connection must be closed.
+/// An invalid frame length. The connection must be closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadLength {
-    /// Below zero.
     #[error("negative frame length {0}")]
     Negative(i32),
-    /// Above what the receiver accepts.
+    /// The length exceeds the receiver's limit.
     #[error("a frame of {given} bytes exceeds the limit of {max}")]
-    TooLarge {
-        /// The length that came.
-        given: usize,
-        /// The limit.
-        max: usize,
-    },
+    TooLarge { given: usize, max: usize },
 }
 
-/// The size of the frame behind a prefix, checked before anything is allocated for it.
+/// Returns the frame size from a length prefix, validated before any allocation.
 ///
 /// # Errors
-/// When the length is negative or above `max` bytes.
+/// The length is negative or above `max` bytes.
 pub fn length(prefix: [u8; PREFIX], max: usize) -> Result<usize, BadLength> {
     let given = i32::from_be_bytes(prefix);
     let size = usize::try_from(given).map_err(|_| BadLength::Negative(given))?;
@@ -41,10 +35,10 @@ pub fn length(prefix: [u8; PREFIX], max: usize) -> Result<usize, BadLength> {
     Ok(size)
 }
 
-/// A whole request, the prefix included.
+/// Encodes a complete request frame, including the prefix.
 ///
 /// # Errors
-/// When the request cannot be written in this version.
+/// The request cannot be encoded in this version.
 pub fn request<R: Request>(
     version: ApiVersion,
     correlation_id: CorrelationId,
@@ -63,10 +57,10 @@ pub fn request<R: Request>(
     })
 }
 
-/// A whole response, the prefix included; `api` and `version` are the request's.
+/// Encodes a complete response frame, including the prefix. `api` and `version` are the request's.
 ///
 /// # Errors
-/// When the response cannot be written in this version.
+/// The response cannot be encoded in this version.
 pub fn response<M: Message>(
     api: ApiKey,
     version: ApiVersion,
@@ -79,10 +73,10 @@ pub fn response<M: Message>(
     })
 }
 
-/// Reads the response to an `R` of this version from a frame without its prefix.
+/// Decodes the response to an `R` of this version from a frame without its prefix.
 ///
 /// # Errors
-/// When the bytes are not such a response.
+/// The bytes are not a valid response.
 pub fn parse_response<R: Request>(
     version: ApiVersion,
     frame: Bytes,

@@ -4,24 +4,24 @@ use crate::api::{ApiKey, ApiVersion, CorrelationId};
 use crate::reader::{DecodeError, DecodeReason, Reader};
 use crate::writer::Writer;
 
-/// What stands in front of a request body.
+/// The header of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequestHeader {
-    /// The API.
     pub api_key: ApiKey,
-    /// The version of the body; not checked, since an unsupported ApiVersions request has an answer.
+    /// The version of the body. It is not validated, because an unsupported ApiVersions request still gets a response
+    ///
     pub api_version: ApiVersion,
-    /// Comes back in the response.
+    /// Echoed in the response.
     pub correlation_id: CorrelationId,
-    /// What the client calls itself.
+    /// The name that the client gives itself.
     pub client_id: Option<String>,
 }
 
 impl RequestHeader {
-    /// Reads the header in the version that the API's version calls for.
+    /// Decodes the header, whose version follows from the API version.
     ///
     /// # Errors
-    /// When the key is unknown or the bytes are not a header.
+    /// The API key is unknown, or the header is malformed.
     pub fn decode(reader: &mut Reader) -> Result<RequestHeader, DecodeError> {
         reader.name("RequestHeader", 1);
         let code = reader.i16("requestApiKey")?;
@@ -44,7 +44,7 @@ impl RequestHeader {
         })
     }
 
-    /// Writes the header in the version that the API's version calls for.
+    /// Encodes the header, whose version follows from the API version.
     pub fn encode(&self, writer: &mut Writer) {
         writer.i16(self.api_key.code());
         writer.i16(self.api_version.0);
@@ -56,18 +56,18 @@ impl RequestHeader {
     }
 }
 
-/// What stands in front of a response body.
+/// The header of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ResponseHeader {
-    /// The request's.
+    /// The correlation ID of the request.
     pub correlation_id: CorrelationId,
 }
 
 impl ResponseHeader {
-    /// Reads the header of the response to a request of this API and version.
+    /// Decodes the header of the response to a request of this API and version.
     ///
     /// # Errors
-    /// When the bytes are not a header.
+    /// The header is malformed.
     pub fn decode(api: ApiKey, version: ApiVersion, reader: &mut Reader) -> Result<Self, DecodeError> {
         let header_version = api.response_header_version(version);
         reader.name("ResponseHeader", header_version);

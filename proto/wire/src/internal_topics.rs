@@ -1,6 +1,9 @@
-//! The records of internal topics, as Kafka's tools read them: typed keys and values, generated from `records/`.
+//! The records of internal topics, in the format that Kafka's tools read: typed keys and values, generated from
+//! `records/`.
 //!
-//! A key begins with its kind, a value with its version. Must not: know what a record means.
+//! A key starts with its kind, and a value with its version.
+//!
+//! Must not: interpret records.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -19,7 +22,7 @@ use crate::writer::{EncodeError, Writer};
 )]
 mod kinds {
     mod generated {
-        //! What every generated module uses.
+        //! The imports of every generated module.
         pub(super) use crate::internal_topics::{RecordKey, RecordPart};
         pub(super) use crate::reader::Tag;
         pub(super) use crate::{DecodeError, Reader, Uuid, Writer};
@@ -31,7 +34,7 @@ mod kinds {
 
 pub use kinds::*;
 
-/// The version in which a key is written: there is one of each.
+/// The version of every key. Each kind has only one.
 const KEY_VERSION: i16 = 0;
 
 /// A key or a value.
@@ -39,36 +42,36 @@ pub trait RecordPart: Sized + Default + Clone + PartialEq + fmt::Debug {
     /// The name, for errors and logs.
     const NAME: &'static str;
 
-    /// The versions that have a layout.
+    /// The versions that have a schema.
     const VERSIONS: RangeInclusive<i16>;
 
-    /// Reads what follows the kind or the version.
+    /// Reads the fields that follow the kind or the version.
     ///
     /// # Errors
-    /// When the bytes are no such part.
+    /// The bytes are malformed.
     fn read_fields(version: i16, reader: &mut Reader) -> Result<Self, DecodeError>;
 
-    /// Writes what follows the kind or the version.
+    /// Writes the fields that follow the kind or the version.
     fn write_fields(&self, version: i16, writer: &mut Writer);
 }
 
-/// A key; knows its kind and its value.
+/// A record key, with its kind and its value type.
 pub trait RecordKey: RecordPart {
-    /// The number that a key of this kind begins with.
+    /// The number with which a key of this kind starts.
     const KIND: i16;
-    /// What such a key stands before.
+    /// The type of the value that belongs to this key.
     type Value: RecordPart;
 }
 
-/// The kind that a key begins with, if it is long enough to have one.
+/// Returns the kind with which a key starts, or `None` if the key is too short.
 pub fn kind_of(key: &[u8]) -> Option<i16> {
     key.first_chunk().copied().map(i16::from_be_bytes)
 }
 
-/// Reads a key, whatever kind it says it is.
+/// Decodes a key without checking its kind.
 ///
 /// # Errors
-/// When the bytes are no such key.
+/// The bytes are malformed.
 pub fn decode_key<K: RecordKey>(key: Bytes) -> Result<K, DecodeError> {
     let mut reader = Reader::new(key);
     reader.name(K::NAME, KEY_VERSION);
@@ -76,18 +79,18 @@ pub fn decode_key<K: RecordKey>(key: Bytes) -> Result<K, DecodeError> {
     K::read_fields(KEY_VERSION, &mut reader)
 }
 
-/// Writes a key.
+/// Encodes a key.
 ///
 /// # Errors
-/// When a field does not fit.
+/// A field does not fit its encoding.
 pub fn encode_key<K: RecordKey>(key: &K) -> Result<Bytes, EncodeError> {
     encode(K::KIND, KEY_VERSION, key)
 }
 
-/// Reads a value in the version that it begins with.
+/// Decodes a value in the version with which it starts.
 ///
 /// # Errors
-/// When the bytes are no such value, or its version is newer than what is known here.
+/// The bytes are malformed, or the version is unknown.
 pub fn decode_value<V: RecordPart>(value: Bytes) -> Result<V, DecodeError> {
     let mut reader = Reader::new(value);
     reader.name(V::NAME, -1);
@@ -99,10 +102,10 @@ pub fn decode_value<V: RecordPart>(value: Bytes) -> Result<V, DecodeError> {
     V::read_fields(version, &mut reader)
 }
 
-/// Writes a value in this version, which must be one of the kind's.
+/// Encodes a value in this version, which its kind must support.
 ///
 /// # Errors
-/// When a field does not fit.
+/// A field does not fit its encoding.
 pub fn encode_value<V: RecordPart>(value: &V, version: i16) -> Result<Bytes, EncodeError> {
     assert!(
         V::VERSIONS.contains(&version),

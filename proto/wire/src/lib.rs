@@ -1,9 +1,8 @@
-//! Kafka's wire protocol: bytes ⇄ typed requests and responses, and the record batch format.
+//! Kafka's wire protocol: typed requests and responses, and the record batch format.
 //!
-//! The messages and the records of internal topics ([`internal`]) are generated at build time from the files in `schema/` and
-//! `records/` (see `README.md`); the parts that need care
-//! by hand are the primitives ([`Reader`], [`Writer`]), the headers, the frames, the record batch ([`batch`]) and the
-//! compression codecs ([`codec`]).
+//! The messages and the records of internal topics ([`internal_topics`]) are generated at build time from the files in
+//! `schema/` and `records/` (see `README.md`). The hand-written parts are the primitives ([`Reader`], [`Writer`]), the
+//! headers, the frames, the record batch ([`batch`]) and the compression codecs ([`codec`]).
 //!
 //! ```
 //! use bytes::Bytes;
@@ -19,11 +18,11 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! What comes from the network is never believed: every length is checked against the bytes that are left before
-//! anything is allocated, and decoding never panics. Where Kafka's own decoder is lenient, so is this one (A-19).
+//! Network input is never trusted: every length is checked against the remaining bytes before any allocation, and
+//! decoding never panics. This decoder is lenient wherever Kafka's is (A-19).
 //!
-//! Must never be in here: behaviour (what to answer), metadata, sockets, clocks. Wire types stop at the handlers of the
-//! broker; sentinels such as −1 exist only in this crate.
+//! Must not: contain request handling, metadata, sockets or clocks. Wire types do not go past the broker's handlers,
+//! and sentinels such as −1 exist only in this crate.
 #![deny(clippy::unwrap_used)]
 
 mod api;
@@ -47,14 +46,14 @@ mod writer;
     reason = "generated code is uniform; unused parts are simpler to keep than to omit"
 )]
 pub mod messages {
-    //! The messages, one module per API; generated from `schema/`.
+    //! The messages, one module per API, generated from `schema/`.
     //!
-    //! The names are Kafka's, fields in snake case. A struct's `Default` holds Kafka's defaults: mind that some nullable
-    //! fields are empty and not null by default. A field that a version does not have is left out when it is encoded,
-    //! and keeps its default when it is decoded.
+    //! The names are Kafka's, with fields in snake case. A struct's `Default` has Kafka's defaults; note that some
+    //! nullable fields default to empty and not to null. A field that a version lacks is omitted in encoding, and keeps
+    //! its default in decoding.
 
     mod generated {
-        //! What every generated module uses.
+        //! The imports of every generated module.
         pub(super) use crate::reader::Tag;
         pub(super) use crate::{
             ApiKey, ApiVersion, DecodeError, ErrorCode, Message, Reader, Records, Request, Uuid, Writer,

@@ -1,9 +1,9 @@
-//! A disk in memory that forgets what was not synced.
+//! An in-memory disk that loses unsynced data in a crash.
 //!
-//! Every inode keeps its *live* bytes, which any reader sees, and its *durable* bytes, which a crash leaves,
-//! with the writes in between in order; names likewise. Two kinds of end exist: a killed process loses nothing
-//! (drop the handles, keep the disk), a power loss is [`SimDisk::crash`]. Deterministic: the same calls and
-//! seeds give the same bytes.
+//! Every inode keeps its *live* bytes, which readers see, its *durable* bytes, which survive a crash, and the ordered
+//! writes between the two. Directory entries work the same way. A killed process loses nothing (drop the handles and
+//! keep the disk); [`SimDisk::crash`] simulates a power loss. The disk is deterministic: the same calls and seeds give
+//! the same bytes.
 //!
 //! Must not: be more forgiving than a real disk.
 
@@ -20,27 +20,24 @@ use self::contents::FileContents;
 use self::names::{Inode, NameChange, NameEntry};
 use crate::{DirEntry, Disk, Entropy, EntryKind, File, LockGuard, OpenMode, SeededEntropy, WallMs};
 
-/// What the next sync of a file does, see [`SimDisk::fail_next_sync`].
+/// A fault injected into the next sync of a file. See [`SimDisk::fail_next_sync`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SyncFault {
-    /// It fails, once: what it should have saved counts as clean from then on, and no later sync saves it.
+    /// The sync fails once. Its dirty pages are marked clean, so no later sync persists them.
     Fails,
-    /// It reports success and saves nothing, as a lying drive does.
+    /// The sync reports success but persists nothing, like a faulty drive.
     Lies,
 }
 
-/// What changes a disk, see [`SimDisk::fail_after`].
+/// An operation that modifies the disk. See [`SimDisk::fail_after`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DiskOp {
-    /// A file is made.
     Create,
-    /// Bytes are written, or cut off.
+    /// A write or a truncation.
     Write,
-    /// A file or a directory is synced.
+    /// A sync of a file or a directory.
     Sync,
-    /// A name is changed.
     Rename,
-    /// A file is removed.
     Remove,
 }
 
@@ -50,7 +47,7 @@ pub struct SimDisk {
     state: Arc<Mutex<State>>,
 }
 
-/// What an operating system says of a device that does not do its work.
+/// The OS error code of a failed device.
 const EIO: i32 = 5;
 
 fn io_error() -> io::Error {
@@ -64,27 +61,26 @@ struct State {
     unsynced_names: Vec<NameChange>,
     files: BTreeMap<Inode, FileContents>,
     next_inode: Inode,
-    /// Raised by a crash: handles and locks of an earlier boot are dead.
+    /// Incremented by a crash, which invalidates all earlier handles and locks.
     boot: u64,
     locked: BTreeSet<PathBuf>,
     capacity_bytes: Option<u64>,
-    /// There is no room for another name.
+    /// No new directory entry can be created.
     inodes_exhausted: bool,
-    /// Whatever is asked fails.
+    /// Every operation fails.
     broken: bool,
-    /// It breaks after so many more changes.
+    /// The number of operations that succeed before the disk breaks.
     ops_left: Option<u32>,
-    /// The change at which it did.
     stopped_at: Option<DiskOp>,
-    /// What the next sync of a file does whose name ends so.
+    /// The fault for the next sync of a file whose name has this suffix.
     sync_fault: Option<(&'static str, SyncFault)>,
-    /// The next write to a file whose name ends so is damaged: this bit of its last byte.
+    /// A file name suffix, and the bit to flip in the last byte of the next write to such a file.
     corrupt_write: Option<(&'static str, u8)>,
     wall: WallMs,
     counts: IoCounts,
 }
 
-/// How often the disk was asked; for tests that must see a path taken.
+/// I/O counters, for tests that check which code path was taken.
 #[derive(Clone, Copy, Debug, Default)]
 struct IoCounts {
     writes: u64,
@@ -92,14 +88,14 @@ struct IoCounts {
 }
 
 impl SimDisk {
-    /// An empty disk without a limit.
+    /// Creates an empty disk of unlimited capacity.
     pub fn new() -> SimDisk {
         SimDisk::default()
     }
 
-    /// Power loss and restart. Of every file the synced bytes stay, and of the unsynced writes a prefix that the
-    /// seed chooses, the last of them sometimes torn; of the unsynced names likewise a prefix. Handles and locks
-    /// from before are dead.
+    /// Simulates a power loss and restart. Each file keeps its synced bytes and a prefix of its unsynced writes, chosen
+    /// by the seed; the last write may be torn. A prefix of the unsynced directory changes survives too. Existing
+    /// handles and locks become invalid.
     pub fn crash(&self, seed: u64) {
         let entropy = SeededEntropy::new(seed);
         let mut state = self.state();
@@ -118,30 +114,29 @@ impl SimDisk {
         state.boot += 1;
     }
 
-    /// From now on writes that would need more than this many bytes in all files together fail with
-    /// `StorageFull`, after a prefix was written; `None` lifts the limit.
+    /// Limits the total size of all files. A write past the limit writes a prefix and fails with `StorageFull`. `None`
+    /// removes the limit.
     pub fn set_capacity(&self, capacity_bytes: Option<u64>) {
         self.state().capacity_bytes = capacity_bytes;
     }
 
-    /// Whether there is no room for another name, as where a directory cannot grow or the inodes are used up: nothing can
-    /// be created then, and nothing renamed to a name that is not there. What is there can be replaced and removed.
+    /// Simulates exhausted inodes or a directory that cannot grow: creating a file, or renaming to a new name, fails.
+    /// Existing entries can still be replaced and removed.
     pub fn set_inodes_exhausted(&self, full: bool) {
         self.state().inodes_exhausted = full;
     }
 
-    /// Whether the device is gone: whatever is asked fails, and nothing changes.
+    /// Simulates a lost device: every operation fails and changes nothing.
     pub fn set_broken(&self, broken: bool) {
         self.state().broken = broken;
     }
 
-    /// So many more changes are made; from the next one on the disk is broken. It is then as a process leaves it that ends at
-    /// that very point.
+    /// Breaks the disk after `changes` more modifications. This leaves the state of a process that exits at that point.
     pub fn fail_after(&self, changes: u32) {
         self.state().ops_left = Some(changes);
     }
 
-    /// Ends what [`SimDisk::fail_after`] began. Tells the change that was not made, if it came to that.
+    /// Cancels [`SimDisk::fail_after`]. Returns the operation that failed, if the limit was reached.
     pub fn resume(&self) -> Option<DiskOp> {
         let mut state = self.state();
         state.ops_left = None;
@@ -149,23 +144,23 @@ impl SimDisk {
         state.stopped_at.take()
     }
 
-    /// Bytes in all files together, with those that have no name any more and are still open.
+    /// Returns the total size of all files, including removed files that are still open.
     pub fn used_bytes(&self) -> u64 {
         self.state().used_bytes()
     }
 
-    /// Sets what the next sync of a file does; it is used up by it.
+    /// Injects a fault into the next sync of any file.
     pub fn fail_next_sync(&self, fault: SyncFault) {
         self.fail_next_sync_for("", fault);
     }
 
-    /// The same for files whose name ends so.
+    /// Injects a fault into the next sync of a file whose name ends with `suffix`.
     pub fn fail_next_sync_for(&self, suffix: &'static str, fault: SyncFault) {
         self.state().sync_fault = Some((suffix, fault));
     }
 
-    /// The kernel writes out by itself what was not synced, and the disk refuses it all. The next sync of each file tells of
-    /// it, once; what was refused counts as clean by then.
+    /// Simulates a failed background writeback of all unsynced data. The pages are marked clean, and the next sync of
+    /// each file reports the error once.
     pub fn fail_writeback(&self) {
         self.state()
             .files
@@ -173,16 +168,16 @@ impl SimDisk {
             .for_each(FileContents::fail_writeback);
     }
 
-    /// Memory is short: what counts as clean is forgotten, and read from the disk again.
+    /// Evicts all clean pages, as under memory pressure. Later reads see the durable bytes.
     pub fn drop_caches(&self) {
         let mut state = self.state();
         state.files.values_mut().for_each(FileContents::evict_clean_pages);
     }
 
-    /// Flips one bit of a file, as a failing medium does: readers and crashes see it alike.
+    /// Flips one bit of a file, both in its live and in its durable bytes, as a failing medium does.
     ///
     /// # Errors
-    /// `NotFound` without such a file, `UnexpectedEof` behind its end.
+    /// `NotFound` if the file does not exist, `UnexpectedEof` if `at` is past its end.
     pub fn flip_bit(&self, path: &Path, at: u64, bit: u8) -> io::Result<()> {
         let mut state = self.state();
         let contents = state.contents_of(path)?;
@@ -193,23 +188,23 @@ impl SimDisk {
         }
     }
 
-    /// The next write to a file whose name ends so arrives with one bit of its last byte flipped, and nobody is told.
+    /// Silently flips one bit in the last byte of the next write to a file whose name ends with `suffix`.
     pub fn corrupt_next_write(&self, suffix: &'static str, bit: u8) {
         self.state().corrupt_write = Some((suffix, bit));
     }
 
-    /// Sets the time that changed files get.
+    /// Sets the modification time that later writes record.
     pub fn set_wall(&self, wall: WallMs) {
         self.state().wall = wall;
     }
 
-    /// Writes and syncs of file contents so far.
+    /// Returns the number of file writes and file syncs so far.
     pub fn writes_and_syncs(&self) -> (u64, u64) {
         let counts = self.state().counts;
         (counts.writes, counts.syncs)
     }
 
-    /// The disk, as a process may ask it.
+    /// Locks the state, or fails if the disk is broken.
     fn usable_state(&self) -> io::Result<MutexGuard<'_, State>> {
         let state = self.state();
         match state.broken {
@@ -251,7 +246,7 @@ impl State {
         }
     }
 
-    /// A removed file gives its room back when nobody has it open any more.
+    /// A removed file uses space until its last handle is closed.
     fn used_bytes(&self) -> u64 {
         let named: BTreeSet<Inode> = self.names.values().filter_map(NameEntry::inode).collect();
         let allocated = self
@@ -261,7 +256,7 @@ impl State {
         allocated.map(|(_, contents)| contents.live().len() as u64).sum()
     }
 
-    /// Whether there is room for a name that is not there yet.
+    /// Fails if no new directory entry can be created.
     fn check_free_inode(&self) -> io::Result<()> {
         match self.inodes_exhausted {
             true => Err(io::ErrorKind::StorageFull.into()),
@@ -276,10 +271,10 @@ impl State {
         })
     }
 
-    /// What the sync of a file is to do, if anything was asked for it.
+    /// Takes the injected sync fault, if it applies to this file.
     fn take_sync_fault(&mut self, inode: Inode) -> Option<SyncFault> {
         let (suffix, fault) = self.sync_fault?;
-        // Also a file that has lost its name.
+        // An empty suffix also matches a removed file.
         if !suffix.is_empty() && !self.has_name_suffix(inode, suffix) {
             return None;
         }
@@ -287,7 +282,7 @@ impl State {
         Some(fault)
     }
 
-    /// How many of the bytes `[at, end)` may be written to a file of this length.
+    /// Returns how many of the bytes `[at, end)` fit on the disk, for a file of length `len`.
     fn writable_bytes(&self, len: u64, at: u64, end: u64) -> u64 {
         let Some(capacity) = self.capacity_bytes else {
             return end - at;
@@ -296,7 +291,7 @@ impl State {
         (len + free).clamp(at, end.max(at)) - at
     }
 
-    /// Damages what is written to a file, if that was asked for.
+    /// Applies the injected write corruption, if it applies to this file.
     fn maybe_corrupt(&mut self, inode: Inode, bytes: &mut [u8]) {
         let (Some((suffix, bit)), Some(last)) = (self.corrupt_write, bytes.last_mut()) else {
             return;
@@ -326,7 +321,7 @@ struct SimFile {
     inode: Inode,
     boot: u64,
     writable: bool,
-    /// The errors of this file that it knows of.
+    /// The number of writeback errors already reported through this handle.
     seen_errors: Mutex<u64>,
 }
 
@@ -616,8 +611,8 @@ impl Disk for SimDisk {
             return Err(io::ErrorKind::NotFound.into());
         }
         state.count_op(DiskOp::Sync)?;
-        // Journalling file systems commit names in order: syncing one directory makes every earlier change
-        // durable up to the last one that concerns it.
+        // Journalling file systems commit directory changes in order: syncing one directory persists every change up to
+        // the last one that affects it.
         let affects = |path: &Path| path.parent() == Some(dir) || path == dir;
         let last = state.unsynced_names.iter().rposition(|change| match change {
             NameChange::Create(path, _) | NameChange::Remove(path) => affects(path),

@@ -1,4 +1,4 @@
-//! The names of a simulated disk, and how they change.
+//! The directory entries of a simulated disk, and changes to them.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -12,6 +12,7 @@ pub(super) enum NameEntry {
 }
 
 impl NameEntry {
+    /// Returns the inode of a file, or `None` for a directory.
     pub fn inode(&self) -> Option<Inode> {
         match self {
             NameEntry::Directory => None,
@@ -28,6 +29,7 @@ pub(super) enum NameChange {
 }
 
 impl NameChange {
+    /// Applies this change to a set of directory entries.
     pub fn apply(&self, names: &mut BTreeMap<PathBuf, NameEntry>) {
         match self {
             NameChange::Create(path, name) => {

@@ -1,4 +1,4 @@
-//! From stored shapes to records. Everything that a field cannot hold is refused, by name.
+//! Converts stored messages to records. An invalid field is rejected with an error that names it.
 
 use bytes::Bytes;
 use prost::Message;
@@ -18,7 +18,7 @@ use ids::{
     PartitionId, PartitionIndex, ProducerId, TopicId, Uuid,
 };
 
-/// The record of this type in these bytes.
+/// Decodes a record of the given type.
 pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeError> {
     let fields = FieldReader { kind };
     Ok(match kind {

@@ -1,4 +1,4 @@
-//! From records to stored shapes. Nothing can fail here.
+//! Converts records to stored messages. This cannot fail.
 
 use bytes::Bytes;
 use prost::Message;
@@ -12,7 +12,7 @@ use crate::record::{
 };
 use ids::{BrokerEpoch, BrokerId, DirectoryId, TopicId};
 
-/// The type of a record and its fields as bytes.
+/// Returns the type of a record and its encoded fields.
 pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
     match record {
         Record::NoOp => (RecordType::NoOp, to_bytes(&messages::Empty {})),

@@ -1,11 +1,11 @@
-//! A record as it is stored: which one, in which shape, and its fields as bytes.
+//! The stored form of a record: type, version and encoded fields.
 
 use bytes::Bytes;
 
-/// The version that every record type has today.
+/// The current version of every record type.
 pub(super) const VERSION: u32 = 1;
 
-/// What kind of record a number on disk stands for. Where Kafka has the same record, the number is Kafka's.
+/// The stored number of each record type. If Kafka has the same record, the number is Kafka's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RecordType {
     BrokerRegistered = 0,
@@ -24,9 +24,9 @@ pub(super) enum RecordType {
     AclRemoved = 19,
     NoOp = 20,
     EligibleReplicasCleared = 28,
-    /// Kafka begins a cluster with a snapshot, and needs none.
+    /// Kafka has no such record, because it bootstraps a cluster from a snapshot.
     AccessBegun = 1000,
-    /// Kafka has it in the records of registrations.
+    /// Kafka stores this in its broker registration records.
     DirectoriesCordoned = 1001,
 }
 
@@ -52,23 +52,23 @@ impl RecordType {
         Self::DirectoriesCordoned,
     ];
 
+    /// Returns the stored number of this type.
     pub fn number(self) -> u32 {
         self as u32
     }
 
+    /// Returns the type with this stored number, if it is known.
     pub fn from_number(number: u32) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.number() == number)
     }
 }
 
-/// A record as it is stored.
+/// A record in its stored form.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "ApiMessageAndVersion")]
 pub struct EncodedRecord {
-    /// Which record it is.
     pub record_type: u32,
-    /// In which shape; a published (type, version) keeps its meaning for ever.
+    /// A released (type, version) pair never changes its meaning.
     pub version: u32,
-    /// The fields.
     pub bytes: Bytes,
 }

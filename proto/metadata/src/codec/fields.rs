@@ -1,9 +1,9 @@
-//! What a field of a stored shape is refused with.
+//! Errors for invalid fields of a stored record.
 
 use super::encoded::RecordType;
 use super::error::DecodeError;
 
-/// Readers of fields, which name the record type when they refuse.
+/// A field decoder that names the record type in its errors.
 #[derive(Clone, Copy)]
 pub(super) struct FieldReader {
     pub(super) kind: RecordType,

@@ -1,4 +1,5 @@
-//! The stored shapes, version 1 of each. A field is never renumbered and never changes its meaning.
+//! The protobuf messages of stored records, version 1 of each. A field is never renumbered and never changes its
+//! meaning.
 
 use bytes::Bytes;
 use prost::Message;
@@ -27,7 +28,7 @@ pub(super) struct Provenance {
     pub request_id: String,
     #[prost(int64, tag = "4")]
     pub wall_time_ms: i64,
-    // Releases that do not know these two pass over them: no replay depends on them.
+    // Older releases skip these two fields. Replay does not depend on them.
     #[prost(string, tag = "5")]
     pub client_host: String,
     #[prost(string, tag = "6")]
@@ -115,7 +116,7 @@ pub(super) struct BrokerRegistered {
     pub features: Vec<Feature>,
     #[prost(string, optional, tag = "7")]
     pub rack: Option<String>,
-    /// Sixteen bytes each, one after the other.
+    /// Concatenated IDs of 16 bytes each.
     #[prost(bytes = "bytes", tag = "8")]
     pub directories: Bytes,
     #[prost(bool, tag = "9")]
@@ -204,7 +205,7 @@ pub(super) struct BrokerList {
     pub ids: Vec<i32>,
 }
 
-/// A broker, or nobody when the field is absent.
+/// A broker ID. An absent field means no broker.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct OptionalBroker {
     #[prost(int32, optional, tag = "1")]
@@ -276,7 +277,7 @@ pub(super) struct EligibleReplicasCleared {
     pub topic: Option<Bytes>,
 }
 
-/// Numbers are Kafka's.
+/// An ACL. The numbers are Kafka's.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Acl {
     #[prost(uint32, tag = "1")]
@@ -295,14 +296,14 @@ pub(super) struct Acl {
     pub permission: u32,
 }
 
-/// A name, or the default when the field is absent.
+/// A quota entity name. An absent field means the default entity.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct EntityName {
     #[prost(string, optional, tag = "1")]
     pub name: Option<String>,
 }
 
-/// Either an address, or a user, a client id, or both.
+/// A quota for either an IP address, or for a user, a client ID or both.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct QuotaSet {
     #[prost(message, optional, tag = "1")]
@@ -323,7 +324,7 @@ pub(super) struct ScramCredentialSet {
     pub user: String,
     #[prost(uint32, tag = "2")]
     pub mechanism: u32,
-    /// Absent removes it.
+    /// An absent field removes the credential.
     #[prost(message, optional, tag = "3")]
     pub credential: Option<ScramCredential>,
 }

@@ -1,7 +1,9 @@
-//! Records and batches as bytes: on disk, over the wire between our own processes, in snapshots.
+//! The encoding of records and batches: on disk, between Millrace processes, and in snapshots.
 //!
-//! Each record is `{ type, version, bytes }`. A type or version that this build does not know is an error that names
-//! it, never a record to skip. Must not judge what a record means: that is [`crate::replay`].
+//! Each record is `{ type, version, bytes }`. An unknown type or version is an error that names it; such a record is
+//! never skipped.
+//!
+//! Must not: interpret records. [`crate::replay`] does that.
 
 mod decode;
 mod encode;
@@ -26,7 +28,7 @@ pub use error::{BATCH_BYTES_MAX, BATCH_RECORDS_MAX, DecodeError, NEWER_RELEASE_H
 use error::{check_size, malformed};
 
 impl Record {
-    /// Type, version and fields.
+    /// Returns the record's type, version and encoded fields.
     #[must_use]
     pub fn to_encoded(&self) -> EncodedRecord {
         let (kind, bytes) = encode::record(self);
@@ -37,10 +39,10 @@ impl Record {
         }
     }
 
-    /// The record that `encoded` stands for.
+    /// Decodes a record from its stored form.
     ///
     /// # Errors
-    /// When its type, its version or one of its fields is not known here.
+    /// The type or version is unknown, or a field is invalid.
     pub fn from_encoded(encoded: &EncodedRecord) -> Result<Self, DecodeError> {
         let (record_type, version) = (encoded.record_type, encoded.version);
         let kind =
@@ -51,7 +53,7 @@ impl Record {
         decode::record(kind, &encoded.bytes)
     }
 
-    /// One record as bytes, as snapshots carry it.
+    /// Encodes a single record, as stored in snapshots.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         messages::StoredRecord::from(self.to_encoded())
@@ -59,10 +61,10 @@ impl Record {
             .into()
     }
 
-    /// The record in these bytes.
+    /// Decodes a single record.
     ///
     /// # Errors
-    /// As [`Record::from_encoded`], and when the bytes are malformed or longer than [`BATCH_BYTES_MAX`].
+    /// As [`Record::from_encoded`], or the bytes are malformed or longer than [`BATCH_BYTES_MAX`].
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         check_size(bytes)?;
         Self::from_encoded(&messages::StoredRecord::decode(bytes).map_err(malformed)?.into())
@@ -70,7 +72,7 @@ impl Record {
 }
 
 impl MetadataBatch {
-    /// The batch as bytes. They may be longer than [`BATCH_BYTES_MAX`]: whoever proposes checks.
+    /// Encodes the batch. The result may exceed [`BATCH_BYTES_MAX`]; the proposer must check.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let records = self.records.iter().map(|record| record.to_encoded().into());
@@ -90,10 +92,10 @@ impl MetadataBatch {
         batch.encode_to_vec().into()
     }
 
-    /// The batch in these bytes.
+    /// Decodes a batch.
     ///
     /// # Errors
-    /// When the bytes are too long or malformed, or a record of them is not known here.
+    /// The bytes are too long or malformed, or contain an unknown record.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         check_size(bytes)?;
         let batch = messages::Batch::decode(bytes).map_err(malformed)?;

@@ -1,4 +1,4 @@
-//! Rules, quotas and credentials as stored shapes, and back.
+//! Conversions between stored messages and ACLs, quotas and SCRAM credentials.
 
 use super::error::DecodeError;
 use super::fields::FieldReader;
@@ -103,7 +103,7 @@ pub(super) fn decode_credential(
     })
 }
 
-/// Words have numbers above nothing.
+/// All enum numbers are positive.
 fn encode_enum(number: i8) -> u32 {
     u32::from(number.unsigned_abs())
 }

@@ -1,4 +1,4 @@
-//! Golden bytes of every record, and refusals of bytes that are not ours.
+//! Golden bytes of every record type, and rejection of invalid bytes.
 
 use super::*;
 use crate::image::Partition;
@@ -83,7 +83,7 @@ fn config(resource: ConfigResource, value: Option<&str>) -> Record {
     }
 }
 
-/// Every record with the bytes that stand for it for ever.
+/// Returns every kind of record with its encoding, which must never change.
 fn golden() -> Vec<(Record, &'static str)> {
     [
         golden_brokers(),
@@ -416,7 +416,7 @@ fn invalid_fields_are_rejected_by_name() {
     assert_eq!(reject.to_string(), "record type 9: topic is not valid");
 }
 
-/// What another release may write must never be taken for something else: a rule above all.
+/// A value from another release must never be misread as a known one, least of all in an ACL.
 #[test]
 fn unknown_acl_and_quota_values_are_rejected_by_name() {
     let reject = |record_type: RecordType, bytes: Vec<u8>| {

@@ -1,4 +1,4 @@
-//! What a broker does with its configuration, as types.
+//! The typed settings of a broker.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -24,27 +24,27 @@ use ids::BrokerId;
 pub struct BrokerSettings {
     /// `node.id`.
     pub node_id: BrokerId,
-    /// `cluster.id`; without it the broker takes the controllers' word.
+    /// `cluster.id`. If it is unset, the broker adopts the controllers' cluster ID.
     pub cluster_id: Option<String>,
     /// `broker.rack`.
     pub rack: Option<String>,
     /// `listeners` and `advertised.listeners`.
     pub listeners: Vec<BrokerListener>,
-    /// The name of the listener that brokers use among themselves; it is one of the advertised.
+    /// The name of the inter-broker listener, which is always an advertised listener.
     pub inter_broker_listener: String,
     /// `controller.quorum.voters`, else `controller.quorum.bootstrap.servers`; never empty.
     pub controllers: Vec<ControllerAddress>,
-    /// The first of `controller.listener.names`, for what is told about the controllers.
+    /// The first of `controller.listener.names`, used when the controllers are described.
     pub controller_listener: String,
-    /// How it dials controllers; `None` is in plain text.
+    /// TLS for connections to controllers. `None` means plaintext.
     pub controller_tls: Option<TlsSettings>,
-    /// How it logs in at controllers, where they want it.
+    /// SASL for connections to controllers, if they require it.
     pub controller_sasl: Option<SaslClientSettings>,
-    /// How it logs in at other brokers, where they want it.
+    /// SASL for connections to other brokers, if they require it.
     pub inter_broker_sasl: Option<SaslClientSettings>,
-    /// `super.users`: who may be a node, and everything that rules are about.
+    /// `super.users`: principals that may act as nodes and that bypass ACLs.
     pub super_users: Vec<Principal>,
-    /// Who may do what, beside the rules; `None` is everybody everything.
+    /// The authorizer settings. `None` allows every request.
     pub authorizer: Option<Authorizer>,
     /// `log.dirs`, else `log.dir`; never empty.
     pub log_dirs: Vec<PathBuf>,
@@ -56,13 +56,10 @@ pub struct BrokerSettings {
     pub is_witness: bool,
     /// `initial.broker.registration.timeout.ms`.
     pub registration_timeout: Duration,
-    /// Limits on connections and requests.
     pub limits: ConnectionLimits,
-    /// What a topic gets whose creator does not say.
     pub topics: TopicDefaults,
     /// `replica.lag.time.max.ms`.
     pub replica_lag_max: Duration,
-    /// How this broker fetches from leaders.
     pub replica_fetch: ReplicaFetchSettings,
     /// `replica.selector.class`.
     pub replica_selector: ReplicaSelector,
@@ -74,15 +71,16 @@ pub struct BrokerSettings {
     pub metrics: Option<MetricsListener>,
 }
 
-/// Limits on connections and requests that hold as long as the broker runs. Those on the number of connections can change
-/// meanwhile: see [`super::broker_value`].
+/// Limits on connections and requests that are fixed at startup. The limits on the number of connections are dynamic:
+/// see [`super::broker_value`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConnectionLimits {
     /// `socket.request.max.bytes`: a longer frame closes the connection.
     pub request_bytes_max: u32,
-    /// `queued.max.request.bytes`, 0 and less being no bound; `None` where it is not given and memory decides.
+    /// `queued.max.request.bytes`, where 0 or less means unlimited. `None` if unset: the limit then depends on the
+    /// memory.
     pub queued_bytes_max: Option<i64>,
-    /// `connections.max.idle.ms`; `None` is never.
+    /// `connections.max.idle.ms`. `None` disables the timeout.
     pub idle_timeout: Option<Duration>,
     /// `max.request.partition.size.limit` (DescribeTopicPartitions).
     pub described_partitions_max: u32,
@@ -96,7 +94,7 @@ pub struct ConnectionLimits {
     pub quota_window: Duration,
 }
 
-/// What a topic gets whose creator does not say, and what clients may do to topics.
+/// Defaults for new topics, and the switches for topic auto-creation and deletion.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicDefaults {
     /// `num.partitions`.
@@ -109,12 +107,12 @@ pub struct TopicDefaults {
     pub delete_enabled: bool,
 }
 
-/// How a broker fetches from leaders.
+/// The settings for fetching from partition leaders.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicaFetchSettings {
     /// `replica.fetch.backoff.ms`.
     pub backoff: Duration,
-    /// `replica.fetch.max.bytes`, of one partition.
+    /// `replica.fetch.max.bytes`, per partition.
     pub partition_bytes_max: u32,
     /// `replica.fetch.response.max.bytes`.
     pub response_bytes_max: u32,
@@ -128,19 +126,19 @@ pub struct ReplicaFetchSettings {
     pub connections_per_leader: u32,
 }
 
-/// Which replica a consumer is to read at.
+/// The policy that chooses the replica from which a consumer reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReplicaSelector {
-    /// The leader.
     Leader,
-    /// One in the consumer's rack, where there is one.
+    /// A replica in the consumer's rack, if there is one.
     RackAware,
-    /// A class of somebody's own, which cannot run here: the leader. No reason to refuse a start, for nothing is lost by it.
+    /// A custom Java class, which cannot run here; consumers read from the leader. This is harmless, so the broker
+    /// still starts.
     Unknown(String),
 }
 
 impl ReplicaSelector {
-    /// The one class that Kafka comes with.
+    /// The only selector class that ships with Kafka.
     pub const RACK_AWARE: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
     fn from_config(config: &NodeConfig) -> Self {
@@ -153,10 +151,10 @@ impl ReplicaSelector {
 }
 
 impl BrokerSettings {
-    /// The settings of a node that is a broker.
+    /// Builds the settings of a broker.
     ///
     /// # Errors
-    /// Everything in which keys, each good by itself, are at odds.
+    /// Every conflict between keys that are valid on their own.
     pub fn from_config(config: &NodeConfig) -> Result<Self, Vec<ConfigError>> {
         check_role(config, Role::Broker)?;
         let mut errors = Vec::new();
@@ -285,13 +283,13 @@ impl ReplicaFetchSettings {
     }
 }
 
-/// A key of 32 bits that its table keeps from being negative.
+/// Reads a 32-bit key that the catalogue restricts to non-negative values.
 pub(super) fn non_negative(config: &NodeConfig, key: &str) -> u32 {
     u32::try_from(config.integer(key))
         .unwrap_or_else(|_| panic!("the catalogue rejects negative values of {key}"))
 }
 
-/// A key of 32 bits that must be 1 or more although its table does not say so.
+/// Reads a 32-bit key that must be at least 1, although the catalogue allows less.
 fn positive(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> u32 {
     let number = config.integer(key);
     if number < 1 {
@@ -306,7 +304,7 @@ fn positive(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> u3
     u32::try_from(number).unwrap_or(1)
 }
 
-/// A time that must be longer than nothing although its table does not say so.
+/// Reads a duration that must be positive, although the catalogue allows less.
 pub(super) fn positive_millis(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> Duration {
     let number = config.integer(key);
     if number < 1 {
@@ -321,7 +319,7 @@ pub(super) fn positive_millis(config: &NodeConfig, key: &str, errors: &mut Vec<C
     config.millis(key)
 }
 
-/// Refuses `lesser` where it is not below `greater`.
+/// Reports a conflict unless `min_key` is less than `max_key`.
 pub(super) fn check_less_than(
     config: &NodeConfig,
     min_key: &str,
@@ -335,7 +333,7 @@ pub(super) fn check_less_than(
     }
 }
 
-/// Refuses a file that was written for the other program; nothing else in it can be right then.
+/// Rejects a configuration for the other role. Further errors would be meaningless in that case.
 pub(super) fn check_role(config: &NodeConfig, role: Role) -> Result<(), Vec<ConfigError>> {
     let (role_name, program) = match role {
         Role::Broker => ("broker", "millrace-broker"),
@@ -352,7 +350,7 @@ pub(super) fn check_role(config: &NodeConfig, role: Role) -> Result<(), Vec<Conf
     )])
 }
 
-/// A broker need not be told how the controllers' listener is called.
+/// `controller.listener.names` is optional on a broker.
 fn controller_listener(config: &NodeConfig) -> String {
     let names = config.list("controller.listener.names");
     names
@@ -361,7 +359,7 @@ fn controller_listener(config: &NodeConfig) -> String {
         .unwrap_or_else(|| "CONTROLLER".to_owned())
 }
 
-/// `super.users`. Names of certificates have commas, so semicolons separate them.
+/// Parses `super.users`. The separator is a semicolon, because certificate subjects contain commas.
 pub(super) fn super_users(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<Principal> {
     let text = config.text("super.users").unwrap_or_default();
     let mut found = Vec::new();
@@ -383,7 +381,8 @@ pub(super) fn super_users(config: &NodeConfig, errors: &mut Vec<ConfigError>) ->
     found
 }
 
-/// `authorizer.class.name`. Kafka has one authorizer, and the only one here decides as it does.
+/// Parses `authorizer.class.name`. Only Kafka's `StandardAuthorizer` is accepted; Millrace's authorizer makes the same
+/// decisions.
 pub(super) fn authorizer(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Option<Authorizer> {
     const KEY: &str = "authorizer.class.name";
     let name = config.text(KEY)?;
@@ -397,7 +396,7 @@ pub(super) fn authorizer(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> 
         ));
     }
     Some(Authorizer {
-        // What is wrong with them is said once.
+        // Errors in `super.users` are already reported elsewhere.
         super_users: super_users(config, &mut Vec::new()),
         allow_if_no_acl_found: config.boolean("allow.everyone.if.no.acl.found"),
     })
@@ -405,7 +404,7 @@ pub(super) fn authorizer(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> 
 
 const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
-/// The cluster id: what Kafka and the file systems of the nodes can carry.
+/// Parses `cluster.id`, which must be valid both for Kafka and for the nodes' file systems.
 pub(super) fn cluster_id(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Option<String> {
     let id = config.text("cluster.id")?;
     let is_valid = id
@@ -423,7 +422,7 @@ pub(super) fn cluster_id(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> 
     Some(id)
 }
 
-/// The directories for data. Where one is inside another is for the shell to find, which can look.
+/// Returns the log directories. The shell checks for nested directories, because that needs the file system.
 pub(super) fn log_dirs(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<PathBuf> {
     let key = if config.raw_value("log.dirs").is_some() {
         "log.dirs"
@@ -437,7 +436,7 @@ pub(super) fn log_dirs(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Ve
     dirs
 }
 
-/// The log directories, of which the file may cordon some.
+/// Returns the log directories, and validates `cordoned.log.dirs` against them.
 fn cordonable_log_dirs(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<PathBuf> {
     let dirs = log_dirs(config, errors);
     let cordoned = config

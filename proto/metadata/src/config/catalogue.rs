@@ -1,4 +1,4 @@
-//! The catalogue: every key that a node or a topic may be given, with its facts and its state.
+//! The catalogue of all configuration keys, with each key's definition and support state.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -11,43 +11,38 @@ use super::value::{Value, ValueType};
 const TABLES: [&str; 2] = [include_str!("kafka.tsv"), include_str!("millrace.tsv")];
 const STATES: &str = include_str!("states.tsv");
 
-/// Whose key it is.
+/// The kind of resource that a key configures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Scope {
-    /// Stands in the file of a broker or controller.
+    /// A broker or a controller.
     Node,
-    /// Belongs to a topic.
     Topic,
-    /// Belongs to a group.
     Group,
-    /// Belongs to a subscription of client metrics.
+    /// A client metrics subscription.
     ClientMetrics,
 }
 
-/// What Millrace does with a key.
+/// The support state of a key in Millrace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeyState {
-    /// Somebody reads it.
+    /// Millrace uses the key.
     Supported,
-    /// Kafka knows it; here it does nothing, and giving it earns one warning.
+    /// A Kafka key without effect. Setting it logs one warning.
     Ignored,
-    /// It promises something that is dangerous to miss and not given yet: refused like an error.
+    /// The key enables an unsupported feature that would be dangerous to ignore. Setting it is an error.
     Rejected,
 }
 
-/// Which nodes act on a key.
+/// The node roles that use a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeRoles {
-    /// Brokers only.
     Brokers,
-    /// Controllers only.
     Controllers,
-    /// Each in its way.
     Both,
 }
 
 impl NodeRoles {
-    /// The word for it in tables.
+    /// Returns the name used in the key tables.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Brokers => "broker",
@@ -63,7 +58,7 @@ impl NodeRoles {
     }
 }
 
-/// How a key can be changed while the cluster runs (R4.2).
+/// The way in which a key can be changed at run time (R4.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum UpdateMode {
     /// Only with a restart.
@@ -72,51 +67,45 @@ pub enum UpdateMode {
     PerBroker,
     /// For one broker or for all.
     ClusterWide,
-    /// As above, and not in a file.
+    /// For one broker or for all, and not in a configuration file.
     OnlyDynamic,
     /// For a topic, a group or a subscription.
     Topic,
 }
 
-/// One key: its facts and what Millrace does with it.
+/// The definition and support state of one key.
 #[derive(Debug, Clone)]
 #[doc(alias = "ConfigKey")]
 pub struct Key {
-    /// Whose key it is.
     pub scope: Scope,
-    /// Its name.
     pub name: &'static str,
-    /// The type of its value.
     pub value_type: ValueType,
-    /// What holds when nothing is given; `None` when something must be.
+    /// `None` if the key is required.
     pub default: Option<Value>,
-    /// The values allowed.
     pub validator: Validator,
-    /// Kafka's word for how much it matters: high, medium or low.
+    /// Kafka's importance: high, medium or low.
     pub importance: &'static str,
-    /// Whether its value is never shown.
+    /// True if the value is never shown.
     pub sensitive: bool,
-    /// How it can be changed.
     pub update: UpdateMode,
-    /// Other keys that give the value where this one does not, best first, each with its factor to this key's unit.
+    /// Fallback keys in order of precedence, each with the factor that converts it to this key's unit.
     pub synonyms: Vec<(&'static str, i64)>,
-    /// Whether Kafka hides it from descriptions.
+    /// True if Kafka hides the key from descriptions.
     pub internal: bool,
-    /// What Millrace does with it.
     pub state: KeyState,
-    /// Which nodes act on it; absent where none does, and for keys of topics.
+    /// The roles that use the key. `None` if no node does, and for topic keys.
     pub roles: Option<NodeRoles>,
-    /// The value of a protection at which nothing is promised.
+    /// For a rejected key, the value that leaves the feature off and is therefore accepted.
     pub safe_value: Option<&'static str>,
-    /// What it is for, in one line; empty where Millrace does nothing with it.
+    /// A one-line description. Empty for ignored keys.
     pub description: &'static str,
 }
 
-/// The documentation that DescribeConfigs gives of a key that does nothing here.
+/// The documentation that DescribeConfigs returns for an ignored key.
 pub const IGNORED_KEY_DOC: &str = "A Kafka key that has no effect in Millrace.";
 
 impl Key {
-    /// The documentation that DescribeConfigs gives: what the key is for, or that it does nothing.
+    /// Returns the documentation for DescribeConfigs: the description, or [`IGNORED_KEY_DOC`].
     pub const fn documentation(&self) -> &'static str {
         if self.description.is_empty() {
             IGNORED_KEY_DOC
@@ -125,7 +114,7 @@ impl Key {
         }
     }
 
-    /// The value that `text` gives this key; an error that says what is allowed where it is none.
+    /// Parses and validates a value. The error says which values are allowed.
     pub fn parse(&self, text: &str) -> Result<Value, ConfigError> {
         let reject = |problem, validator: &Validator| {
             let hint = typo_hints::quote_or_comment_hint(text)
@@ -144,14 +133,14 @@ impl Key {
                 },
             );
         };
-        // A default is right by definition, also where the validator would refuse it (`controller.quorum.voters`).
+        // The default is always valid, even if the validator would reject it (`controller.quorum.voters`).
         if self.default.as_ref() == Some(&value) || self.validator.allows(&value) {
             return Ok(value);
         }
         Err(reject(ConfigErrorKind::OutOfRange, &self.validator))
     }
 
-    /// Why this key is not given `text`: the value of a secret is left out.
+    /// Builds an error for this key. The value of a sensitive key is omitted.
     pub(super) fn error(
         &self,
         text: &str,
@@ -162,19 +151,19 @@ impl Key {
         ConfigError::new(self.name, display_value, problem, allowed)
     }
 
-    /// What holds when nothing is given.
+    /// Returns the default, or `Null` for a required key.
     pub fn default_value(&self) -> Value {
         self.default.clone().unwrap_or(Value::Null)
     }
 }
 
-/// All keys, found by scope and name.
+/// All keys, indexed by scope and name.
 #[derive(Debug)]
 #[doc(alias = "ConfigDef")]
 pub struct Catalogue([BTreeMap<&'static str, Key>; 4]);
 
 impl Catalogue {
-    /// The key of this scope and name.
+    /// Returns the key with this scope and name.
     pub fn find(&self, scope: Scope, name: &str) -> Option<&Key> {
         self.keys_by_name(scope).get(name)
     }
@@ -183,12 +172,12 @@ impl Catalogue {
         &self.0[scope as usize]
     }
 
-    /// All keys of a scope, by name.
+    /// Returns all keys of a scope, sorted by name.
     pub fn keys(&self, scope: Scope) -> impl Iterator<Item = &Key> {
         self.keys_by_name(scope).values()
     }
 
-    /// The key of a scope that is spelled most like `name`, where one is near.
+    /// Returns the key whose spelling is closest to `name`, if any is close enough to suggest.
     pub fn nearest(&self, scope: Scope, name: &str) -> Option<&'static str> {
         let is_close = |key: &&Key| key.name.len().abs_diff(name.len()) <= 3;
         let best = self
@@ -200,14 +189,14 @@ impl Catalogue {
     }
 }
 
-/// The catalogue of this build.
+/// Returns the built-in catalogue.
 pub fn catalogue() -> &'static Catalogue {
     static CATALOGUE: LazyLock<Catalogue> = LazyLock::new(load_tables);
     &CATALOGUE
 }
 
-/// The environment variable that gives a node's key: `MILLRACE_CONF_`, then the key in capitals with `_` for
-/// each dot. Keys have neither `_` nor `-` in them, so a name stands for one key only.
+/// Returns the environment variable for a node key: `MILLRACE_CONF_`, then the key in upper case with `_` for each dot.
+/// No key contains `_` or `-`, so the mapping is unambiguous.
 pub fn env_var_name(key: &str) -> String {
     format!("MILLRACE_CONF_{}", key.to_ascii_uppercase().replace('.', "_"))
 }
@@ -349,7 +338,7 @@ fn parse_synonym(cell: &'static str) -> Option<(&'static str, i64)> {
     }
 }
 
-/// How many letters must be changed, added or dropped to make one word of the other.
+/// Returns the Levenshtein distance between two strings.
 fn edit_distance(left: &str, valid: &str) -> usize {
     let valid: Vec<char> = valid.chars().collect();
     let mut line: Vec<usize> = (0..=valid.len()).collect();

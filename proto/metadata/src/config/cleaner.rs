@@ -1,4 +1,4 @@
-//! What a broker's log cleaner may take of the machine, as types. All of it can change while the broker runs.
+//! The typed settings of the log cleaner. They can change while the broker runs.
 
 use std::time::Duration;
 
@@ -6,31 +6,32 @@ use super::describe::{ConfigLayer, broker_value};
 use super::node::NodeConfig;
 use super::value::Value;
 
-/// More threads than this only wait for each other at the disk.
+/// More threads would only contend for the disk.
 const THREADS_MAX: u64 = 64;
-/// Bounds of what is read or written at a time. A batch that is larger is read whole all the same.
+/// The bounds of the I/O buffer size. A larger batch is still read whole.
 const BUFFER_BYTES: (u64, u64) = (4 << 10, 64 << 20);
 
-/// The settings of the log cleaner (L-34). When a log is cleaned is its topic's to say: see [`super::TopicSettings`].
+/// The settings of the log cleaner (L-34). The conditions for compacting a log are per topic: see
+/// [`super::TopicSettings`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[doc(alias = "CleanerConfig")]
 pub struct CleanerSettings {
-    /// `log.cleaner.threads`; none without `log.cleaner.enable`.
+    /// `log.cleaner.threads`, or 0 if `log.cleaner.enable` is false.
     pub threads: usize,
     /// `log.cleaner.backoff.ms`.
     pub backoff: Duration,
     /// One thread's share of `log.cleaner.dedupe.buffer.size`.
     pub dedupe_buffer_bytes: u64,
-    /// `log.cleaner.io.buffer.load.factor`, in hundredths.
+    /// `log.cleaner.io.buffer.load.factor`, in percent.
     pub load_percent: u8,
-    /// One thread's share of `log.cleaner.io.buffer.size`, for reading and again for writing.
+    /// One thread's share of `log.cleaner.io.buffer.size`. The read buffer and the write buffer each have this size.
     pub buffer_bytes: u32,
-    /// `log.cleaner.io.max.bytes.per.second`, of all threads together; `None` is no limit.
+    /// `log.cleaner.io.max.bytes.per.second`, across all threads. `None` means unlimited.
     pub bytes_per_second: Option<u64>,
 }
 
 impl CleanerSettings {
-    /// What holds on a broker with this file, these values for itself and these for all.
+    /// Returns the effective settings from the static configuration and the per-broker and cluster-wide overrides.
     pub fn effective(node: &NodeConfig, node_dynamic: &dyn ConfigLayer, cluster: &dyn ConfigLayer) -> Self {
         let scaled = |name: &str, scale: i32| match broker_value(name, node, node_dynamic, cluster) {
             Value::Double(number) => number.scaled(scale),

@@ -1,7 +1,7 @@
-//! What a `client.properties` says of how brokers are reached, as Kafka's own tools take it with `--command-config`.
+//! The connection settings in a `client.properties` file, as Kafka's tools read it with `--command-config`.
 //!
-//! Keys of producers, consumers and other tools may stand in the same file: they are passed over. What is about protection is
-//! not, for a misspelt key would silently leave a connection as it is without it.
+//! Keys of producers, consumers and other tools are ignored. Unknown security keys are errors, because a misspelt key
+//! would silently leave the connection less secure.
 
 use std::collections::BTreeMap;
 
@@ -19,22 +19,22 @@ use ids::properties::{BAD_UNICODE_ESCAPE, parse_properties};
 const BOOTSTRAP: &str = "bootstrap.servers";
 const PROTOCOL: &str = "security.protocol";
 
-/// How a client reaches brokers.
+/// The settings with which a client connects to brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientSettings {
-    /// Host and port of each of `bootstrap.servers`; none where it is not given.
+    /// The hosts and ports in `bootstrap.servers`. Empty if the key is unset.
     pub bootstrap: Vec<(String, u16)>,
-    /// How connections are protected; `None` is plain text.
+    /// `None` means plaintext.
     pub tls: Option<TlsSettings>,
-    /// How the client logs in; `None` where it need not.
+    /// `None` if the client does not use SASL.
     pub sasl: Option<SaslClientSettings>,
 }
 
 impl ClientSettings {
-    /// Reads the text of the file.
+    /// Parses the text of the file.
     ///
     /// # Errors
-    /// Everything that is wrong. No value is shown of a key that is not known: it may be a secret.
+    /// Every error in the file. The value of an unknown key is omitted, because it may be a secret.
     pub fn parse(text: &str) -> Result<ClientSettings, Vec<ConfigError>> {
         let syntax = |line| {
             ConfigError::new(
@@ -45,7 +45,8 @@ impl ClientSettings {
             )
         };
         let pairs = parse_properties(text).map_err(|error| vec![syntax(error.line)])?;
-        // Web pages indent with blanks that do not break; a key behind them would be passed over as some other tool's.
+        // Text copied from web pages may be indented with non-breaking spaces. Without trimming, such a key would be
+        // ignored.
         let trimmed = pairs
             .into_iter()
             .map(|(key, value)| (key.trim().to_owned(), value));
@@ -73,7 +74,7 @@ impl ClientSettings {
     }
 }
 
-/// What is wrong with a key that is about protection and does not exist.
+/// Returns an error if `key` looks like a security key but does not exist.
 fn check_unknown_security_key(key: &str) -> Option<ConfigError> {
     let is_security_key = ["ssl", "security."].iter().any(|start| key.starts_with(start));
     let is_known = key == PROTOCOL || catalogue().find(Scope::Node, key).is_some();
@@ -94,7 +95,8 @@ fn check_unknown_security_key(key: &str) -> Option<ConfigError> {
     Some(ConfigError::new(key, None, ConfigErrorKind::UnknownKey, allowed))
 }
 
-/// As Kafka's clients read it: a protocol may stand in front, and an IPv6 address needs no brackets.
+/// Parses `bootstrap.servers` as Kafka's clients do: a protocol prefix is allowed, and an IPv6 address needs no
+/// brackets.
 fn parse_bootstrap(
     properties: &BTreeMap<String, String>,
     errors: &mut Vec<ConfigError>,
@@ -141,7 +143,7 @@ fn parse_protocol(properties: &BTreeMap<String, String>, errors: &mut Vec<Config
     })
 }
 
-/// `sasl.*`, by the facts of the same keys of nodes. Those of a file that asks for no login are passed over.
+/// Parses `sasl.*` with the definitions of the node keys. Called only if the protocol uses SASL.
 fn parse_sasl(
     properties: &BTreeMap<String, String>,
     errors: &mut Vec<ConfigError>,
@@ -167,7 +169,7 @@ fn parse_sasl(
     parse_client_sasl(properties.get(MECHANISM).map(String::as_str), &provided, errors)
 }
 
-/// `ssl.*`, by the facts of the same keys of nodes.
+/// Parses `ssl.*` with the definitions of the node keys.
 fn parse_tls(properties: &BTreeMap<String, String>, errors: &mut Vec<ConfigError>) -> TlsSettings {
     let mut provided: BTreeMap<&str, Value> = BTreeMap::new();
     for (name, text) in properties {

@@ -1,4 +1,4 @@
-//! What a controller does with its configuration, as types.
+//! The typed settings of a controller.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -28,33 +28,32 @@ use ids::ControllerId;
 pub struct ControllerSettings {
     /// `node.id`.
     pub node_id: ControllerId,
-    /// `cluster.id`; without it the controllers choose one at their first start.
+    /// `cluster.id`. If it is unset, the controllers generate one when they bootstrap the cluster.
     pub cluster_id: Option<String>,
-    /// Where this controller listens for its peers and for brokers; never empty.
+    /// The listeners for other controllers and for brokers. Never empty.
     pub listeners: Vec<ControllerListener>,
-    /// How it dials other controllers; `None` is in plain text.
+    /// TLS for connections to other controllers. `None` means plaintext.
     pub controller_tls: Option<TlsSettings>,
-    /// `controller.listener.trusted.network`: whether others may reach a listener in plain text.
+    /// `controller.listener.trusted.network`: allows a plaintext listener that other hosts can reach.
     pub trusts_network: bool,
-    /// How it logs in at other controllers, where they want it.
+    /// SASL for connections to other controllers, if they require it.
     pub controller_sasl: Option<SaslClientSettings>,
-    /// Who may do what, beside the rules; `None` is everybody everything.
+    /// The authorizer settings. `None` allows every request.
     pub authorizer: Option<Authorizer>,
-    /// `initial.scram.credentials`: whom the cluster begins with.
+    /// `initial.scram.credentials`: the users that a new cluster starts with.
     pub initial_credentials: Vec<InitialCredential>,
-    /// `super.users`: who may be a node.
+    /// `super.users`: principals that may act as nodes.
     pub super_users: Vec<Principal>,
-    /// `controller.quorum.voters`, by id; this node is among them, unless there are bootstrap servers.
+    /// `controller.quorum.voters`, sorted by ID. Includes this node, unless bootstrap servers are set.
     pub voters: Vec<Voter>,
     /// `controller.quorum.bootstrap.servers`.
     pub bootstrap_servers: Vec<ControllerAddress>,
     /// `controller.quorum.auto.join.enable`.
     pub auto_join: bool,
-    /// Host and port at which other nodes reach this one; no host is the name of this machine.
+    /// The host and port at which other nodes reach this node. No host means this machine's name.
     pub advertised: (Option<String>, u16),
     /// `metadata.log.dir`, else the first of the log directories.
     pub metadata_dir: PathBuf,
-    /// How long a controller waits for a leader before it stands for election.
     pub election: ElectionTimeout,
     /// `broker.heartbeat.interval.ms`.
     pub heartbeat_interval: Duration,
@@ -64,26 +63,23 @@ pub struct ControllerSettings {
     pub disconnect_grace: Duration,
     /// `broker.session.silence.ms`; `None` where `broker.session.witnesses.enable` is off.
     pub witness_timeout: Option<Duration>,
-    /// `metadata.max.idle.interval.ms`; `None` is never.
+    /// `metadata.max.idle.interval.ms`. `None` disables no-op records.
     pub idle_interval: Option<Duration>,
     /// `leader.imbalance.check.interval.seconds`; `None` where `auto.leader.rebalance.enable` is false.
     pub rebalance_interval: Option<Duration>,
-    /// `controller.quota.window.num` windows of `controller.quota.window.size.seconds`: so far a client may be ahead of his quota
-    /// on changing metadata.
+    /// `controller.quota.window.num` times `controller.quota.window.size.seconds`: the burst that a client may run
+    /// ahead of its mutation quota.
     pub mutation_window: Duration,
-    /// When snapshots are taken.
     pub snapshots: SnapshotSettings,
-    /// How much of the past is kept.
     pub history: HistorySettings,
-    /// `initial.feature.levels`: with which levels a new cluster begins, where not with the newest.
+    /// `initial.feature.levels`: the feature levels of a new cluster, if they are not the newest.
     pub initial_levels: Vec<(String, i16)>,
-    /// What a topic gets whose creator does not say.
     pub topics: TopicDefaults,
     /// `metrics.listener`.
     pub metrics: Option<MetricsListener>,
 }
 
-/// The range from which an election timeout is drawn.
+/// The range from which each election timeout is chosen at random.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ElectionTimeout {
     /// `controller.quorum.election.timeout.ms`.
@@ -92,29 +88,29 @@ pub struct ElectionTimeout {
     pub max: Duration,
 }
 
-/// When snapshots are taken.
+/// The thresholds that trigger a metadata snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SnapshotSettings {
     /// `metadata.log.max.record.bytes.between.snapshots`.
     pub bytes_between: u64,
-    /// `metadata.log.max.snapshot.interval.ms`; `None` is any age.
+    /// `metadata.log.max.snapshot.interval.ms`. `None` means no limit.
     pub age_max: Option<Duration>,
 }
 
-/// How much of the past of the metadata is kept.
+/// The retention limits of the metadata history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HistorySettings {
-    /// `metadata.max.retention.bytes`; `None` is any size.
+    /// `metadata.max.retention.bytes`. `None` means no limit.
     pub bytes_max: Option<u64>,
-    /// `metadata.max.retention.ms`; `None` is any age.
+    /// `metadata.max.retention.ms`. `None` means no limit.
     pub age_max_ms: Option<u64>,
 }
 
 impl ControllerSettings {
-    /// The settings of a node that is a controller.
+    /// Builds the settings of a controller.
     ///
     /// # Errors
-    /// Everything in which keys, each good by itself, are at odds.
+    /// Every conflict between keys that are valid on their own.
     pub fn from_config(config: &NodeConfig) -> Result<Self, Vec<ConfigError>> {
         check_role(config, Role::Controller)?;
         let mut errors = Vec::new();
@@ -191,12 +187,12 @@ impl SnapshotSettings {
 }
 
 impl ElectionTimeout {
-    // Kafka's own defaults, one and two seconds, would make every failover slower than a second, so ours are others. The
-    // range is widened where a single end is given.
+    // Kafka's defaults of one and two seconds would make every failover slower than a second, so Millrace has its own.
+    // If only one bound is set, the other is adjusted.
     fn from_config(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Self {
         const MIN_KEY: &str = "controller.quorum.election.timeout.ms";
         const MAX_KEY: &str = "controller.quorum.fetch.timeout.ms";
-        // A leader speaks one and a half times in it; below this a busy machine would elect for nothing.
+        // The leader sends 1.5 heartbeats per timeout. Below this limit, a busy machine would cause needless elections.
         const LOWER_LIMIT: Duration = Duration::from_millis(100);
         let provided = |key| config.raw_value(key).map(|_| config.millis(key));
         let (default_min, default_max) = (config.millis(MIN_KEY), config.millis(MAX_KEY));

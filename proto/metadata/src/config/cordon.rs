@@ -1,14 +1,14 @@
-//! Which log directories `cordoned.log.dirs` means (R3.83).
+//! Resolves `cordoned.log.dirs` to log directories (R3.83).
 
 use std::path::{Path, PathBuf};
 
 use super::error::{ConfigError, ConfigErrorKind};
 use crate::reassignment_keys::{ALL, CORDONED_LOG_DIRS};
 
-/// The places in `log_dirs` of those that `text` names.
+/// Returns the indexes in `log_dirs` of the directories that `text` names.
 ///
 /// # Errors
-/// When it names another one.
+/// `text` names a directory that is not in `log_dirs`.
 pub fn cordoned_indexes(text: &str, log_dirs: &[PathBuf]) -> Result<Vec<usize>, ConfigError> {
     if text.trim() == ALL {
         return Ok((0..log_dirs.len()).collect());

@@ -1,9 +1,9 @@
-//! Numbers with a fraction, held as their decimal digits: no ratio of a configuration is rounded here, and
-//! every node compares them alike.
+//! Decimal numbers stored as digits, so that configured ratios are never rounded and every node compares them
+//! identically.
 
 use std::cmp::Ordering;
 
-/// A decimal number: `0.digits × 10^exponent`, negative or not. Zero has no digits.
+/// A signed decimal number, `0.digits × 10^exponent`. Zero has no digits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Decimal {
     sign: Sign,
@@ -18,10 +18,10 @@ enum Sign {
 }
 
 impl Decimal {
-    // Java's numbers end near 1.8E308 and lose what is below 1E-323.
+    // A Java double ranges from about 1E-323 to 1.8E308.
     const EXPONENTS: std::ops::RangeInclusive<i32> = -330..=309;
 
-    /// The whole part of this number times 10 to the `places`; 0 for less, and the largest there is for more.
+    /// Returns the integer part of this number times 10 to the power of `scale`, clamped to the range of `u64`.
     pub fn scaled(&self, scale: i32) -> u64 {
         let whole = usize::try_from(self.exponent + scale).unwrap_or(0);
         let digits = self.digits.bytes().chain(std::iter::repeat(b'0')).take(whole);
@@ -33,7 +33,7 @@ impl Decimal {
         }
     }
 
-    /// The number that is written: an optional sign, digits with at most one point, and an optional exponent.
+    /// Parses an optional sign, digits with at most one decimal point, and an optional exponent.
     pub fn parse(text: &str) -> Option<Self> {
         let (sign, unsigned) = match text.strip_prefix('-') {
             Some(rest) => (Sign::Minus, rest),
@@ -69,7 +69,8 @@ impl Decimal {
         })
     }
 
-    /// The number as Java prints it: plain between 0.001 and 10,000,000, else with a mantissa and an exponent.
+    /// Formats the number as Java does: in plain notation between 0.001 and 10,000,000, otherwise in scientific
+    /// notation.
     pub fn text(&self) -> String {
         let sign = if self.sign == Sign::Minus { "-" } else { "" };
         if self.digits.is_empty() {

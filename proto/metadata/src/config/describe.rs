@@ -1,4 +1,4 @@
-//! Which value holds for a topic or a broker, where it comes from, and what else was said (R4.20–R4.23).
+//! The effective configuration of a topic or broker, with the source and synonyms of each value (R4.20–R4.23).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,15 +7,15 @@ use super::catalogue::{Key, Scope, UpdateMode, catalogue};
 use super::node::{LISTENER_PREFIX, NodeConfig};
 use super::value::{Value, ValueType};
 
-/// Overrides of one level, as the image holds them: names and texts.
+/// One layer of configuration overrides, stored as key and value strings as in the image.
 pub trait ConfigLayer {
-    /// The text given for a key.
+    /// Returns the unparsed value of a key.
     fn raw_value(&self, key: &str) -> Option<&str>;
-    /// Every pair, by name.
+    /// Returns all pairs, sorted by key.
     fn pairs(&self) -> Vec<(&str, &str)>;
 }
 
-/// A level on which nothing is given.
+/// The empty layer.
 impl ConfigLayer for () {
     fn raw_value(&self, _: &str) -> Option<&str> {
         None
@@ -68,40 +68,39 @@ impl<L: ConfigLayer> ConfigLayer for Option<L> {
     }
 }
 
-/// Everything that may say something about a topic, the strongest first. Below all of it are the defaults.
+/// The layers that configure a topic, highest precedence first. The defaults come last.
 #[derive(Clone, Copy)]
 pub struct ConfigLayers<'a> {
     /// Overrides of the topic.
     pub topic: &'a dyn ConfigLayer,
-    /// Overrides of the node that answers or decides (R4.21: on a controller, of the active one).
+    /// Overrides of the node that responds or decides (R4.21: among controllers, the active one).
     pub node_dynamic: &'a dyn ConfigLayer,
     /// Overrides for all brokers.
     pub cluster: &'a dyn ConfigLayer,
-    /// The file of that node.
+    /// The static configuration of that node.
     pub node: &'a NodeConfig,
 }
 
-/// Where a value comes from (R4.23).
+/// The source of a configuration value (R4.23).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ConfigSource {
     /// An override of the topic.
     Topic,
-    /// An override of the one broker.
+    /// An override for one broker.
     Broker,
     /// An override for all brokers.
     Cluster,
     /// The file, the environment or the command line of the node.
     Static,
-    /// The default.
     Default,
-    /// An override of the subscription of client metrics.
+    /// An override of a client metrics subscription.
     ClientMetrics,
     /// An override of the group.
     Group,
 }
 
 impl ConfigSource {
-    /// The number that DescribeConfigs carries for this source.
+    /// Returns the code of this source in DescribeConfigs.
     pub const fn code(self) -> i8 {
         match self {
             Self::Topic => 1,
@@ -115,42 +114,37 @@ impl ConfigSource {
     }
 }
 
-/// One thing that was said about a key, be it the strongest or not.
+/// The value of a key in one layer, whether or not it is the effective value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(alias = "ConfigSynonym")]
 pub struct Synonym {
-    /// The name under which it was said.
+    /// The key under which the value was set.
     pub name: String,
-    /// What was said; absent for secrets.
+    /// `None` for a sensitive key.
     pub value: Option<String>,
     pub source: ConfigSource,
 }
 
-/// The value that holds for a key, with what DescribeConfigs tells about it (D-8).
+/// The effective value of a key, with the details that DescribeConfigs returns (D-8).
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(alias = "ConfigEntry")]
 pub struct ConfigDescription {
-    /// The key.
     pub name: String,
-    /// The value as it is understood; absent for secrets and where nothing holds.
+    /// The parsed value. `None` if the key is sensitive or has no value.
     pub value: Option<String>,
-    /// The value as it was written, which CreateTopics answers with (R2.8).
+    /// The value as it was written, which CreateTopics returns (R2.8).
     pub raw_value: Option<String>,
-    /// Where it comes from.
     pub source: ConfigSource,
-    /// Whether it is never shown.
     pub sensitive: bool,
-    /// Whether it can be changed while the cluster runs.
     pub read_only: bool,
-    /// Its type; unknown for keys that are in no catalogue (R4.17).
+    /// `None` for a key that is not in the catalogue (R4.17).
     pub value_type: Option<ValueType>,
-    /// What was said about it, the strongest first.
+    /// The values in all layers, highest precedence first.
     pub synonyms: Vec<Synonym>,
-    /// What it is for.
     pub documentation: &'static str,
 }
 
-/// Every configuration of a topic, by name. Internal ones are listed only while they are set.
+/// Describes every key of a topic, sorted by name. Internal keys are listed only if they are set.
 pub fn describe_topic(layers: &ConfigLayers<'_>) -> Vec<ConfigDescription> {
     let listed = |key: &&Key| !key.internal || layers.topic.raw_value(key.name).is_some();
     catalogue()
@@ -160,7 +154,7 @@ pub fn describe_topic(layers: &ConfigLayers<'_>) -> Vec<ConfigDescription> {
         .collect()
 }
 
-/// Every configuration of a broker, by name; overrides that no catalogue knows come as secrets (R4.17).
+/// Describes every key of a broker, sorted by name. Overrides of unknown keys are listed as sensitive (R4.17).
 pub fn describe_broker(
     node: &NodeConfig,
     node_dynamic: &dyn ConfigLayer,
@@ -200,7 +194,7 @@ pub fn describe_broker(
     found
 }
 
-/// What is overridden for all brokers, by name, and nothing else (R4.23).
+/// Describes only the cluster-wide overrides, sorted by name (R4.23).
 pub fn describe_cluster_default(cluster: &dyn ConfigLayer) -> Vec<ConfigDescription> {
     let entry = |(name, text): (&str, &str)| {
         let Some(key) = catalogue().find(Scope::Node, name) else {
@@ -239,8 +233,8 @@ fn describe_topic_key(key: &Key, layers: &ConfigLayers<'_>) -> ConfigDescription
     describe_key(key, topic_value(key, layers), raw_value, synonyms)
 }
 
-/// The value of a topic's key: the topic's own, else that of the first broker key that has one, in the
-/// topic's unit, else the default (R4.20).
+/// Returns the effective value of a topic key: the topic's override, else the first broker synonym that is set,
+/// converted to the topic key's unit, else the default (R4.20).
 pub(super) fn topic_value(key: &Key, layers: &ConfigLayers<'_>) -> Value {
     if let Some(value) = layers
         .topic
@@ -254,7 +248,7 @@ pub(super) fn topic_value(key: &Key, layers: &ConfigLayers<'_>) -> Value {
             continue;
         };
         match override_value(broker_key, layers).or_else(|| layers.node.provided_value(name).cloned()) {
-            // A negative retention of the broker means no limit, which a topic writes as -1.
+            // Any negative broker retention means unlimited, which is -1 for a topic.
             Some(Value::Integer(number)) if key.name == "retention.ms" && number < 0 => {
                 return Value::Integer(-1);
             }
@@ -272,8 +266,8 @@ fn describe_broker_key(key: &Key, layers: &ConfigLayers<'_>) -> ConfigDescriptio
     describe_key(key, value, None, synonyms)
 }
 
-/// The value of a broker's key as it holds now: its own override, else that of all brokers, else its file, else the
-/// default (R4.22). Asking for a key that is not in the catalogue is a bug.
+/// Returns the effective value of a broker key: the per-broker override, else the cluster-wide one, else the static
+/// configuration, else the default (R4.22). Panics if the key is not in the catalogue.
 pub fn broker_value(
     name: &str,
     node: &NodeConfig,
@@ -291,7 +285,8 @@ pub fn broker_value(
     override_value(key, &layers).unwrap_or_else(|| static_value(key, node))
 }
 
-/// The value of a key for one listener: what was given for it alone, wherever, else what holds for the broker.
+/// Returns the effective value of a key for one listener: a listener-specific value from any layer, else the broker's
+/// value.
 pub fn listener_value(
     name: &str,
     listener: &str,
@@ -321,7 +316,7 @@ fn override_value(key: &Key, layers: &ConfigLayers<'_>) -> Option<Value> {
 
 fn static_value(key: &Key, node: &NodeConfig) -> Value {
     match key.name {
-        // `broker.id` may have given it.
+        // The value may come from `broker.id`.
         "node.id" => Value::Integer(node.node_id().0.into()),
         name => node
             .provided_value(name)
@@ -330,8 +325,8 @@ fn static_value(key: &Key, node: &NodeConfig) -> Value {
     }
 }
 
-/// What was said about a broker's key under its own name, and after that under the names that stand in for
-/// it; names that would have come before it are left out, as Kafka does.
+/// Returns the values of a broker key, followed by those of its fallback keys. As in Kafka, entries that would precede
+/// the key itself are omitted.
 fn broker_synonyms(key: &Key, layers: &ConfigLayers<'_>) -> Vec<Synonym> {
     let mut chain: Vec<&Key> = vec![key];
     chain.extend(
@@ -360,7 +355,7 @@ fn broker_synonyms(key: &Key, layers: &ConfigLayers<'_>) -> Vec<Synonym> {
     };
     synonyms.extend(chain.iter().filter_map(from_file));
     let by_default = |key: &&Key| {
-        // What cannot stand in a file has no default that a file could fall back to.
+        // A dynamic-only key cannot be in a file, so it has no static default.
         let text = key
             .default_value()
             .text()
@@ -374,7 +369,7 @@ fn broker_synonyms(key: &Key, layers: &ConfigLayers<'_>) -> Vec<Synonym> {
         .collect()
 }
 
-/// Of several keys for one value, the finer unit wins.
+/// Ranks keys for the same value: the finer unit wins.
 fn unit_rank(name: &str) -> usize {
     [".minutes", ".hours"]
         .iter()

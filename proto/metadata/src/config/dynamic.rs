@@ -1,4 +1,4 @@
-//! Whether a broker's key can be given a value while brokers run, for one of them or for all (R4.2).
+//! Validation of dynamic broker configuration, per broker or cluster-wide (R4.2).
 
 use super::catalogue::{Key, KeyState, Scope, UpdateMode, catalogue};
 use super::error::{ConfigError, ConfigErrorKind};
@@ -8,21 +8,21 @@ use super::node::{
 use super::per_ip_limits::{self, parse_per_ip_limits};
 use crate::record::ConfigResource;
 
-/// Keys that Kafka takes up at run time and that are only read at the start here.
+/// Keys that are dynamic in Kafka but that Millrace reads only at startup.
 const STATIC_ONLY: [&str; 2] = ["listeners", "listener.security.protocol.map"];
 
-/// Keys that a file may set to 0 and that can only be lowered to this while brokers run, as in Kafka.
+/// Keys that may be 0 in a file, but must be at least 1 when set dynamically, as in Kafka.
 const AT_LEAST_ONE: [&str; 3] = [
     "max.connections",
     "max.connections.per.ip",
     "max.connection.creation.rate",
 ];
 
-/// Whether `text` can be given to a key of brokers, for one broker or for all of them. A key that no catalogue knows
-/// can: it is kept, as a secret, and does nothing.
+/// Validates a per-broker or cluster-wide override. An unknown key is accepted: it is stored as sensitive and has no
+/// effect.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The key is not dynamic for this resource, or the value is invalid.
 pub fn validate_override(resource: &ConfigResource, name: &str, text: &str) -> Result<(), ConfigError> {
     let (mechanism, listener_key) = match split_listener_prefix(name) {
         Some((_, inner)) => split_mechanism_prefix(inner),
@@ -68,7 +68,7 @@ pub fn validate_override(resource: &ConfigResource, name: &str, text: &str) -> R
     validate_value(key, text)
 }
 
-/// Whether the value of an override is never shown: its key says so, or no catalogue knows it (R4.17).
+/// Returns true if the value of an override must be hidden, because its key is sensitive or unknown (R4.17).
 pub fn is_secret(resource: &ConfigResource, name: &str) -> bool {
     let scope = match resource {
         ConfigResource::Topic(_) => Scope::Topic,

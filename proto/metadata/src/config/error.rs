@@ -1,37 +1,36 @@
-//! What is wrong with a configuration, as one line an operator can act on.
+//! Configuration errors and warnings, each displayed as one line that an operator can act on.
 
 use std::fmt;
 
-/// Why a key or its value is refused.
+/// The reason why a key or its value is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ConfigErrorKind {
-    /// No such key, neither of Kafka nor of Millrace.
+    /// Neither Kafka nor Millrace has this key.
     UnknownKey,
-    /// The text is not of the key's type.
+    /// The value does not parse as the key's type.
     WrongType,
-    /// The text is of the type, but not among the values allowed.
+    /// The value has the right type but is not allowed.
     OutOfRange,
-    /// The key promises something that is dangerous to miss and that Millrace does not give yet.
+    /// The key enables an unsupported feature that would be dangerous to ignore.
     Unsupported,
-    /// A key that this node needs is not given.
+    /// A required key is not set.
     Missing,
-    /// Good by itself, but at odds with another key.
+    /// The value is valid on its own but conflicts with another key.
     Conflict,
-    /// The file itself cannot be read as properties.
+    /// The text cannot be parsed.
     Syntax,
 }
 
-/// One thing that is wrong with a configuration. Its display is one line: key, value, what is allowed.
+/// One configuration error. It displays as one line with the key, the value and what is allowed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(alias = "ConfigException")]
 pub struct ConfigError {
     /// The key as it was given.
     pub key: String,
-    /// The value as it was given; secrets and missing values are absent.
+    /// The value as it was given. `None` if it is secret or missing.
     pub value: Option<String>,
-    /// Which kind of error this is.
     pub kind: ConfigErrorKind,
-    /// What would be right, as the end of a sentence.
+    /// The last clause of the message: what is allowed, or what to do.
     pub allowed: String,
 }
 
@@ -80,12 +79,12 @@ impl fmt::Display for ConfigError {
 
 impl std::error::Error for ConfigError {}
 
-/// A key that does nothing here, or hardly what is meant. Its display names it in one line.
+/// A warning about a key that has no effect or whose value is probably a mistake. It displays as one line.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ConfigWarning {
     /// The key as it was given.
     pub key: String,
-    /// What is odd about its value; nothing where the key has no effect.
+    /// The suspected mistake in the value. `None` if the key has no effect.
     pub hint: Option<&'static str>,
 }
 

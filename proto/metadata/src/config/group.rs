@@ -1,5 +1,5 @@
-//! Configurations of groups and of subscriptions of client metrics: which values they take, and how they are described (R4.1,
-//! R4.23). They are kept and told; the protocols that would read them are not served.
+//! Validation and description of group and client metrics configuration (R4.1, R4.23). The values are stored and
+//! described, but the protocols that would use them are not supported.
 
 use super::catalogue::{Key, Scope, catalogue};
 use super::describe::{ConfigDescription, ConfigLayer, ConfigSource, Synonym};
@@ -7,7 +7,7 @@ use super::error::{ConfigError, ConfigErrorKind};
 use super::node::NodeConfig;
 use super::value::Value;
 
-/// What a subscription may choose its clients by.
+/// The client attributes on which a subscription can match.
 const MATCH_SELECTORS: [&str; 6] = [
     "client_id",
     "client_instance_id",
@@ -17,12 +17,12 @@ const MATCH_SELECTORS: [&str; 6] = [
     "client_source_port",
 ];
 
-/// Why a subscription is refused; Kafka has a code for each.
+/// The reason why a subscription is rejected. Each variant maps to its own Kafka error code.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SubscriptionRefusal {
-    /// There is no such key, or the interval is out of range.
+    /// The key is unknown, or the interval is out of range.
     Request(ConfigError),
-    /// The value cannot be read.
+    /// The value cannot be parsed.
     Config(ConfigError),
 }
 
@@ -36,10 +36,10 @@ fn find_key(scope: Scope, name: &str) -> Result<&'static Key, ConfigError> {
     })
 }
 
-/// Whether a group can have these values, within the bounds that the node has for all groups.
+/// Validates a group's overrides, including the node's bounds for all groups.
 ///
 /// # Errors
-/// The first that it cannot.
+/// The first invalid value.
 pub fn validate_group(overrides: &dyn ConfigLayer, node: &NodeConfig) -> Result<(), ConfigError> {
     for (name, text) in overrides.pairs() {
         let key = find_key(Scope::Group, name)?;
@@ -87,10 +87,10 @@ pub fn validate_group(overrides: &dyn ConfigLayer, node: &NodeConfig) -> Result<
     Ok(())
 }
 
-/// Whether a subscription can have these values, but for the syntax of its [`match_patterns`].
+/// Validates a subscription, except for the syntax of its [`match_patterns`].
 ///
 /// # Errors
-/// The first that it cannot.
+/// The first invalid value.
 pub fn validate_subscription(overrides: &dyn ConfigLayer) -> Result<(), SubscriptionRefusal> {
     use SubscriptionRefusal::{Config, Request};
     for (name, text) in overrides.pairs() {
@@ -118,13 +118,14 @@ pub fn validate_subscription(overrides: &dyn ConfigLayer) -> Result<(), Subscrip
     Ok(())
 }
 
-/// The regular expressions in a value of a subscription.
+/// Returns the regular expressions in a subscription's `match` value.
 pub fn match_patterns<'a>(key: &str, text: &'a str) -> impl Iterator<Item = &'a str> {
     let items = (key == "match").then(|| text.split(',')).into_iter().flatten();
     items.filter_map(|item| Some(item.split_once('=')?.1.trim()))
 }
 
-/// Every configuration of a group, by name. What it does not say itself, the broker's key for all groups does.
+/// Describes every key of a group, sorted by name. A key without an override falls back to the broker's key for all
+/// groups.
 pub fn describe_group(overrides: &dyn ConfigLayer, node: &NodeConfig) -> Vec<ConfigDescription> {
     let listed = catalogue()
         .keys(Scope::Group)
@@ -146,7 +147,7 @@ pub fn describe_group(overrides: &dyn ConfigLayer, node: &NodeConfig) -> Vec<Con
     described.collect()
 }
 
-/// Every configuration of a subscription, by name.
+/// Describes every key of a subscription, sorted by name.
 pub fn describe_subscription(overrides: &dyn ConfigLayer) -> Vec<ConfigDescription> {
     let keys = catalogue().keys(Scope::ClientMetrics);
     keys.map(|key| describe_group_key(key, overrides, ConfigSource::ClientMetrics, None))

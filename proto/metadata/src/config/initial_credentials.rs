@@ -1,6 +1,7 @@
-//! Whom a cluster begins with: `initial.scram.credentials`, in the notation of `kafka-storage format --add-scram`.
+//! The parser for `initial.scram.credentials`, the users of a new cluster, in the notation of `kafka-storage format
+//! --add-scram`.
 //!
-//! Must not: show anything of the value, whatever is wrong with it.
+//! Must not: include any part of the value in an error.
 
 use std::fmt;
 
@@ -15,38 +16,32 @@ use crate::security::ScramMechanism;
 use crate::security::scram::{ITERATIONS_MAX, ITERATIONS_MIN};
 
 const KEY: &str = "initial.scram.credentials";
-/// Together they must fit into one batch of the metadata log.
+/// All credentials must fit into one batch of the metadata log.
 const TEXT_BYTES_MAX: usize = 100_000;
 const EXAMPLE: &str = "SCRAM-SHA-512=[name=alice,password=secret], with semicolons between entries";
 
-/// A user that a cluster begins with.
+/// A SCRAM user that a new cluster starts with.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InitialCredential {
-    /// His name.
     pub user: String,
-    /// By which mechanism he logs in.
     pub mechanism: ScramMechanism,
-    /// With what.
     pub secret: InitialSecret,
-    /// How often it is hashed.
     pub iterations: i32,
 }
 
-/// What a user is given to log in with.
+/// The secret of an initial user.
 #[derive(Clone, PartialEq, Eq)]
 pub enum InitialSecret {
-    /// His password.
+    /// A plaintext password.
     Password {
-        /// As it is.
         password: Secret,
-        /// What it is salted with; `None` is drawn.
+        /// `None` means a random salt.
         salt: Option<Bytes>,
     },
-    /// What has been made of his password already.
+    /// A password that is already salted and hashed.
     Salted {
-        /// After all iterations.
+        /// The result of all iterations.
         salted_password: Bytes,
-        /// With what.
         salt: Bytes,
     },
 }
@@ -57,7 +52,7 @@ impl fmt::Debug for InitialSecret {
     }
 }
 
-/// Those of a configuration.
+/// Parses the initial credentials of a configuration.
 pub(super) fn initial_credentials(
     config: &NodeConfig,
     errors: &mut Vec<ConfigError>,
@@ -69,7 +64,7 @@ pub(super) fn initial_credentials(
     })
 }
 
-/// Everything that a text names, or what is wrong with which of them, by its number.
+/// Parses all entries. An error identifies the entry by its number.
 fn parse_credentials(text: &str) -> Result<Vec<InitialCredential>, String> {
     if TEXT_BYTES_MAX < text.len() {
         return Err(format!(
@@ -95,7 +90,7 @@ fn parse_credentials(text: &str) -> Result<Vec<InitialCredential>, String> {
     Ok(found)
 }
 
-/// The first credential, and what stands behind it.
+/// Parses the first entry, and returns it with the remaining text.
 fn parse_credential(text: &str) -> Result<(InitialCredential, &str), String> {
     let (mechanism, mut rest) = text.split_once("=[").ok_or("has no [ after its mechanism")?;
     let mut mechanisms = ScramMechanism::ALL.into_iter();
@@ -113,15 +108,15 @@ fn parse_credential(text: &str) -> Result<(InitialCredential, &str), String> {
     }
 }
 
-/// What stands behind a value.
+/// The text that follows a value.
 enum Remainder<'a> {
-    /// Another part of the same credential.
+    /// Another field of the same credential.
     More(&'a str),
     /// The next credential, if there is one.
     End(&'a str),
 }
 
-/// A value, and what stands behind it. In quotes it may hold commas and brackets.
+/// Splits off a value. A quoted value may contain commas and brackets.
 fn split_value(text: &str) -> Option<(&str, Remainder<'_>)> {
     if let Some(quoted) = text.strip_prefix('"') {
         let mut quotes = quoted.match_indices('"');
@@ -134,8 +129,8 @@ fn split_value(text: &str) -> Option<(&str, Remainder<'_>)> {
     ends.find_map(|(at, _)| Some((&text[..at], parse_remainder(&text[at..])?)))
 }
 
-/// What follows where a value may have ended; `None` where it goes on. A bracket may be part of a password: only one with nothing
-/// or a semicolon behind it ends a credential.
+/// Returns the remainder if a value can end here. A password may contain `]`, so only a `]` followed by a semicolon or
+/// the end of the text closes a credential.
 fn parse_remainder(text: &str) -> Option<Remainder<'_>> {
     if let Some(more) = text.strip_prefix(',') {
         return Some(Remainder::More(more));
@@ -147,7 +142,7 @@ fn parse_remainder(text: &str) -> Option<Remainder<'_>> {
     }
 }
 
-/// The parts of one credential.
+/// The fields of one credential.
 #[derive(Default)]
 struct CredentialFields<'a> {
     name: Option<&'a str>,
@@ -165,7 +160,7 @@ impl<'a> CredentialFields<'a> {
             "salt" => &mut self.salt,
             "saltedpassword" => &mut self.salted_password,
             "iterations" => &mut self.iterations,
-            // Not shown: it may be the rest of a password with a comma.
+            // The key is not shown, because it may be the rest of a password that contains a comma.
             _ => {
                 return Err(
                     "has a field other than name, password, salt, saltedpassword or iterations (a \

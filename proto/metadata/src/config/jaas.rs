@@ -1,6 +1,6 @@
-//! The text of `sasl.jaas.config`, as Kafka reads it: a login module, a flag, options and a semicolon.
+//! The parser for `sasl.jaas.config`, compatible with Kafka's: a login module, a flag, options and a semicolon.
 //!
-//! What is wrong is told by its place alone, for any part of a text with a forgotten quotation mark may be the secret.
+//! Errors give only a position, because with a missing quotation mark any part of the text may be the secret.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,13 +12,12 @@ use super::tls::Secret;
 /// One login module with its options.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct JaasConfig {
-    /// The class of the module.
     pub module: String,
-    /// What it is told; of an option given twice the last value counts.
+    /// If an option appears twice, the last value wins.
     pub options: BTreeMap<String, Secret>,
 }
 
-/// No names of options either: they hold those of users.
+/// Omits the option names too, because they contain user names.
 impl fmt::Debug for JaasConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("JaasConfig")
@@ -30,10 +29,10 @@ impl fmt::Debug for JaasConfig {
 const FLAGS: [&str; 4] = ["required", "requisite", "sufficient", "optional"];
 
 impl JaasConfig {
-    /// Reads the text.
+    /// Parses a JAAS configuration.
     ///
     /// # Errors
-    /// What is wrong at which letter, without any part of the text.
+    /// The problem and its character position, without any part of the text.
     pub fn parse(text: &str) -> Result<JaasConfig, String> {
         let mut tokens = Tokenizer {
             chars: text.chars().peekable(),
@@ -65,7 +64,7 @@ impl JaasConfig {
         }
     }
 
-    /// The text of an option, where it is given and not empty.
+    /// Returns the value of an option, if it is set and not empty.
     pub fn option(&self, name: &str) -> Option<&str> {
         self.options
             .get(name)
@@ -79,7 +78,7 @@ const OPTION_EXPECTED: &str =
 
 #[derive(Debug, PartialEq, Eq)]
 enum Token {
-    /// A word or a text in quotation marks: both mean the same.
+    /// A bare word or a quoted string. The two are equivalent.
     Word(String),
     Symbol(char),
     End,
@@ -87,7 +86,7 @@ enum Token {
 
 struct Tokenizer<'a> {
     chars: Peekable<Chars<'a>>,
-    /// How many letters were taken.
+    /// The number of characters consumed.
     position: usize,
 }
 
@@ -111,7 +110,7 @@ impl Tokenizer<'_> {
                 blank if blank <= ' ' => {}
                 '/' => self.skip_comment(),
                 '"' | '\'' => return self.quoted(ch).map(Token::Word),
-                // Kafka takes these for the beginning of a number, and a number for no value.
+                // Kafka reads these as the start of a number, and does not accept a number as a value.
                 digit if digit.is_ascii_digit() || matches!(digit, '.' | '-') => {
                     return Ok(Token::Symbol(digit));
                 }
@@ -121,7 +120,7 @@ impl Tokenizer<'_> {
         }
     }
 
-    /// From `/*` to `*/`, else to the end of the line.
+    /// Skips a `/* */` comment, or else the rest of the line.
     fn skip_comment(&mut self) {
         if self.chars.peek() != Some(&'*') {
             while self.next_char().is_some_and(|ch| !matches!(ch, '\n' | '\r')) {}
@@ -160,7 +159,7 @@ impl Tokenizer<'_> {
         }
     }
 
-    /// What a backslash and the letters after it mean; nothing at the end of the text.
+    /// Reads the escape sequence after a backslash. Returns `None` at the end of the text.
     fn escaped(&mut self) -> Option<char> {
         let ch = self.next_char()?;
         let Some(mut number) = ch.to_digit(8) else {
@@ -175,7 +174,7 @@ impl Tokenizer<'_> {
                 other => other,
             });
         };
-        // Up to three octal digits, as far as they make one byte.
+        // Up to three octal digits, as long as the value fits into a byte.
         let more = if number <= 3 { 2 } else { 1 };
         for _ in 0..more {
             let Some(digit) = self.chars.peek().and_then(|ch| ch.to_digit(8)) else {
@@ -277,7 +276,7 @@ mod tests {
         }
     }
 
-    /// Writes an option as an operator would.
+    /// Quotes an option name or value as an operator would.
     fn quote(text: &str) -> String {
         let escape = |ch: char| match ch {
             '"' | '\\' => format!("\\{ch}"),

@@ -1,5 +1,5 @@
-//! Listeners: where a node binds, what it tells others to dial, and which protocol a listener speaks.
-//! The checks are Kafka's at start, and name the key to mend (BC-055).
+//! Listener configuration: bind addresses, advertised addresses and security protocols. The checks are those of Kafka's
+//! startup, and each error names the key to fix (BC-055).
 
 use std::collections::BTreeMap;
 
@@ -13,47 +13,45 @@ use super::tls::{ClientAuth, TlsConfigReader, TlsSettings};
 use super::voters::is_unspecified;
 use crate::record::SecurityProtocol;
 
-/// Where a listener binds.
+/// The bind address of a listener.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListenerAddress {
-    /// The name of the listener, in capitals.
+    /// The listener name, in upper case.
     pub name: String,
-    /// The host; `None` is every address.
+    /// `None` means all interfaces.
     pub host: Option<String>,
-    /// The port; 0 lets the system choose one, as for any socket.
+    /// 0 lets the OS choose a port.
     pub port: u16,
 }
 
-/// What others are told to dial.
+/// The address that a listener advertises.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AdvertisedAddress {
-    /// The host; `None` is the name of this machine.
+    /// `None` means this machine's host name.
     pub host: Option<String>,
-    /// The port; `None` is the port that was bound.
+    /// `None` means the bound port.
     pub port: Option<u16>,
 }
 
 /// A listener of a broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerListener {
-    /// Where it binds, and its name.
     pub bind: ListenerAddress,
-    /// What clients and brokers are told; `None` where `advertised.listeners` leaves it out.
+    /// `None` if `advertised.listeners` omits this listener.
     pub advertised: Option<AdvertisedAddress>,
-    /// How it is protected; `None` is plain text.
+    /// `None` means plaintext.
     pub tls: Option<TlsSettings>,
-    /// How callers log in; `None` where they need not.
+    /// `None` if the listener does not use SASL.
     pub sasl: Option<SaslServerSettings>,
 }
 
 /// A listener of a controller.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControllerListener {
-    /// Where it binds, and its name.
     pub bind: ListenerAddress,
-    /// How it is protected; `None` is plain text.
+    /// `None` means plaintext.
     pub tls: Option<TlsSettings>,
-    /// How nodes log in; `None` where they need not.
+    /// `None` if the listener does not use SASL.
     pub sasl: Option<SaslServerSettings>,
 }
 
@@ -68,7 +66,7 @@ const CONTROLLER_MECHANISM: &str = "sasl.mechanism.controller.protocol";
 const CLIENT_AUTH: &str = "ssl.client.auth";
 const EXPECTED_FORMAT: &str = "must be NAME://host:port entries separated by commas, with ports up to 65535";
 
-/// The listeners of a broker and the name of the one that brokers use.
+/// Returns the listeners of a broker and the name of its inter-broker listener.
 pub(super) fn broker_listeners(
     config: &NodeConfig,
     errors: &mut Vec<ConfigError>,
@@ -92,7 +90,7 @@ pub(super) fn broker_listeners(
         listener.sasl = server_sasl(config, name, &protocols, errors);
         let uses_mutual_tls = *name == inter_broker && listener.sasl.is_none();
         if let Some(tls) = listener.tls.as_mut().filter(|_| uses_mutual_tls) {
-            // Brokers show who they are, whatever is asked of clients.
+            // Brokers authenticate with certificates, even if clients need not.
             tls.client_auth = tls.client_auth.max(ClientAuth::Requested);
         }
     }
@@ -105,7 +103,7 @@ pub(super) fn broker_listeners(
     (listeners, inter_broker)
 }
 
-/// The listeners of a controller: those that `controller.listener.names` names.
+/// Returns the listeners of a controller, which are those in `controller.listener.names`.
 pub(super) fn controller_listeners(
     config: &NodeConfig,
     errors: &mut Vec<ConfigError>,
@@ -134,7 +132,7 @@ pub(super) fn controller_listeners(
         let mut tls = server_tls(config, &bind.name, &protocols, errors);
         let sasl = server_sasl(config, &bind.name, &protocols, errors);
         if let Some(tls) = tls.as_mut().filter(|_| sasl.is_none()) {
-            // Only nodes may come, and a node shows who it is.
+            // Only nodes may connect, and every node has a certificate.
             tls.client_auth = ClientAuth::Required;
         }
         ControllerListener { bind, tls, sasl }
@@ -142,7 +140,7 @@ pub(super) fn controller_listeners(
     bound.into_iter().map(listener).collect()
 }
 
-/// How a broker logs in at others, where the listener between them wants it.
+/// Returns the SASL client settings for the inter-broker listener, if it uses SASL.
 pub(super) fn inter_broker_sasl_settings(
     config: &NodeConfig,
     listeners: &[BrokerListener],
@@ -163,7 +161,7 @@ pub(super) fn inter_broker_sasl_settings(
     sasl_client
 }
 
-/// How a node logs in at controllers, where they want it; `own` are the listeners of a controller.
+/// Returns the SASL client settings for the controllers, if they use SASL. `controller_listeners` is empty on a broker.
 pub(super) fn controller_sasl_settings(
     config: &NodeConfig,
     controller_listeners: &[ControllerListener],
@@ -182,16 +180,16 @@ pub(super) fn controller_sasl_settings(
     sasl_client
 }
 
-/// The first of `controller.listener.names`, and what it speaks.
+/// Returns the first of `controller.listener.names` and its security protocol.
 fn controller_protocol(config: &NodeConfig) -> Option<(String, SecurityProtocol)> {
     let name = controller_names(config).into_iter().next()?;
-    // What is wrong with the map was said of the listeners.
+    // Errors in the map were already reported with the listeners.
     let protocols = protocols(config, &mut Vec::new());
     let protocol = protocols.get(&name).copied();
     Some((name, protocol.unwrap_or(SecurityProtocol::Plaintext)))
 }
 
-/// How controllers are dialled: as the first of `controller.listener.names` is protected.
+/// Returns the TLS settings for connections to controllers, from the first of `controller.listener.names`.
 pub(super) fn controller_tls_settings(
     config: &NodeConfig,
     errors: &mut Vec<ConfigError>,
@@ -200,7 +198,7 @@ pub(super) fn controller_tls_settings(
     match protocol {
         SecurityProtocol::Plaintext | SecurityProtocol::SaslPlaintext => None,
         SecurityProtocol::Ssl => Some(tls_with_key_store(config, &name, errors)),
-        // Who logs in needs no certificate.
+        // A node that authenticates with SASL needs no certificate.
         SecurityProtocol::SaslSsl => {
             let (tls, found) = parse_tls(config, &name);
             found.into_iter().for_each(|error| push_once(errors, error));
@@ -216,7 +214,7 @@ const fn is_sasl(protocol: SecurityProtocol) -> bool {
     )
 }
 
-/// How callers log in at a listener, if they must.
+/// Returns the SASL settings of a listener, if it uses SASL.
 fn server_sasl(
     config: &NodeConfig,
     name: &str,
@@ -227,7 +225,7 @@ fn server_sasl(
     requires_sasl.then(|| parse_server_sasl(config, name, errors))
 }
 
-/// How a listener is protected, if it is.
+/// Returns the TLS settings of a listener, if it uses TLS.
 fn server_tls(
     config: &NodeConfig,
     name: &str,
@@ -239,7 +237,7 @@ fn server_tls(
         SecurityProtocol::Ssl => Some(tls_with_key_store(config, name, errors)),
         SecurityProtocol::SaslSsl => {
             let mut tls = tls_with_key_store(config, name, errors);
-            // As in Kafka, who logs in is asked for a certificate only where the listener itself says so.
+            // As in Kafka, a SASL listener requests client certificates only if its own prefixed key says so.
             let requested = config.scoped_value(name, None, CLIENT_AUTH);
             if requested.is_none_or(|(key, _)| key == CLIENT_AUTH) {
                 tls.client_auth = ClientAuth::None;
@@ -249,7 +247,7 @@ fn server_tls(
     }
 }
 
-/// `ssl.*` of a listener, which must name a key and a certificate.
+/// Parses a listener's `ssl.*` keys, which must include a key store.
 fn tls_with_key_store(config: &NodeConfig, name: &str, errors: &mut Vec<ConfigError>) -> TlsSettings {
     let (tls, mut found) = parse_tls(config, name);
     if found.is_empty() && tls.key_store.is_none() {
@@ -261,7 +259,7 @@ fn tls_with_key_store(config: &NodeConfig, name: &str, errors: &mut Vec<ConfigEr
     tls
 }
 
-/// `ssl.*` of a listener, and what is wrong with it.
+/// Parses a listener's `ssl.*` keys, and returns the settings with any errors.
 fn parse_tls(config: &NodeConfig, name: &str) -> (TlsSettings, Vec<ConfigError>) {
     let reader = TlsConfigReader {
         prefix: config.listener_prefix(name),
@@ -279,7 +277,7 @@ fn controller_names(config: &NodeConfig) -> Vec<String> {
         .collect()
 }
 
-/// What others dial to reach a controller that is not among its own voters.
+/// Returns the advertised address of a controller that is not in its own `controller.quorum.voters`.
 pub(super) fn controller_advertised_endpoint(
     config: &NodeConfig,
     listeners: &[ControllerListener],
@@ -298,7 +296,7 @@ pub(super) fn controller_advertised_endpoint(
     found
 }
 
-/// The endpoints of a key, errors for entries that are none and for names given twice.
+/// Parses a list of endpoints, and reports malformed entries and duplicate names.
 fn endpoints(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> Vec<ListenerAddress> {
     let mut found: Vec<ListenerAddress> = Vec::new();
     for entry in config.list(key) {
@@ -337,7 +335,7 @@ fn parse_endpoint(entry: &str) -> Option<ListenerAddress> {
     })
 }
 
-/// Two listeners share a port only as the IPv4 and the IPv6 address of it.
+/// Two listeners may share a port only if one has an IPv4 and the other an IPv6 address.
 fn check_ports(bound: &[ListenerAddress], errors: &mut Vec<ConfigError>) {
     for (index, later) in bound
         .iter()
@@ -371,7 +369,7 @@ fn is_dual_stack_pair(left: &ListenerAddress, valid: &ListenerAddress) -> bool {
     (is_v4(left) && is_v6(valid)) || (is_v6(left) && is_v4(valid))
 }
 
-/// The protocols; errors for listeners in use that have none.
+/// Returns the protocol map, and reports each bound listener that is missing from it.
 fn protocols_in_use(
     config: &NodeConfig,
     bound: &[ListenerAddress],
@@ -390,7 +388,8 @@ fn protocols_in_use(
     protocols
 }
 
-/// Listener name to protocol. As in Kafka, a controller's listener needs no entry while the map is not given.
+/// Parses the map from listener name to protocol. As in Kafka, controller listeners default to plaintext if the map is
+/// not set.
 fn protocols(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> BTreeMap<String, SecurityProtocol> {
     let text = config.text(PROTOCOLS).unwrap_or_default();
     let mut found = BTreeMap::new();
@@ -424,7 +423,7 @@ fn protocols(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> BTreeMap<Str
     found
 }
 
-/// What is told of each listener: `advertised.listeners`, or where it binds.
+/// Pairs each listener with its entry in `advertised.listeners`, or with its bind address if that key is unset.
 fn advertise(
     config: &NodeConfig,
     bound: Vec<ListenerAddress>,
@@ -484,7 +483,7 @@ fn inter_broker_name(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Stri
         let allowed = format!("set either this key or {INTER_BROKER_PROTOCOL}, not both");
         errors.push(ConfigError::conflict(INTER_BROKER, name, allowed));
     }
-    // As in Kafka, the protocol's own name is then that of the listener.
+    // As in Kafka, the protocol name then serves as the listener name.
     let named = named.or_else(|| config.text(INTER_BROKER_PROTOCOL));
     named.map_or_else(|| "PLAINTEXT".to_owned(), |name| name.to_ascii_uppercase())
 }

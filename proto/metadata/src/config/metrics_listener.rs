@@ -1,22 +1,21 @@
-//! Where a node is watched: `metrics.listener`.
+//! The parser for `metrics.listener`.
 
 use super::error::{ConfigError, ConfigErrorKind};
 use super::host_port::split_valid_host_port;
 use super::node::NodeConfig;
 
-/// Where metrics and probes are served.
+/// The address of the HTTP endpoint for metrics and probes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MetricsListener {
     /// A name or address of this machine; `0.0.0.0` or `::` for every address.
     pub host: String,
-    /// The port; 0 lets the system choose one, as for any socket.
+    /// 0 lets the OS choose a port.
     pub port: u16,
 }
 
 const KEY: &str = "metrics.listener";
 
-/// Where metrics are served, if they are: whoever wants them seen must say where, for whoever can reach them may read
-/// them.
+/// Parses `metrics.listener`. It has no default, because anyone who can reach the endpoint can read the metrics.
 pub(super) fn metrics_listener(
     config: &NodeConfig,
     errors: &mut Vec<ConfigError>,

@@ -1,11 +1,11 @@
-//! Configuration: the one catalogue of keys, and what a node or a topic is told by it.
+//! Configuration: the catalogue of keys, and the typed settings of nodes and topics.
 //!
-//! Text comes in (a `server.properties`, `key=value` pairs, overrides held in the image), typed values
-//! or refusals go out. Nothing here opens a file, looks at the environment or knows who asks.
+//! The input is text (a `server.properties`, `key=value` pairs, overrides from the image), and the output is typed
+//! values or errors. This module opens no file, reads no environment variable and does not know the caller.
 //!
-//! The keys stand in three tables beside this file: `kafka.tsv` (facts of Kafka 4.4), `millrace.tsv`
-//! (keys of ours) and `states.tsv` (what Millrace does with each, and a line of documentation). To serve
-//! a key, add its line to `states.tsv` in the commit that begins to read it.
+//! Three tables next to this file define the keys: `kafka.tsv` (Kafka 4.4's keys), `millrace.tsv` (Millrace's own keys)
+//! and `states.tsv` (the support state and description of each key). To support a key, add its line to `states.tsv` in
+//! the commit that starts to read it.
 
 mod broker;
 mod catalogue;

@@ -1,4 +1,4 @@
-//! What one node is told: file, environment and command line laid over each other, every value checked.
+//! The static configuration of a node, merged from the file, the environment and the command line, and validated.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,7 +11,7 @@ use super::typo_hints::{self, is_env_var_set};
 use super::value::{Value, ValueType};
 use ids::properties::{BAD_UNICODE_ESCAPE, parse_properties};
 
-/// Where a value was given. A later one wins over an earlier one.
+/// The origin of a value. A later variant overrides an earlier one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ValueOrigin {
     /// In `server.properties`.
@@ -22,17 +22,17 @@ pub enum ValueOrigin {
     CommandLine,
 }
 
-/// What a node is. The two are programs of their own, so a node is one of them.
+/// The role of a node. Brokers and controllers are separate programs, so a node has exactly one role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(alias = "ProcessRole")]
 pub enum Role {
-    /// Serves clients and keeps partitions.
+    /// Serves clients and stores partitions.
     Broker,
-    /// Keeps the metadata log.
+    /// Stores the metadata log.
     Controller,
 }
 
-/// The number of a node, be it a broker or a controller.
+/// The `node.id` of a broker or a controller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub i32);
 
@@ -49,21 +49,21 @@ struct ProvidedValue {
     origin: ValueOrigin,
 }
 
-/// A listener's name in small letters, the way to log in there if the key is for one alone, and the key.
+/// A lower-case listener name, the SASL mechanism if the key is specific to one, and the key.
 type ListenerKey = (String, Option<SaslMechanism>, &'static str);
 
-/// The checked configuration of one node: who it is, and every key that it was given.
+/// The validated configuration of a node: its role, its ID and every key that was set.
 #[derive(Clone, PartialEq)]
 pub struct NodeConfig {
     role: Role,
     node_id: NodeId,
     provided: BTreeMap<&'static str, ProvidedValue>,
-    /// What was given for one listener, or for one way to log in there.
+    /// Values for a single listener, or for one SASL mechanism of a listener.
     listener_overrides: BTreeMap<ListenerKey, Value>,
     warnings: Vec<ConfigWarning>,
 }
 
-/// Names only: some of the values are secrets.
+/// Shows only key names, because some values are secrets.
 impl fmt::Debug for NodeConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("NodeConfig")
@@ -77,11 +77,11 @@ impl fmt::Debug for NodeConfig {
 
 const ENV_PREFIX: &str = "MILLRACE_CONF_";
 
-/// Settings that Kafka hands to plugins by these prefixes; without the plugins they do nothing.
+/// Prefixes of keys that Kafka passes to plugins. Without the plugins they have no effect.
 const PLUGIN_PREFIXES: [&str; 2] = ["rsm.config.", "rlmm.config."];
 
 impl NodeConfig {
-    /// A node that was told nothing but who it is: every key has its default.
+    /// Creates a configuration in which every key has its default.
     pub const fn with_defaults(role: Role, node_id: NodeId) -> Self {
         Self {
             role,
@@ -92,12 +92,12 @@ impl NodeConfig {
         }
     }
 
-    /// Lays the text of a file, variables of the environment and `--set` pairs over each other, the later the
-    /// stronger. Variables that are empty, or whose name does not begin with `MILLRACE_CONF_`, are passed over.
+    /// Merges a file's text, environment variables and `--set` pairs; a later source overrides an earlier one.
+    /// Variables that are empty or do not start with `MILLRACE_CONF_` are ignored.
     ///
     /// # Errors
-    /// Everything that is wrong, in the order of the keys: unknown keys, values of a wrong type or out of range,
-    /// protections that are not given yet, and `process.roles` or `node.id` missing.
+    /// Every error, in key order: unknown keys, values of the wrong type or out of range, unsupported features, and a
+    /// missing `process.roles` or `node.id`.
     pub fn resolve(
         file_text: Option<&str>,
         env: &[(String, String)],
@@ -152,10 +152,10 @@ impl NodeConfig {
                 return Err(unsupported_error(key, &text));
             }
             KeyState::Ignored => self.warnings.push(ConfigWarning::ignored(name)),
-            // Like Kafka, nodes read it for one way to log in at one listener.
+            // As in Kafka, nodes read this key only with a listener and mechanism prefix.
             KeyState::Supported if key.name == JAAS => self.warnings.push(ConfigWarning::ignored(name)),
             KeyState::Rejected | KeyState::Supported => {
-                // Not refused: Java takes it so, and a directory of such a name may hold data.
+                // Only a warning: Java reads the value the same way, and a directory of that name may hold data.
                 let hint = typo_hints::quote_or_comment_hint(&text).filter(|_| !key.sensitive);
                 self.warnings.extend(hint.map(|_| ConfigWarning {
                     key: name.to_owned(),
@@ -168,7 +168,7 @@ impl NodeConfig {
         Ok(())
     }
 
-    /// Keys that stand in no table: those of one listener, those of plugins, and unknown ones.
+    /// Handles a key that is not in the catalogue: a per-listener key, a plugin key or an unknown key.
     fn set_unlisted(&mut self, name: &str, text: &str) -> Result<(), ConfigError> {
         if let Some((listener, inner)) = split_listener_prefix(name) {
             let (mechanism, inner) = split_mechanism_prefix(inner);
@@ -229,7 +229,7 @@ impl NodeConfig {
         ))
     }
 
-    /// Finds out who the node is, from `process.roles`, `node.id` and its older name `broker.id`.
+    /// Determines the role and the ID from `process.roles`, `node.id` and its older name `broker.id`.
     fn resolve_identity(&mut self, errors: &mut Vec<ConfigError>) {
         let has_error = |errors: &[ConfigError], key: &str| errors.iter().any(|error| error.key == key);
         match self
@@ -282,7 +282,7 @@ impl NodeConfig {
         }
     }
 
-    /// As in Kafka, either of the two keys also gives the other, so that a description shows both.
+    /// As in Kafka, `node.id` and `broker.id` set each other, so that DescribeConfigs shows both.
     fn set_node_id(&mut self, id: i64) {
         self.node_id = NodeId(i32::try_from(id).expect("the key is a 32-bit integer"));
         let known = ["node.id", "broker.id"]
@@ -295,50 +295,49 @@ impl NodeConfig {
         }
     }
 
-    /// What the node is.
+    /// Returns the node's role.
     pub const fn role(&self) -> Role {
         self.role
     }
 
-    /// The number of the node.
+    /// Returns the node's ID.
     pub const fn node_id(&self) -> NodeId {
         self.node_id
     }
 
-    /// The keys that were given although they do nothing here, or hardly what is meant, each once.
+    /// Returns one warning for each key that has no effect or whose value is probably a mistake.
     pub fn warnings(&self) -> &[ConfigWarning] {
         &self.warnings
     }
 
-    /// Every key that was given, by name, with its text as it was given.
+    /// Returns every key that was set with its unparsed value, sorted by key.
     pub fn provided(&self) -> impl Iterator<Item = (&'static str, &str)> {
         self.provided
             .iter()
             .map(|(name, provided)| (*name, provided.text.as_str()))
     }
 
-    /// The text that was given for a key.
+    /// Returns the unparsed value of a key, if it was set.
     pub fn raw_value(&self, key: &str) -> Option<&str> {
         self.provided.get(key).map(|provided| provided.text.as_str())
     }
 
-    /// Where a key was given.
+    /// Returns the origin of a key, if it was set.
     pub fn origin(&self, key: &str) -> Option<ValueOrigin> {
         self.provided.get(key).map(|provided| provided.origin)
     }
 
-    /// The value that was given for a key.
+    /// Returns the parsed value of a key, if it was set.
     pub(super) fn provided_value(&self, key: &str) -> Option<&Value> {
         self.provided.get(key).map(|provided| &provided.value)
     }
 
-    /// The value that was given for a key of a listener: for it alone, else for all.
+    /// Returns the listener-specific value of a key, else its node-wide value.
     pub(super) fn listener_value(&self, listener: &str, key: &str) -> Option<Value> {
         self.scoped_value(listener, None, key).map(|(_, value)| value)
     }
 
-    /// What holds of a key for one way to log in at a listener, and the whole key by which it was given. The narrowest
-    /// counts.
+    /// Returns the most specific value of a key for a listener and mechanism, with the full key under which it was set.
     pub(super) fn scoped_value(
         &self,
         listener: &str,
@@ -359,21 +358,21 @@ impl NodeConfig {
         narrowest.or_else(|| scoped(None)).or_else(for_all)
     }
 
-    /// What stands before a key that holds for one way to log in at a listener, or for all of that listener.
+    /// Returns the key prefix for a listener, or for one SASL mechanism of a listener.
     pub(super) fn scoped_prefix(listener: &str, mechanism: Option<SaslMechanism>) -> String {
         let mechanism = mechanism.map(|mechanism| format!("{}.", mechanism.name()));
         let narrowed = format!("{listener}.{}", mechanism.unwrap_or_default());
         format!("{LISTENER_PREFIX}{}", narrowed.to_ascii_lowercase())
     }
 
-    /// The value that was given for a key of a listener alone.
+    /// Returns the value that was set for this listener only.
     pub(super) fn listener_override(&self, listener: &str, key: &str) -> Option<&Value> {
         let definition = catalogue().find(Scope::Node, key)?;
         self.listener_overrides
             .get(&(listener.to_ascii_lowercase(), None, definition.name))
     }
 
-    /// What stands before the keys of a listener: nothing where it has none of its own.
+    /// Returns the key prefix of a listener, or an empty string if the listener has no keys of its own.
     pub(super) fn listener_prefix(&self, listener: &str) -> String {
         let named = listener.to_ascii_lowercase();
         match self
@@ -386,7 +385,7 @@ impl NodeConfig {
         }
     }
 
-    /// The value of a key, or its default. Asking for a key that is not in the catalogue is a bug.
+    /// Returns the value of a key, or its default. Panics if the key is not in the catalogue.
     pub fn value(&self, key: &str) -> Value {
         let definition = catalogue().find(Scope::Node, key);
         let definition = definition.unwrap_or_else(|| panic!("the key is not in the catalogue: {key}"));
@@ -395,14 +394,14 @@ impl NodeConfig {
             .unwrap_or_else(|| definition.default_value())
     }
 
-    /// The whole number of a key. Asking for a key of another type, or without a default, is a bug.
+    /// Returns the value of an integer key. Panics if the key has another type or no value.
     pub fn integer(&self, key: &str) -> i64 {
         self.value(key)
             .integer()
             .unwrap_or_else(|| panic!("the key has no integer value: {key}"))
     }
 
-    /// Whether a key is true. Asking for a key of another type is a bug.
+    /// Returns the value of a boolean key. Panics if the key has another type.
     pub fn boolean(&self, key: &str) -> bool {
         match self.value(key) {
             Value::Boolean(flag) => flag,
@@ -410,12 +409,12 @@ impl NodeConfig {
         }
     }
 
-    /// The text of a key, where there is one that is not empty.
+    /// Returns the value of a key as a string, unless it is unset or empty.
     pub fn text(&self, key: &str) -> Option<String> {
         self.value(key).text().filter(|text| !text.is_empty())
     }
 
-    /// The entries of a key that is a list; none where nothing is given.
+    /// Returns the entries of a list key, or none if it is unset.
     pub fn list(&self, key: &str) -> Vec<String> {
         match self.value(key) {
             Value::List(items) => items,
@@ -423,7 +422,7 @@ impl NodeConfig {
         }
     }
 
-    /// The time of a key that counts milliseconds, which must not be negative.
+    /// Returns the value of a key in milliseconds as a duration. A negative value gives zero.
     pub fn millis(&self, key: &str) -> Duration {
         Duration::from_millis(u64::try_from(self.integer(key)).unwrap_or(0))
     }
@@ -431,12 +430,12 @@ impl NodeConfig {
 
 pub(super) const LISTENER_PREFIX: &str = "listener.name.";
 
-/// The listener's name and the key, of a key that holds for one listener.
+/// Splits a per-listener key into the listener name and the rest.
 pub(super) fn split_listener_prefix(name: &str) -> Option<(&str, &str)> {
     name.strip_prefix(LISTENER_PREFIX)?.split_once('.')
 }
 
-/// The way to log in that a key of a listener is for, if it is for one alone, and the key.
+/// Splits off the SASL mechanism prefix of a per-listener key, if it has one.
 pub(super) fn split_mechanism_prefix(inner: &str) -> (Option<SaslMechanism>, &str) {
     let split = inner.split_once('.').and_then(|(first, key)| {
         let mechanism = SaslMechanism::from_name(&first.to_ascii_uppercase())?;
@@ -445,7 +444,7 @@ pub(super) fn split_mechanism_prefix(inner: &str) -> (Option<SaslMechanism>, &st
     split.unwrap_or((None, inner))
 }
 
-/// Whether a key can be given for one listener alone, or for one way to log in there.
+/// Returns true if a key can be set per listener or, given a mechanism, per SASL mechanism.
 pub(super) fn is_listener_scoped(key: &Key, mechanism: Option<SaslMechanism>) -> bool {
     const LISTENER_WIDE_KEYS: [&str; 2] = [ENABLED_MECHANISMS, "sasl.server.max.receive.size"];
     let is_sasl_key = key.name == MAX_REAUTH_MS
@@ -460,7 +459,7 @@ pub(super) fn is_listener_scoped(key: &Key, mechanism: Option<SaslMechanism>) ->
         }
 }
 
-/// A key about logins that a listener cannot have of its own, or that nobody knows.
+/// Builds the error for a per-listener SASL key that is unknown or cannot be set per listener.
 fn misplaced_key_error(name: &str, key: Option<&Key>) -> ConfigError {
     let (problem, allowed) = match key {
         Some(key) => (
@@ -479,7 +478,7 @@ fn misplaced_key_error(name: &str, key: Option<&Key>) -> ConfigError {
     ConfigError::new(name, None, problem, allowed)
 }
 
-/// The key that a variable of the environment gives. One for a single listener is told by how it ends.
+/// Maps an environment variable to its key. A per-listener variable is recognised by the key at its end.
 fn env_var_to_key(variable: &str) -> String {
     let named = |name: &str| {
         let mut keys = catalogue().keys(Scope::Node);
@@ -501,7 +500,7 @@ fn env_var_to_key(variable: &str) -> String {
     }
 }
 
-/// The listener of a variable, and the way to log in there if the variable is for one alone.
+/// Maps the middle part of a variable to a listener name, followed by the SASL mechanism if it has one.
 fn env_var_scope(scope: &str, key: &str) -> String {
     let is_sasl_key = |mechanism: &SaslMechanism| {
         let key = catalogue().find(Scope::Node, key);
@@ -519,7 +518,7 @@ fn env_var_scope(scope: &str, key: &str) -> String {
     narrowed.unwrap_or_else(|| scope.to_owned()).to_ascii_lowercase()
 }
 
-/// Whether what was given for an unknown key must not be shown: it may be a secret under a misspelt name.
+/// Returns true if an unknown key may be a misspelt sensitive key, whose value must not be shown.
 fn may_be_secret(name: &str) -> bool {
     const WORDS: [&str; 7] = ["pas", "secret", "jaas", "token", "credential", "ssl", "sasl"];
     let suggestion = catalogue().nearest(Scope::Node, name);
@@ -531,7 +530,7 @@ fn may_be_secret(name: &str) -> bool {
 const KERBEROS_UNSUPPORTED: &str = "GSSAPI (Kerberos) is not supported; remove the key, and authenticate users with SCRAM-SHA-512, \
  OAUTHBEARER or PLAIN";
 
-/// Why a protection is refused, and what to do instead.
+/// Explains why a key is rejected and what to do instead.
 fn unsupported_hint(key: &str) -> &'static str {
     match key {
         "delegation.token.secret.key" => {
@@ -546,7 +545,7 @@ fn unsupported_hint(key: &str) -> &'static str {
     }
 }
 
-/// Whether a protection is given at the value at which it promises nothing.
+/// Returns true if a rejected key has the value that leaves its feature off.
 pub(super) fn is_safe_value(key: &Key, value: &Value) -> bool {
     key.safe_value
         .and_then(|text| key.value_type.parse(text))

@@ -1,4 +1,4 @@
-//! `sasl.oauthbearer.*`: how tokens are checked, and where this end gets its own.
+//! The parser for `sasl.oauthbearer.*`: token validation and token retrieval.
 
 use std::time::Duration;
 
@@ -20,8 +20,8 @@ const SCOPE: &str = "sasl.oauthbearer.scope";
 const CLIENT: &str = "sasl.oauthbearer.client.credentials.client.id";
 const CLIENT_SECRET: &str = "sasl.oauthbearer.client.credentials.client.secret";
 
-/// How a listener checks tokens. As in Kafka 4.4 it must know for whom and by whom they are made, or be told that it
-/// need not.
+/// Parses a listener's token validation settings. As in Kafka 4.4, the audience and the issuer must be set or
+/// explicitly waived.
 pub(super) fn parse_jwt_settings(
     scope: &SaslScope<'_>,
     jaas: Option<&JaasConfig>,
@@ -69,7 +69,7 @@ pub(super) fn parse_jwt_settings(
     })
 }
 
-/// Where this end gets the tokens with which it logs in. The id and the secret may stand in `sasl.jaas.config` too.
+/// Parses the token endpoint of a SASL client. The client ID and secret may also be options in `sasl.jaas.config`.
 pub(super) fn parse_token_endpoint(
     scope: &SaslScope<'_>,
     jaas: Option<&JaasConfig>,
@@ -141,7 +141,7 @@ fn parse_url(scope: &SaslScope<'_>, key: &str, what: &str, errors: &mut Vec<Conf
     is_known.then_some(url)
 }
 
-/// The name of a claim.
+/// Reads a claim name, which must not be empty.
 fn claim_name(scope: &SaslScope<'_>, key: &str, errors: &mut Vec<ConfigError>) -> String {
     let name = value(scope, key).text().unwrap_or_default();
     if name.is_empty() {
@@ -153,7 +153,7 @@ fn claim_name(scope: &SaslScope<'_>, key: &str, errors: &mut Vec<ConfigError>) -
     name
 }
 
-/// What blanks separate.
+/// Splits a whitespace-separated list.
 fn split_scopes(text: Option<String>) -> Vec<String> {
     let text = text.unwrap_or_default();
     text.split_whitespace().map(str::to_owned).collect()
@@ -173,8 +173,8 @@ fn millis(scope: &SaslScope<'_>, key: &str, errors: &mut Vec<ConfigError>) -> Du
     Duration::from_millis(number(scope, key, 1, errors))
 }
 
-/// Whom an `https:` address must be: as in Kafka, `ssl.*` among the options of `sasl.jaas.config`, else who the system
-/// trusts.
+/// Returns the TLS settings for an `https:` URL. As in Kafka, they are the `ssl.*` options in `sasl.jaas.config`; the
+/// default is the system's trust store.
 fn tls(
     scope: &SaslScope<'_>,
     url: &str,

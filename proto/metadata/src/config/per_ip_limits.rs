@@ -1,6 +1,6 @@
-//! `max.connections.per.ip.overrides`: limits on the connections of single addresses.
+//! The parser for `max.connections.per.ip.overrides`, the connection limits of individual addresses.
 //!
-//! Must not: look a name up.
+//! Must not: resolve host names.
 
 use core::net::IpAddr;
 use std::collections::BTreeMap;
@@ -10,15 +10,15 @@ use super::node::NodeConfig;
 
 pub(super) const KEY: &str = "max.connections.per.ip.overrides";
 
-/// Reads `10.0.0.7:100,::1:5`: how many connections each address may have.
+/// Parses a list such as `10.0.0.7:100,::1:5` into the connection limit of each address.
 ///
 /// # Errors
-/// What is wrong.
+/// An entry is malformed.
 pub fn parse_per_ip_limits(text: &str) -> Result<BTreeMap<IpAddr, u32>, ConfigError> {
     let entries = text.split(',').map(str::trim).filter(|entry| !entry.is_empty());
     entries
         .map(|entry| {
-            // An address of version 6 has colons of its own.
+            // Split at the last colon, because an IPv6 address contains colons.
             let (address, count) = entry.rsplit_once(':')?;
             let address: IpAddr = address.trim().parse().ok()?;
             let count: i32 = count.trim().parse().ok()?;

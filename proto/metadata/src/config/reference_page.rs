@@ -1,4 +1,4 @@
-//! The catalogue as a page to read: `deploy/docs/configuration.md`. A test keeps the page and the catalogue equal.
+//! Renders the catalogue as `deploy/docs/configuration.md`. A test keeps the page up to date.
 
 use std::fmt::Write as _;
 
@@ -26,7 +26,7 @@ const HEAD: &str = "# Configuration keys\n\n`millrace keys` prints this page fro
  line with the key, the\nvalue and what is allowed. A key that has no effect causes one warning.\n\nThe \
  Role column shows which nodes use a key. Other nodes accept the key and ignore it.\n";
 
-/// The page, in Markdown.
+/// Returns the configuration reference in Markdown.
 pub fn render_reference_page() -> String {
     let mut page = HEAD.to_owned();
     for (scope, scope_name) in [(Scope::Node, "nodes"), (Scope::Topic, "topics")] {
@@ -50,7 +50,7 @@ pub fn render_reference_page() -> String {
 
 fn write_supported(page: &mut String, scope_name: &str, keys: &[&Key]) {
     let rows = keys.iter().filter(|key| key.state == KeyState::Supported);
-    // A topic belongs to no node.
+    // Topic keys have no role column.
     let (role, separator) = match scope_name {
         "nodes" => (" Role |", " --- |"),
         _ => ("", ""),

@@ -1,4 +1,4 @@
-//! How callers log in at a listener, and how a node or a tool logs in elsewhere.
+//! The typed SASL settings of listeners and of clients.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,26 +6,26 @@ use std::time::Duration;
 use super::tls::{Secret, TlsSettings};
 use crate::security::ScramMechanism;
 
-/// The mechanisms of a listener.
+/// The key that lists a listener's mechanisms.
 pub(super) const ENABLED_MECHANISMS: &str = "sasl.enabled.mechanisms";
-/// Passwords and more, for one mechanism.
+/// The key with the credentials and options of one mechanism.
 pub(super) const JAAS: &str = "sasl.jaas.config";
-/// How long a login lasts.
+/// The key that limits the lifetime of a SASL session.
 pub(super) const MAX_REAUTH_MS: &str = "connections.max.reauth.ms";
 
-/// A way to log in.
+/// A SASL mechanism.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SaslMechanism {
-    /// A password, as it is.
+    /// A plaintext password.
     Plain,
-    /// A proof that one knows the password.
+    /// A proof that the client knows the password.
     Scram(ScramMechanism),
-    /// A token that somebody else has signed.
+    /// A token signed by an issuer.
     OauthBearer,
 }
 
 impl SaslMechanism {
-    /// All that are spoken.
+    /// All supported mechanisms.
     pub const ALL: [Self; 4] = [
         Self::Plain,
         Self::Scram(ScramMechanism::Sha256),
@@ -33,7 +33,7 @@ impl SaslMechanism {
         Self::OauthBearer,
     ];
 
-    /// Its name.
+    /// Returns the mechanism's SASL name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Plain => "PLAIN",
@@ -42,47 +42,47 @@ impl SaslMechanism {
         }
     }
 
-    /// The mechanism of this name, if it is spoken.
+    /// Returns the mechanism with this name, if it is supported.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|mechanism| mechanism.name() == name)
     }
 }
 
-/// How callers log in at a listener.
+/// The SASL settings of a listener.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SaslServerSettings {
-    /// What stands before the keys of this listener, for whoever says what is wrong.
+    /// The prefix of this listener's keys, for error messages.
     pub prefix: String,
     /// `sasl.enabled.mechanisms`, in the order given; never empty.
     pub mechanisms: Vec<SaslMechanism>,
-    /// The passwords of PLAIN: `user_NAME` of its `sasl.jaas.config`.
+    /// The passwords for PLAIN, from the `user_NAME` options in `sasl.jaas.config`.
     pub plain_users: BTreeMap<String, Secret>,
-    /// How tokens are checked; given where OAUTHBEARER is among the mechanisms.
+    /// The token validation settings. Set if OAUTHBEARER is enabled.
     pub oauth: Option<JwtSettings>,
-    /// `connections.max.reauth.ms` of each mechanism that has it: so long a login lasts.
+    /// `connections.max.reauth.ms` for each mechanism that sets it.
     pub session_lifetimes: BTreeMap<SaslMechanism, Duration>,
     /// `sasl.server.max.receive.size`.
     pub receive_bytes_max: u32,
-    /// `connection.failed.authentication.delay.ms`: so late a failed login is answered.
+    /// `connection.failed.authentication.delay.ms`: the delay before an authentication failure is sent.
     pub failure_delay: Duration,
 }
 
-/// How tokens are checked: `sasl.oauthbearer.*`.
+/// The token validation settings, from `sasl.oauthbearer.*`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JwtSettings {
-    /// `…jwks.endpoint.url`: the keys of whoever signs them, as `https:`, `http:` or `file:`.
+    /// `…jwks.endpoint.url`: an `https:`, `http:` or `file:` URL of the issuer's keys.
     pub jwks_url: String,
-    /// Whom an `https:` address must be.
+    /// The TLS settings for an `https:` URL.
     pub tls: Option<TlsSettings>,
-    /// `…expected.audience`; empty where any is allowed.
+    /// `…expected.audience`. Empty accepts any audience.
     pub audiences: Vec<String>,
-    /// `…expected.issuer`; `None` where any is allowed.
+    /// `…expected.issuer`. `None` accepts any issuer.
     pub issuer: Option<String>,
     /// `…scope.claim.name`.
     pub scope_claim: String,
-    /// `…scope`: what must be among those of a token.
+    /// `…scope`: the scopes that a token must have.
     pub scopes: Vec<String>,
-    /// `…sub.claim.name`: who he is.
+    /// `…sub.claim.name`: the claim that holds the user name.
     pub subject_claim: String,
     /// `…clock.skew.seconds`.
     pub clock_skew: Duration,
@@ -92,39 +92,32 @@ pub struct JwtSettings {
     pub retry_backoff: (Duration, Duration),
 }
 
-/// How somebody logs in.
+/// The SASL settings of a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SaslClientSettings {
-    /// By which mechanism.
     pub mechanism: SaslMechanism,
-    /// With what.
     pub credentials: SaslCredentials,
 }
 
-/// What somebody logs in with.
+/// The credentials of a SASL client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[allow(clippy::large_enum_variant, reason = "a node holds only one or two of these")]
 pub enum SaslCredentials {
     /// `username` and `password` of a `sasl.jaas.config`.
-    Password {
-        /// Who he is.
-        user: String,
-        /// What proves it.
-        password: Secret,
-    },
+    Password { user: String, password: Secret },
     /// A token from `sasl.oauthbearer.token.endpoint.url`.
     Token(TokenEndpoint),
 }
 
-/// Where tokens come from.
+/// The source of OAuth tokens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TokenEndpoint {
     /// `file:`, `https:` or `http:`.
     pub url: String,
-    /// Whom an `https:` address must be.
+    /// The TLS settings for an `https:` URL.
     pub tls: Option<TlsSettings>,
-    /// The id and the secret with which a token is asked for; a file needs none.
+    /// The client ID and secret for token requests. A `file:` URL needs none.
     pub client_credentials: Option<(String, Secret)>,
-    /// What the token is to be good for.
+    /// The scope to request.
     pub scope: Option<String>,
 }

@@ -1,6 +1,6 @@
-//! `sasl.*` as it holds at one place: how callers log in at a listener, and how a node or a tool logs in elsewhere.
+//! The parser for the `sasl.*` keys of listeners, nodes and clients.
 //!
-//! Only texts: whether a password is right or an address answers is found out by whoever logs in.
+//! It checks only the text. Wrong passwords and unreachable URLs are detected during authentication.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use super::value::Value;
 const MAX_RECEIVE_SIZE: &str = "sasl.server.max.receive.size";
 const FAILURE_DELAY: &str = "connection.failed.authentication.delay.ms";
 
-/// How callers log in at a listener.
+/// Parses the SASL settings of a listener.
 pub(super) fn parse_server_sasl(
     config: &NodeConfig,
     listener: &str,
@@ -63,7 +63,7 @@ pub(super) fn parse_server_sasl(
     settings
 }
 
-/// The mechanisms of a listener. Kafka's default is one that is not spoken here, so they must be given.
+/// Parses a listener's mechanisms. They are required, because Kafka's default, GSSAPI, is not supported.
 fn enabled_mechanisms(
     config: &NodeConfig,
     listener: &str,
@@ -119,7 +119,8 @@ fn max_receive_size(config: &NodeConfig, listener: &str, errors: &mut Vec<Config
     }
 }
 
-/// As in Kafka, a connection must not be closed as idle before its failure is answered.
+/// As in Kafka, the delay must be shorter than the idle timeout, so that the failure is sent before the connection
+/// closes.
 fn failure_delay(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Duration {
     let (delay, idle) = (
         config.integer(FAILURE_DELAY),
@@ -135,7 +136,7 @@ fn failure_delay(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Duration
     config.millis(FAILURE_DELAY)
 }
 
-/// `user_NAME="password"` of the listener's `sasl.jaas.config`.
+/// Parses the `user_NAME="password"` options of the listener's `sasl.jaas.config`.
 fn plain_users(
     scope: &SaslScope<'_>,
     jaas: Option<&JaasConfig>,
@@ -165,7 +166,8 @@ fn plain_users(
     users
 }
 
-/// How a node logs in at others: the way that `key` names, with what the listener's own `sasl.jaas.config` says.
+/// Parses a node's SASL client settings: the mechanism from `key`, and the credentials from the listener's
+/// `sasl.jaas.config`.
 pub(super) fn parse_node_sasl(
     config: &NodeConfig,
     listener: &str,
@@ -197,12 +199,12 @@ pub(super) fn parse_node_sasl(
     };
     let mut found = Vec::new();
     let sasl_client = parse_sasl_credentials(&scope, &mut found);
-    // What is wrong with a listener of this node was said already.
+    // The same errors may already have been reported for this node's listener.
     found.into_iter().for_each(|error| push_once(errors, error));
     sasl_client
 }
 
-/// Refuses a way by which nodes log in and which the listener itself does not let in.
+/// Reports a conflict if nodes authenticate with a mechanism that the listener does not enable.
 pub(super) fn check_mechanism_enabled(
     sasl_client: Option<&SaslClientSettings>,
     server: Option<&SaslServerSettings>,
@@ -221,7 +223,7 @@ pub(super) fn check_mechanism_enabled(
     }
 }
 
-/// How a client logs in; `name` is its `sasl.mechanism`.
+/// Parses a client's SASL settings. `name` is its `sasl.mechanism`.
 pub(super) fn parse_client_sasl(
     name: Option<&str>,
     provided: &dyn Fn(&str) -> Option<(String, Value)>,
@@ -288,7 +290,7 @@ fn parse_sasl_credentials(
     })
 }
 
-/// Keys that name a class of Java, and which of Kafka's own do what is done here anyway.
+/// Keys that name a Java class, each with the Kafka classes whose behaviour is built in.
 const CLASSES: [(&str, &[&str]); 6] = [
     (
         "sasl.server.callback.handler.class",

@@ -1,34 +1,33 @@
-//! One way to log in at one place, as the configuration has it: a listener, what a node dials, or a client.
+//! Key lookup for one SASL mechanism of a listener, a node's outbound connections or a client.
 
 use super::error::{ConfigError, ConfigErrorKind};
 use super::jaas::JaasConfig;
 use super::sasl::{JAAS, SaslMechanism};
 use super::value::Value;
 
-/// What is said of one way to log in, at the place where it holds.
+/// The configuration of one SASL mechanism in one scope.
 pub(super) struct SaslScope<'a> {
-    /// The value that holds for a key there, and the whole key by which it was given.
+    /// Returns the effective value of a key, with the full key under which it was set.
     pub lookup: &'a dyn Fn(&str) -> Option<(String, Value)>,
-    /// What stands before a key that holds there alone.
+    /// The prefix of keys that apply only to this scope.
     pub prefix: String,
-    /// Which way.
     pub mechanism: SaslMechanism,
 }
 
 impl SaslScope<'_> {
-    /// The text that was given for a key.
+    /// Returns the value of a key as a string, unless it is unset or empty.
     pub fn text(&self, key: &str) -> Option<String> {
         let (_, value) = (self.lookup)(key)?;
         value.text().filter(|text| !text.is_empty())
     }
 
-    /// An error about a key, by the name under which it was given.
+    /// Builds an error that names the key as it was set.
     pub fn error(&self, key: &str, problem: ConfigErrorKind, allowed: impl Into<String>) -> ConfigError {
         let name = (self.lookup)(key).map_or_else(|| key.to_owned(), |(name, _)| name);
         ConfigError::new(&name, None, problem, allowed)
     }
 
-    /// The text of `sasl.jaas.config`, which holds for nothing but the place itself.
+    /// Parses `sasl.jaas.config`, which applies only if it has this scope's exact prefix.
     pub fn jaas(&self, errors: &mut Vec<ConfigError>) -> Option<JaasConfig> {
         let (name, value) = (self.lookup)(JAAS)?;
         let is_scoped = name.starts_with(&self.prefix);
@@ -55,7 +54,7 @@ impl SaslScope<'_> {
         None
     }
 
-    /// An error that shows how the text would look.
+    /// Builds the error for a missing `sasl.jaas.config`, with an example value.
     pub fn jaas_missing(&self, options: &str) -> ConfigError {
         let line = format!("{} required {options};", login_module(self.mechanism));
         ConfigError::missing(&format!("{}{JAAS}", self.prefix), format!("for example: {line}"))
@@ -70,7 +69,7 @@ const fn login_module(mechanism: SaslMechanism) -> &'static str {
     }
 }
 
-/// Several listeners may share what is wrong.
+/// Adds an error unless it is a duplicate, because several listeners may share a key.
 pub(super) fn push_once(errors: &mut Vec<ConfigError>, error: ConfigError) {
     if !errors.contains(&error) {
         errors.push(error);

@@ -1,6 +1,6 @@
-//! `ssl.*`: the key and the certificates that one end of a connection shows, whom it trusts, and what it demands.
+//! The parser for `ssl.*`: the key store, the trust store and the TLS requirements of one side of a connection.
 //!
-//! Only texts: whether a file is there and holds what it must is found out by whoever opens it.
+//! It checks only the text. Missing or invalid files are detected when the stores are opened.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -9,18 +9,18 @@ use super::catalogue::{Scope, catalogue};
 use super::error::{ConfigError, ConfigErrorKind};
 use super::value::Value;
 
-/// A text that is never shown.
+/// A string that is hidden in debug output.
 #[derive(Clone, PartialEq, Eq)]
 #[doc(alias = "Password")]
 pub struct Secret(String);
 
 impl Secret {
-    /// Hides a text.
+    /// Wraps a secret string.
     pub fn new(text: impl Into<String>) -> Secret {
         Secret(text.into())
     }
 
-    /// The text, for whoever needs it and shows it to nobody.
+    /// Returns the secret. The caller must not log or display it.
     pub fn reveal(&self) -> &str {
         &self.0
     }
@@ -32,10 +32,10 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// How a store of keys or certificates is written.
+/// The format of a key store or trust store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StoreType {
-    /// Java's own. As with Java, a file of this type may also be PKCS #12.
+    /// Java's own format. As in Java, a file of this type may also be PKCS #12.
     Jks,
     /// PKCS #12.
     Pkcs12,
@@ -43,15 +43,13 @@ pub enum StoreType {
     Pem,
 }
 
-/// Where a store is.
+/// The location of a key store or trust store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Store {
     /// In a file: `ssl.keystore.location`, `ssl.truststore.location`.
     File {
         path: PathBuf,
-        /// How it is written.
         store_type: StoreType,
-        /// What opens it.
         password: Option<Secret>,
     },
     /// In the configuration itself, as PEM: `ssl.keystore.key` with `ssl.keystore.certificate.chain`, or
@@ -59,52 +57,49 @@ pub enum Store {
     Inline(Secret),
 }
 
-/// What a listener asks of clients.
+/// The client certificate requirement of a listener (`ssl.client.auth`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(alias = "SslClientAuth")]
 pub enum ClientAuth {
-    /// No certificate.
+    /// No certificate is requested.
     None,
-    /// A certificate if the client has one; a wrong one is refused.
+    /// A certificate is optional, but an invalid one is rejected.
     Requested,
-    /// A certificate.
+    /// A certificate is required.
     Required,
 }
 
-/// A version of the protocol.
+/// A TLS protocol version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TlsVersion {
-    /// TLS 1.2.
     V1_2,
-    /// TLS 1.3.
     V1_3,
 }
 
-/// `ssl.*` as it holds for one listener, or for a client.
+/// The effective `ssl.*` settings of a listener or a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(alias = "SslConfigs")]
 pub struct TlsSettings {
-    /// What stands before the keys that gave it, for messages: `listener.name.external.`, or nothing.
+    /// The key prefix for messages, such as `listener.name.external.`. May be empty.
     pub prefix: String,
-    /// The own key and certificate.
+    /// The local private key and certificate.
     pub key_store: Option<Store>,
-    /// What opens the key in the store, where that is not the store's password.
+    /// The password of the private key, if it differs from the store's.
     pub key_password: Option<Secret>,
-    /// Whom it trusts; without it those that the system trusts.
+    /// `None` means the system's trust store.
     pub trust_store: Option<Store>,
-    /// What is asked of clients.
     pub client_auth: ClientAuth,
-    /// The versions that are spoken; never empty.
+    /// The enabled versions. Never empty.
     pub versions: Vec<TlsVersion>,
-    /// The suites that are allowed, by Java's names; empty is every good one.
+    /// The enabled cipher suites, by their Java names. Empty enables all supported suites.
     pub cipher_suites: Vec<String>,
-    /// Whether the name or address dialled must stand in the certificate of the other end.
+    /// If true, the peer's certificate must match the host name or address that was connected to.
     pub verify_hostname: bool,
-    /// How the subject of a certificate becomes the name of a user.
+    /// The rules that map a certificate subject to a user name.
     pub principal_mapping_rules: String,
-    /// Whether a replaced certificate may have another subject.
+    /// If true, a reloaded certificate may have a different subject.
     pub allow_dn_changes: bool,
-    /// Whether a replaced certificate may lack names that the one before had.
+    /// If true, a reloaded certificate may lack alternative names that the previous one had.
     pub allow_san_changes: bool,
 }
 
@@ -118,16 +113,16 @@ const TRUST_TEXT: &str = "ssl.truststore.certificates";
 const VERSIONS: &str = "ssl.enabled.protocols";
 const ENDPOINT_IDENTIFICATION: &str = "ssl.endpoint.identification.algorithm";
 
-/// Reads `ssl.*` for one end of connections. `given` has what is said of a key there, in the place that counts.
+/// A parser for the `ssl.*` keys of one side of a connection.
 pub(super) struct TlsConfigReader<'a> {
-    /// What stands before each key in messages.
+    /// The key prefix for messages.
     pub prefix: String,
-    /// The value that was given for a key, if one was.
+    /// Returns the most specific value that was set for a key.
     pub lookup: &'a dyn Fn(&str) -> Option<Value>,
 }
 
 impl TlsConfigReader<'_> {
-    /// The settings, and errors for what cannot be meant.
+    /// Returns the settings, and adds any invalid combination to `errors`.
     pub fn settings(&self, errors: &mut Vec<ConfigError>) -> TlsSettings {
         let client_auth = match self.text("ssl.client.auth").as_deref() {
             Some("required") => ClientAuth::Required,
@@ -208,7 +203,7 @@ impl TlsConfigReader<'_> {
         self.file_or_inline(file, inline, [TRUST_TYPE, TRUST_LOCATION], errors)
     }
 
-    /// A store is in a file or in the configuration, and there it is PEM.
+    /// Chooses between a file and an inline store. They are mutually exclusive, and an inline store must be PEM.
     fn file_or_inline(
         &self,
         file: Option<Store>,
@@ -261,7 +256,7 @@ impl TlsConfigReader<'_> {
         }
     }
 
-    /// Java no longer speaks versions before 1.2 either, though they may be named.
+    /// Versions before TLS 1.2 may be listed but are ignored, as in Java.
     fn versions(&self, errors: &mut Vec<ConfigError>) -> Vec<TlsVersion> {
         let Value::List(provided) = self.value(VERSIONS) else {
             return vec![TlsVersion::V1_2, TlsVersion::V1_3];

@@ -1,4 +1,4 @@
-//! Whether the configuration given for a topic can be taken (R2.3, R4.14).
+//! Validation of topic configuration (R2.3, R4.14).
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,24 +8,20 @@ use super::describe::{ConfigLayers, topic_value};
 use super::error::ConfigError;
 use super::node::{NodeConfig, is_safe_value, unsupported_error};
 
-/// Why the configuration of a topic is refused. Each is INVALID_CONFIG on the wire, with the display as message.
+/// The reason why a topic configuration is rejected. Each maps to INVALID_CONFIG, with the display text as the message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TopicConfigRefusal {
     /// Keys without a value.
     MissingValue(Vec<String>),
-    /// No topic has this key.
+    /// The key is not a topic key.
     UnknownKey(String),
-    /// The value is of a wrong type, out of range, or promises something that is not given yet.
+    /// The value has the wrong type, is out of range, or enables an unsupported feature.
     InvalidValue(ConfigError),
-    /// Two keys, each good by itself, are at odds.
+    /// `min_key` exceeds `max_key`, although each is valid on its own.
     Conflict {
-        /// The key that must be the lesser.
         min_key: &'static str,
-        /// Its value.
         min_value: i64,
-        /// The key that must be the greater.
         max_key: &'static str,
-        /// Its value.
         max_value: i64,
     },
 }
@@ -53,11 +49,11 @@ impl fmt::Display for TopicConfigRefusal {
 
 impl std::error::Error for TopicConfigRefusal {}
 
-/// The overrides that a topic gets, as they were written. A key given twice has its last value; `node` is the
-/// file of the node that decides, for keys that are at odds only together with a default.
+/// Validates a topic's overrides and returns them as written. The last value of a duplicate key wins. `node` is the
+/// deciding node's static configuration, which supplies the defaults for checks across keys.
 ///
 /// # Errors
-/// The first thing that refuses the topic.
+/// The first problem found.
 pub fn validate_topic(
     provided: &[(String, Option<String>)],
     node: &NodeConfig,

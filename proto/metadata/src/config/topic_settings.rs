@@ -1,4 +1,4 @@
-//! What a broker or controller does with the configuration of a topic, as types.
+//! The typed settings of a topic.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use super::catalogue::{Scope, catalogue};
 use super::describe::{ConfigLayers, topic_value};
 use super::value::Value;
 
-/// The settings that hold for a topic.
+/// The effective settings of a topic.
 #[derive(Debug, Clone, PartialEq)]
 #[doc(alias = "LogConfig")]
 pub struct TopicSettings {
@@ -44,9 +44,9 @@ pub struct TopicSettings {
     pub flush_interval: Option<Duration>,
     /// `cleanup.policy`.
     pub cleanup: CleanupPolicy,
-    /// `retention.ms`; `None` is for ever.
+    /// `retention.ms`. `None` means forever.
     pub retention: Option<Duration>,
-    /// `retention.bytes`; `None` is without limit.
+    /// `retention.bytes`. `None` means no limit.
     pub retention_bytes: Option<u64>,
     /// `file.delete.delay.ms`.
     pub file_delete_delay: Duration,
@@ -54,58 +54,54 @@ pub struct TopicSettings {
     pub tombstone_retention: Duration,
     /// `min.compaction.lag.ms`.
     pub compaction_lag_min: Duration,
-    /// `max.compaction.lag.ms`; `None` is for ever.
+    /// `max.compaction.lag.ms`. `None` means no limit.
     pub compaction_lag_max: Option<Duration>,
     /// `min.cleanable.dirty.ratio`, in millionths.
     pub dirty_ppm_min: u32,
 }
 
-/// How batches are stored.
+/// The compression of stored batches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Compression {
-    /// As the producer sent them.
+    /// Keeps the producer's compression.
     Producer,
-    /// Without compression.
     Uncompressed,
-    /// With gzip; `None` is the codec's own level.
+    /// A level of `None` means the codec's default.
     Gzip {
         /// `compression.gzip.level`.
         level: Option<u32>,
     },
-    /// With snappy.
     Snappy,
-    /// With lz4.
     Lz4 {
         /// `compression.lz4.level`.
         level: u32,
     },
-    /// With zstd.
     Zstd {
         /// `compression.zstd.level`.
         level: i32,
     },
 }
 
-/// Which time a record carries.
+/// The source of record timestamps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TimestampType {
-    /// That of the producer.
+    /// The producer's time.
     CreateTime,
-    /// That of the append.
+    /// The broker's time of the append.
     LogAppendTime,
 }
 
-/// What becomes of old records. With neither, everything is kept.
+/// The cleanup policy of a topic. If both flags are false, all records are kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CleanupPolicy {
-    /// Records beyond the retention are deleted.
+    /// Deletes records that are past the retention limits.
     pub delete: bool,
-    /// Of records with the same key the last is kept.
+    /// Keeps the last record of each key.
     pub compact: bool,
 }
 
 impl TopicSettings {
-    /// The settings that hold for a topic where these levels say what they say.
+    /// Returns the effective settings of a topic from its configuration layers.
     pub fn effective(layers: &ConfigLayers<'_>) -> Self {
         let reader = TopicConfigReader { layers };
         Self {
@@ -166,7 +162,7 @@ impl TopicConfigReader<'_> {
         Duration::from_millis(u64::try_from(self.integer(name)).unwrap_or(0))
     }
 
-    /// A number that is no limit when it is negative or the largest there is.
+    /// Reads a limit, where a negative value or `i64::MAX` means unlimited.
     fn limit(&self, name: &str) -> Option<u64> {
         let number = self.integer(name);
         u64::try_from(number).ok().filter(|_| number != i64::MAX)

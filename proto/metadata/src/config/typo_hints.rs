@@ -1,14 +1,14 @@
-//! What people write and do not mean: habits from shells, spreadsheets and other formats.
+//! Hints for common mistakes in values, such as habits from shells, spreadsheets and other file formats.
 
 use super::value::ValueType;
 
-/// Whether a variable gives a value. Service managers hand on what is not filled in as an empty text; only the check of host
-/// names is switched off by one, and by nothing else.
+/// Returns true if an environment variable counts as set. Service managers pass unset values as empty strings, so those
+/// are ignored. The exception is host name verification, which only an empty value disables.
 pub fn is_env_var_set(variable: &str, value: &str) -> bool {
     !value.trim().is_empty() || variable.ends_with("_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM")
 }
 
-/// What counts as a part of the value here, and would not in a shell.
+/// Returns a hint if the value includes quotes or a trailing comment, which a shell would have removed.
 pub(super) fn quote_or_comment_hint(text: &str) -> Option<&'static str> {
     const QUOTES: [char; 7] = ['"', '\'', '“', '”', '„', '‘', '’'];
     let text = text.trim();
@@ -19,7 +19,7 @@ pub(super) fn quote_or_comment_hint(text: &str) -> Option<&'static str> {
     has_comment.then_some("put a comment on a line of its own, otherwise it counts as part of the value")
 }
 
-/// How it is written, where a text is meant as a number and is none of its type.
+/// Returns a hint if the value looks like a number but does not parse as the key's type.
 pub(super) fn number_format_hint(text: &str, value_type: ValueType) -> Option<&'static str> {
     if !text.contains(char::is_numeric) || value_type.parse(text).is_some() || is_integer(text) {
         return None;
@@ -32,14 +32,14 @@ pub(super) fn number_format_hint(text: &str, value_type: ValueType) -> Option<&'
     }
 }
 
-/// However large.
+/// Returns true for an integer of any magnitude.
 pub(super) fn is_integer(text: &str) -> bool {
     let text = text.trim_ascii();
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
     !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// What is allowed, and the slip behind it where there is one.
+/// Appends the hint, if there is one, to the description of the allowed values.
 pub(super) fn append_hint(allowed: &str, hint: Option<&str>) -> String {
     hint.map_or_else(|| allowed.to_owned(), |hint| format!("{allowed}; {hint}"))
 }

@@ -1,62 +1,50 @@
-//! Which values of a type a key allows, read from the notation of the tables.
+//! Validators for configuration values, parsed from the notation of the key tables.
 
 use super::decimal::Decimal;
 use super::value::{Value, ValueType};
 
-/// The values that a key allows beside being of its type.
+/// A constraint on a key's value, in addition to its type.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Validator {
-    /// Everything of the type.
+    /// Any value of the type.
     Any,
-    /// Whole numbers from `low` to `high`, both allowed, or the number `also`.
+    /// An integer from `low` to `high` inclusive, or `extra`.
     IntegerRange {
-        /// The smallest.
         low: i64,
-        /// The largest, if there is one.
         high: Option<i64>,
-        /// One more outside the range.
+        /// One more allowed value outside the range.
         extra: Option<i64>,
     },
-    /// Numbers from `low` to `high`, both allowed.
-    DoubleRange {
-        /// The smallest.
-        low: Decimal,
-        /// The largest.
-        high: Decimal,
-    },
+    /// A number from `low` to `high` inclusive.
+    DoubleRange { low: Decimal, high: Decimal },
     /// One of these words.
     OneOf {
-        /// The words.
         words: Vec<&'static str>,
-        /// How they are compared.
         case: CaseSensitivity,
     },
-    /// A list whose entries are not empty; of these words, if there are any.
+    /// A list without empty entries.
     List {
-        /// The words; none means any.
+        /// The allowed entries. Empty allows any.
         words: Vec<&'static str>,
-        /// How many entries there are at least.
         min_len: usize,
     },
-    /// A text that is not empty.
+    /// A non-empty string.
     NonEmpty,
     /// `*`, or `partition:broker` pairs.
     ThrottledReplicas,
-    /// `earliest`, `latest`, or `by_duration:` and a span of time as in ISO 8601.
+    /// `earliest`, `latest`, or `by_duration:` followed by an ISO 8601 duration.
     OffsetReset,
 }
 
-/// How words are compared.
+/// The case sensitivity of a word comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CaseSensitivity {
-    /// Letter by letter.
     Sensitive,
-    /// Small and capital letters alike.
     Insensitive,
 }
 
 impl Validator {
-    /// What the notation of the tables says for a value of this type; `None` if it says nothing known.
+    /// Parses a validator from the notation of the key tables. Returns `None` if the notation is unknown.
     pub(super) fn parse(notation: &'static str, value_type: ValueType) -> Option<Self> {
         if notation.starts_with("[partitionId]") {
             return Some(Self::ThrottledReplicas);
@@ -115,7 +103,7 @@ impl Validator {
         })
     }
 
-    /// Whether this value is allowed. A default of nothing always is, so absence is not asked about.
+    /// Returns true if the value is allowed. `Null` is always allowed.
     pub fn allows(&self, value: &Value) -> bool {
         match (self, value) {
             (Self::Any, _) | (_, Value::Null) => true,
@@ -155,7 +143,7 @@ impl Validator {
         }
     }
 
-    /// The same, with the bounds of a type where it has none of its own.
+    /// Returns this validator with any missing bounds taken from the type.
     pub(super) fn with_bounds(&self, (min, max): (i64, i64)) -> Self {
         let (low, high, extra) = match self {
             Self::IntegerRange { low, high, extra } => (*low, *high, *extra),
@@ -165,7 +153,7 @@ impl Validator {
         Self::IntegerRange { low, high, extra }
     }
 
-    /// What is allowed, as the end of a sentence.
+    /// Describes the allowed values, for error messages and the reference page.
     pub fn describe(&self, value_type: ValueType) -> String {
         match self {
             Self::Any => value_type.describe().to_owned(),
@@ -208,7 +196,7 @@ fn is_replica(item: &str) -> bool {
         .is_some_and(|(partition, broker)| digits(partition) && digits(broker))
 }
 
-/// `PnDTnHnMn.nS`, of which any part but not all may be missing.
+/// Accepts `PnDTnHnMn.nS` with at least one of its parts.
 fn is_iso8601_duration(text: &str) -> bool {
     let has_units = |text: &str, units: &str| {
         let mut units = units.chars();

@@ -1,24 +1,23 @@
-//! Types of values, and how text becomes one. The rules are those of Kafka's parser, so that a value it
-//! takes is taken here: surrounding blanks are dropped, `+7` is a number, `TRUE` is a truth value.
+//! Value types and their parsing. The rules are Kafka's, so that any value Kafka accepts is accepted: surrounding
+//! whitespace is trimmed, `+7` is a number, and `TRUE` is a boolean.
 
 use super::decimal::Decimal;
 
 /// The type of a key's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ValueType {
-    /// `true` or `false`.
     Boolean,
-    /// Any text.
+    /// Any string.
     Text,
-    /// A whole number of 32 bits.
+    /// A 32-bit integer.
     Int,
-    /// A whole number of 16 bits.
+    /// A 16-bit integer.
     Short,
-    /// A whole number of 64 bits.
+    /// A 64-bit integer.
     Long,
-    /// A number with a fraction.
+    /// A decimal number.
     Double,
-    /// Texts separated by commas.
+    /// Comma-separated strings.
     List,
     /// The name of a Java class.
     Class,
@@ -27,7 +26,7 @@ pub enum ValueType {
 }
 
 impl ValueType {
-    /// The type that a table calls by this name.
+    /// Returns the type with this name in the key tables.
     pub(super) fn from_name(name: &str) -> Option<Self> {
         Some(match name {
             "boolean" => Self::Boolean,
@@ -43,7 +42,7 @@ impl ValueType {
         })
     }
 
-    /// The number that DescribeConfigs carries for this type (D-8).
+    /// Returns the code of this type in DescribeConfigs (D-8).
     pub const fn code(self) -> i8 {
         match self {
             Self::Boolean => 1,
@@ -58,7 +57,7 @@ impl ValueType {
         }
     }
 
-    /// The smallest and the largest, of whole numbers.
+    /// Returns the minimum and maximum of an integer type.
     pub(super) const fn bounds(self) -> Option<(i64, i64)> {
         match self {
             Self::Short => Some((i16::MIN as i64, i16::MAX as i64)),
@@ -68,7 +67,7 @@ impl ValueType {
         }
     }
 
-    /// What a text must be to be of this type, as the end of a sentence.
+    /// Describes the values of this type, for error messages and the reference page.
     pub(super) const fn describe(self) -> &'static str {
         match self {
             Self::Boolean => "must be true or false",
@@ -83,7 +82,7 @@ impl ValueType {
         }
     }
 
-    /// What `text` means as a value of this type; `None` when it is not of the type.
+    /// Parses `text` as this type, or returns `None`.
     pub fn parse(self, text: &str) -> Option<Value> {
         let text = text.trim_matches(|c: char| c <= ' ');
         Some(match self {
@@ -100,7 +99,7 @@ impl ValueType {
     }
 }
 
-/// The entries of a list, in order, each once: Kafka drops repetitions (seen with `delete,delete`).
+/// Parses a list in order and drops duplicates, as Kafka does (observed with `delete,delete`).
 fn parse_list(text: &str) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
     if text.is_empty() {
@@ -119,20 +118,18 @@ fn parse_list(text: &str) -> Vec<String> {
 pub enum Value {
     /// Nothing is set and there is no default.
     Null,
-    /// A truth value.
     Boolean(bool),
-    /// A whole number, within the bits of the key's type.
+    /// An integer within the range of the key's type.
     Integer(i64),
-    /// A number with a fraction.
+    /// A decimal number.
     Double(Decimal),
-    /// A text, a class name or a secret.
+    /// A string, a class name or a secret.
     Text(String),
-    /// The entries of a list.
     List(Vec<String>),
 }
 
 impl Value {
-    /// The value as Kafka writes it in DescribeConfigs (R2.8: parsed, not as given).
+    /// Formats the value as Kafka does in DescribeConfigs (R2.8: parsed, not as given).
     pub fn text(&self) -> Option<String> {
         Some(match self {
             Self::Null => return None,
@@ -144,7 +141,7 @@ impl Value {
         })
     }
 
-    /// The whole number, if it is one.
+    /// Returns the value if it is an integer.
     pub const fn integer(&self) -> Option<i64> {
         match self {
             Self::Integer(number) => Some(*number),

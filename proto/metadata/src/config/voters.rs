@@ -1,36 +1,33 @@
-//! Who the controllers are: `controller.quorum.voters` and `controller.quorum.bootstrap.servers`.
+//! The parser for `controller.quorum.voters` and `controller.quorum.bootstrap.servers`.
 
 use super::error::{ConfigError, ConfigErrorKind};
 use super::host_port::split_valid_host_port;
 use super::node::NodeConfig;
 use ids::ControllerId;
 
-/// A controller of the quorum and where its peers and the brokers find it.
+/// A voter of the controller quorum, with the address at which other nodes reach it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Voter {
-    /// Its number.
     pub id: ControllerId,
-    /// A name or address; it is resolved at every dial.
+    /// A host name or address. It is resolved for every connection attempt.
     pub host: String,
-    /// Its port.
     pub port: u16,
 }
 
-/// Where a broker may ask for the controllers.
+/// An address at which a node looks for the controllers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControllerAddress {
-    /// The controller there, where it is known beforehand.
+    /// The controller's ID, if it is configured.
     pub id: Option<ControllerId>,
-    /// A name or address; it is resolved at every dial.
+    /// A host name or address. It is resolved for every connection attempt.
     pub host: String,
-    /// Its port.
     pub port: u16,
 }
 
 pub(super) const VOTERS: &str = "controller.quorum.voters";
 pub(super) const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
 
-/// The voters that are given, by id; errors for entries that are none, and for numbers given twice.
+/// Parses the voters, sorted by ID, and reports malformed entries and duplicates.
 pub(super) fn voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<Voter> {
     let mut found: Vec<Voter> = Vec::new();
     for entry in config.list(VOTERS) {
@@ -72,7 +69,7 @@ pub(super) fn voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<
     found
 }
 
-/// Where the controllers are for a broker: the voters, or the bootstrap servers where there are none.
+/// Returns a broker's controller addresses: the voters, or the bootstrap servers if there are no voters.
 pub(super) fn controllers(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<ControllerAddress> {
     let voters = voters(config, errors);
     if voters.iter().any(|voter| voter.id.0 == config.node_id().0) {
@@ -105,7 +102,7 @@ pub(super) fn controllers(config: &NodeConfig, errors: &mut Vec<ConfigError>) ->
     found
 }
 
-/// The bootstrap servers that are given; errors for entries that are none.
+/// Parses the bootstrap servers, and reports malformed entries.
 pub(super) fn parse_bootstrap_servers(
     config: &NodeConfig,
     errors: &mut Vec<ConfigError>,
@@ -136,14 +133,14 @@ fn parse_voter(entry: &str) -> Option<Voter> {
     })
 }
 
-/// A host, without the brackets of an IPv6 address, and a port other than 0. A listener's name may stand in front.
+/// Parses a host, without IPv6 brackets, and a non-zero port. A listener name prefix is allowed.
 fn host_and_port(address: &str) -> Option<(String, u16)> {
     let address = address.split_once("://").map_or(address, |(_, address)| address);
     let (host, port) = split_valid_host_port(address)?;
     (!host.is_empty() && port != 0).then(|| (host.to_owned(), port))
 }
 
-/// Whether a host means "every address", to which nobody can connect.
+/// Returns true for a wildcard address, which cannot be connected to.
 pub(super) fn is_unspecified(host: &str) -> bool {
     host == "0.0.0.0" || host == "::"
 }

@@ -1,4 +1,4 @@
-//! Why a broker does not serve or takes no replicas, and what waits for it.
+//! Explains why a broker is not serving or gets no replicas, and which partitions wait for it.
 
 use super::event_index::{Event, EventIndex};
 use super::explanation::{Explanation, Finding, Health, format_list, pluralize};
@@ -8,7 +8,7 @@ use crate::reassignment_keys::CORDONED_LOG_DIRS;
 use crate::record::ConfigResource;
 use ids::BrokerId;
 
-/// Explains a broker, also one that is not registered.
+/// Explains a broker, even if it is not registered.
 #[must_use]
 pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
     let registered = image.brokers.get(&id);

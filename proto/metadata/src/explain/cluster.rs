@@ -1,4 +1,4 @@
-//! A whole cluster by its worst partitions and the brokers that are away.
+//! Explains a cluster by its least healthy partitions and its unavailable brokers.
 
 use super::broker::broker;
 use super::event_index::EventIndex;
@@ -6,7 +6,7 @@ use super::explanation::{Explanation, Finding, Health, pluralize};
 use super::topic::worst_partitions;
 use crate::image::Image;
 
-/// Explains what is worst.
+/// Explains the worst problems of the cluster.
 #[must_use]
 pub fn cluster(image: &Image, events: &EventIndex) -> Explanation {
     let (summary, worst) = worst_partitions(image, events, image.topics.values().map(AsRef::as_ref));

@@ -1,4 +1,4 @@
-//! What a history leaves behind for explanations: where each state that may need one began.
+//! An index of the metadata history that records where each explainable state began.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,33 +9,33 @@ use crate::image::Broker;
 use crate::record::ConfigResource;
 use ids::{BrokerId, PartitionId};
 
-/// Something that happens, of which the last time is remembered.
+/// A kind of change whose latest occurrence is recorded.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Event {
     Registered(BrokerId),
-    /// It was fenced, unfenced or unregistered, or began to shut down.
+    /// The broker was fenced, unfenced or unregistered, or began a controlled shutdown.
     BrokerState(BrokerId),
     DirectoryFailed(BrokerId),
     Cordoned(BrokerId),
-    /// It was created or deleted.
+    /// The topic was created or deleted.
     Topic(String),
     Leader(PartitionId),
     UncleanElection(PartitionId),
     Isr(PartitionId),
     LeftIsr(PartitionId, BrokerId),
-    /// It was in sync or eligible, and is neither.
+    /// The replica was in the ISR or the ELR, and is now in neither.
     LostEligibility(PartitionId, BrokerId),
     Reassignment(PartitionId),
     Config(ConfigResource, String),
     Feature(String),
 }
 
-/// Empty where there is no history.
+/// The origin of the latest occurrence of each event. Empty if there is no history.
 #[derive(Clone, Debug, Default)]
 pub struct EventIndex(BTreeMap<Event, Arc<Origin>>);
 
 impl EventIndex {
-    /// Takes in the next step.
+    /// Records the events of the next history step.
     pub fn record_step(&mut self, step: &Step) {
         let Step {
             before,

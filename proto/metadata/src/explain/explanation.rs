@@ -1,29 +1,28 @@
-//! What an explanation consists of.
+//! The types that make up an explanation.
 
 use std::fmt::{self, Display};
 use std::sync::Arc;
 
 use crate::history::Origin;
 
-/// How bad it is, the worst last.
+/// The severity of a state, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Health {
-    /// Nothing is wrong.
     Healthy,
-    /// It serves, and is not as it should be.
+    /// Available, but with a problem.
     Degraded,
-    /// Writes with `acks=all` are refused.
+    /// Writes with `acks=all` are rejected.
     ReadOnly,
-    /// It does not serve, or is not there.
+    /// Unavailable or nonexistent.
     Down,
 }
 
-/// One fact, and where in the log it began.
+/// One fact, and the metadata change that caused it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// A sentence.
     pub text: String,
-    /// `None` where the history does not go back so far, or no record made it so.
+    /// `None` if the history does not reach back far enough, or no record caused the fact.
     pub origin: Option<Arc<Origin>>,
 }
 
@@ -35,7 +34,7 @@ impl Finding {
         }
     }
 
-    /// With the reason that the controller wrote beside the change.
+    /// Creates a finding, followed by the reason that the controller recorded with the change.
     pub(super) fn with_reason(text: impl Display, origin: Option<&Arc<Origin>>) -> Self {
         match origin
             .map(|it| it.provenance.reason.as_str())
@@ -47,16 +46,13 @@ impl Finding {
     }
 }
 
-/// A state, its causes, and what to do.
+/// A state, its causes and the next step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explanation {
-    /// How bad.
     pub health: Health,
-    /// How it is.
     pub state: Finding,
-    /// How it came to that.
     pub causes: Vec<Finding>,
-    /// The cheapest step, where one is needed.
+    /// The least costly remedy, if one is needed.
     pub next_step: Option<String>,
 }
 
@@ -70,7 +66,7 @@ impl Explanation {
         }
     }
 
-    /// Takes what is said of a part for causes, and its step unless there is one.
+    /// Adds the state and causes of `part` as causes, and adopts its next step if there is none yet.
     pub(super) fn merge(&mut self, part: Self) {
         for cause in std::iter::once(part.state).chain(part.causes) {
             if !self.causes.contains(&cause) {
@@ -82,7 +78,7 @@ impl Explanation {
     }
 }
 
-/// In one line, for refusals.
+/// Formats the explanation on one line, for error messages.
 impl Display for Explanation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.state.text)?;
@@ -93,7 +89,7 @@ impl Display for Explanation {
     }
 }
 
-/// `1,2`; `none`.
+/// Formats a list as `1,2`, or `none` if it is empty.
 pub(super) fn format_list(items: &[impl Display]) -> String {
     let items: Vec<String> = items.iter().map(ToString::to_string).collect();
     match items.is_empty() {
@@ -102,7 +98,7 @@ pub(super) fn format_list(items: &[impl Display]) -> String {
     }
 }
 
-/// `1 partition`, `2 partitions`.
+/// Formats a count as `1 partition` or `2 partitions`.
 pub(super) fn pluralize(count: usize, what: &str) -> String {
     format!("{count} {what}{}", if count == 1 { "" } else { "s" })
 }

@@ -1,4 +1,4 @@
-//! Why a feature stands at its level.
+//! Explains a feature's level, and what blocks an upgrade or a downgrade.
 
 use super::event_index::{Event, EventIndex};
 use super::explanation::{Explanation, Finding, Health};
@@ -6,7 +6,7 @@ use crate::feature::{METADATA_VERSION, format_changes, format_level, supported_r
 use crate::feature_update::{ControllerFeatures, blockers, downgrade_losses};
 use crate::image::Image;
 
-/// Explains a feature; `None` where this release has no such one.
+/// Explains a feature. Returns `None` if this release does not support it.
 #[must_use]
 pub fn feature(
     image: &Image,

@@ -1,7 +1,7 @@
-//! Why something is as it is, and the cheapest step out of it: from an image, and from what its history left in a [`EventIndex`].
-//! Without a history the same is said, without times and reasons.
+//! Explains the state of a resource and suggests the least costly remedy, from an image and an [`EventIndex`] of its
+//! history. Without a history, explanations lack only times and reasons.
 //!
-//! Must not: guess. What the metadata does not show is not said.
+//! Must not: guess. An explanation states only what the metadata shows.
 
 mod broker;
 mod cluster;

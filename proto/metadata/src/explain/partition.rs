@@ -1,4 +1,4 @@
-//! Why a partition has no leader, takes no writes, or is otherwise not as it should be.
+//! Explains why a partition has no leader, rejects writes or is otherwise unhealthy.
 
 use super::event_index::{Event, EventIndex};
 use super::explanation::{Explanation, Finding, Health, format_list};
@@ -7,7 +7,7 @@ use crate::image::{Image, Partition, Topic};
 use crate::record::ConfigResource;
 use ids::{BrokerId, PartitionId, PartitionIndex};
 
-/// Explains a partition; `None` where the topic has no such one.
+/// Explains a partition. Returns `None` if the topic has no such partition.
 #[must_use]
 pub fn partition(
     image: &Image,
@@ -32,7 +32,7 @@ pub fn partition(
     })
 }
 
-/// How bad a partition is.
+/// Returns the health of a partition.
 pub(super) fn health(image: &Image, topic: &Topic, state: &Partition) -> Health {
     if state.leader.is_none() {
         Health::Down
@@ -45,7 +45,8 @@ pub(super) fn health(image: &Image, topic: &Topic, state: &Partition) -> Health 
     }
 }
 
-/// How many must be in sync (R3.20), and who says so. What only the files of nodes say is not known here.
+/// Returns the effective `min.insync.replicas` (R3.20) and the resource that sets it. Values set only in a node's
+/// static configuration are not visible here.
 fn effective_min_isr(image: &Image, topic: &Topic, state: &Partition) -> (usize, ConfigResource) {
     let given = |resource: ConfigResource| {
         let count: usize = image.config(&resource, MIN_ISR_CONFIG)?.trim().parse().ok()?;
@@ -59,7 +60,7 @@ fn effective_min_isr(image: &Image, topic: &Topic, state: &Partition) -> (usize,
         .unwrap_or((1, ConfigResource::ClusterDefault))
 }
 
-/// Why a broker does not serve; `None` where it does.
+/// Returns the reason why a broker is not serving, or `None` if it is.
 pub(super) fn broker_unavailability(image: &Image, events: &EventIndex, id: BrokerId) -> Option<Finding> {
     let status = match image.brokers.get(&id) {
         None => "is not registered",
@@ -83,7 +84,7 @@ struct PartitionExplainer<'a> {
 }
 
 impl PartitionExplainer<'_> {
-    /// Why a replica can neither lead nor follow; `None` where it can.
+    /// Returns the reason why a replica can neither lead nor follow, or `None` if it can.
     fn replica_unavailability(&self, id: BrokerId) -> Option<Finding> {
         broker_unavailability(self.image, self.events, id).or_else(|| {
             let text = format!("the log directory of {} on broker {id} has failed", self.name);
@@ -92,7 +93,7 @@ impl PartitionExplainer<'_> {
         })
     }
 
-    /// What ends the hindrance of one of these.
+    /// Returns the action that would make one of these replicas available again.
     fn recovery_hint(&self, ids: &[BrokerId]) -> String {
         let is_unavailable = |id: &&BrokerId| broker_unavailability(self.image, self.events, **id).is_some();
         match (

@@ -1,4 +1,4 @@
-//! A topic by its worst partitions, and a group by the partition of its coordinator.
+//! Explains a topic by its least healthy partitions, and a group by its coordinator partition.
 
 use super::event_index::{Event, EventIndex};
 use super::explanation::{Explanation, Finding, Health, pluralize};
@@ -6,10 +6,10 @@ use super::partition::{health, partition};
 use crate::image::{Image, Topic};
 use ids::PartitionIndex;
 
-/// So many partitions are explained, the worst first.
+/// The maximum number of partitions explained, worst first.
 const EXPLAINED_MAX: usize = 3;
 
-/// Explains a topic, also one that is not there.
+/// Explains a topic, even if it does not exist.
 #[must_use]
 pub fn topic(image: &Image, events: &EventIndex, name: &str) -> Explanation {
     let origin = events.last_origin(&Event::Topic(name.to_owned()));
@@ -48,7 +48,7 @@ pub fn topic(image: &Image, events: &EventIndex, name: &str) -> Explanation {
     explanation
 }
 
-/// How the partitions of topics are, in a few words, and the worst of them explained.
+/// Returns a summary of the topics' partitions, and explanations of the least healthy ones.
 pub(super) fn worst_partitions<'a>(
     image: &Image,
     events: &EventIndex,
@@ -85,7 +85,7 @@ pub(super) fn worst_partitions<'a>(
     )
 }
 
-/// Explains whether a group has a coordinator, by its partition of `offsets`. Its members are not in the metadata.
+/// Explains whether a group has a coordinator, from its partition of `offsets`. Group members are not in the metadata.
 #[must_use]
 pub fn group(
     image: &Image,

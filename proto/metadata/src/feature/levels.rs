@@ -2,34 +2,34 @@
 
 use crate::record::{ConfigResource, LevelRange, Record};
 
-/// Gates everything that the metadata log and the protocol between nodes can say.
+/// The feature that gates the contents of the metadata log and of the protocol between nodes.
 pub const METADATA_VERSION: &str = "metadata.version";
 
-/// At level 1 and above, replicas that left the in-sync set with all committed data may lead (R3.30).
+/// At level 1 and above, replicas that left the ISR with all committed data may become leader (R3.30).
 pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
 
-/// At level 2 clients give each transaction an epoch of its own, and leave the adding of partitions to brokers.
+/// At level 2, each transaction has its own producer epoch, and brokers add partitions on behalf of clients.
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 
-/// Gates the records that Kafka lacks, or that the first release did; [`super::RequiredLevel`] says which.
+/// The feature that gates records that Kafka or the first Millrace release lacks. [`super::RequiredLevel`] lists them.
 pub const MILLRACE_VERSION: &str = "millrace.version";
 
-/// Kafka's level of the quorum. Voters can always change here.
+/// Kafka's quorum feature. In Millrace, the voters can always be changed.
 pub const KRAFT_VERSION: &str = "kraft.version";
 
-/// The configuration key that decides how many in-sync replicas a write needs.
+/// The configuration key for the number of in-sync replicas that a write needs.
 pub const MIN_ISR_CONFIG: &str = "min.insync.replicas";
 
-/// 4.0-IV3, the lowest `metadata.version` that Millrace runs with.
+/// 4.0-IV3, the lowest supported `metadata.version`.
 pub const METADATA_VERSION_MIN: i16 = 25;
 
-/// 4.4-IV2, the highest.
+/// 4.4-IV2, the highest supported `metadata.version`.
 pub const METADATA_VERSION_MAX: i16 = 33;
 
-/// The levels that a node can run with, sorted by name.
+/// The feature levels that a node supports, sorted by name.
 pub type SupportedFeatures = Vec<(String, LevelRange)>;
 
-/// Kafka's features that are not served, with their highest levels.
+/// Kafka features that Millrace does not support, with their highest levels.
 const UNSUPPORTED: &[(&str, i16)] = &[
     ("group.version", 1),
     (KRAFT_VERSION, 1),
@@ -37,7 +37,7 @@ const UNSUPPORTED: &[(&str, i16)] = &[
     ("streams.version", 1),
 ];
 
-/// 4.1-IV0: a cluster that begins with it, or later, keeps eligible leader replicas.
+/// 4.1-IV0. A cluster bootstrapped at this level or later has the ELR enabled by default.
 const ELR_DEFAULT_SINCE: i16 = 26;
 
 const SUPPORTED: &[(&str, LevelRange)] = &[
@@ -53,8 +53,8 @@ const SUPPORTED: &[(&str, LevelRange)] = &[
     (TRANSACTION_VERSION, LevelRange { min: 0, max: 2 }),
 ];
 
-/// Names of the levels of `metadata.version`, and whether the format of metadata changed there, which bars the way
-/// down across it (R4.82).
+/// The name of each `metadata.version` level, and whether the metadata format changed there. A downgrade cannot cross a
+/// format change (R4.82).
 const METADATA_VERSIONS: &[(i16, &str, MetadataFormat)] = &[
     (25, "4.0-IV3", MetadataFormat::Same),
     (26, "4.1-IV0", MetadataFormat::Same),
@@ -73,7 +73,7 @@ enum MetadataFormat {
     Changed,
 }
 
-/// What this build can run with, sorted by name. Brokers register with it.
+/// Returns the feature levels that this build supports, sorted by name. Brokers register with them.
 #[must_use]
 pub fn supported_features() -> SupportedFeatures {
     SUPPORTED
@@ -82,7 +82,7 @@ pub fn supported_features() -> SupportedFeatures {
         .collect()
 }
 
-/// What every release runs, and so a controller that does not say what it does.
+/// Returns the levels that every release supports. They are assumed for a controller that reports none.
 #[must_use]
 pub fn first_release_features() -> SupportedFeatures {
     let levels = [(ELIGIBLE_LEADER_REPLICAS, 0, 1), (METADATA_VERSION, 25, 33)];
@@ -91,14 +91,14 @@ pub fn first_release_features() -> SupportedFeatures {
         .into()
 }
 
-/// The levels that Kafka has of a feature that is not served.
+/// Returns Kafka's level range for a feature that Millrace does not support.
 #[must_use]
 pub fn unsupported_range(name: &str) -> Option<LevelRange> {
     let (_, max) = UNSUPPORTED.iter().find(|(unsupported, _)| *unsupported == name)?;
     Some(LevelRange { min: 0, max: *max })
 }
 
-/// The levels of one feature, if it is served.
+/// Returns the level range of a feature, if it is supported.
 #[must_use]
 pub fn supported_range(name: &str) -> Option<LevelRange> {
     SUPPORTED
@@ -107,13 +107,13 @@ pub fn supported_range(name: &str) -> Option<LevelRange> {
         .map(|(_, range)| *range)
 }
 
-/// Whether this build can run with a feature at a level; an unserved feature can only be off.
+/// Returns true if this build supports the feature at this level. An unsupported feature can only be at level 0.
 #[must_use]
 pub fn is_supported(name: &str, level: i16) -> bool {
     supported_range(name).map_or(level == 0, |range| range.contains(level))
 }
 
-/// The release name of a `metadata.version` (`4.4-IV2`).
+/// Returns the release name of a `metadata.version` level, such as `4.4-IV2`.
 #[must_use]
 pub fn metadata_version_name(level: i16) -> Option<&'static str> {
     METADATA_VERSIONS
@@ -122,18 +122,18 @@ pub fn metadata_version_name(level: i16) -> Option<&'static str> {
         .map(|(_, name, _)| *name)
 }
 
-/// A level as Kafka's tools print it.
+/// Formats a level as Kafka's tools do.
 #[must_use]
 pub fn format_level(name: &str, level: i16) -> String {
     let release = metadata_version_name(level).filter(|_| name == METADATA_VERSION);
     release.map_or_else(|| level.to_string(), str::to_owned)
 }
 
-/// The level of a served feature that `text` names: a number, or of `metadata.version` also `4.1-IV0`, or `4.1` for the newest
-/// level of that release.
+/// Parses a level of a supported feature. It is a number or, for `metadata.version`, a name such as `4.1-IV0`, or `4.1`
+/// for the newest level of that release.
 ///
 /// # Errors
-/// What is allowed.
+/// A message that lists the allowed values.
 pub fn parse_level(name: &str, text: &str) -> Result<i16, String> {
     let Some(levels) = supported_range(name) else {
         let names: Vec<&str> = SUPPORTED.iter().map(|(name, _)| *name).collect();
@@ -143,7 +143,7 @@ pub fn parse_level(name: &str, text: &str) -> Result<i16, String> {
         ));
     };
     let text = text.trim();
-    // 4.4.0 is of release 4.4.
+    // 4.4.0 belongs to release 4.4.
     let release = text.splitn(3, '.').take(2).collect::<Vec<_>>().join(".");
     let matches_release =
         |known: &str| known.eq_ignore_ascii_case(text) || known.split('-').next() == Some(&release);
@@ -161,7 +161,7 @@ pub fn parse_level(name: &str, text: &str) -> Result<i16, String> {
     })
 }
 
-/// The levels above `from` up to `to` with which the format of metadata changed (R4.82).
+/// Returns the levels above `from`, up to and including `to`, at which the metadata format changed (R4.82).
 pub fn format_changes(from: i16, to: i16) -> impl Iterator<Item = i16> {
     let changed = METADATA_VERSIONS
         .iter()
@@ -171,8 +171,9 @@ pub fn format_changes(from: i16, to: i16) -> impl Iterator<Item = i16> {
         .filter(move |level| from < *level && *level <= to)
 }
 
-/// What an empty log starts from (R5.31, R5.61): the `wanted` levels, else the newest that go with the `metadata.version`; and
-/// with eligible leader replicas on, the cluster-wide `min.insync.replicas` that they are computed with.
+/// Returns the first records of a new cluster (R5.31, R5.61). They set the `requested` levels, or else the newest that
+/// fit the `metadata.version`. With the ELR enabled, they also set the cluster-wide `min.insync.replicas` that the ELR
+/// depends on.
 #[must_use]
 pub fn bootstrap_records(min_isr: u32, requested: &[(String, i16)]) -> Vec<Record> {
     let given = |name: &str| {
@@ -202,7 +203,7 @@ pub fn bootstrap_records(min_isr: u32, requested: &[(String, i16)]) -> Vec<Recor
 }
 
 impl LevelRange {
-    /// Whether a level lies within.
+    /// Returns true if the level is in this range.
     #[must_use]
     pub fn contains(self, level: i16) -> bool {
         self.min <= level && level <= self.max

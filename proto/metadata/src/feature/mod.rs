@@ -1,6 +1,6 @@
-//! The features that Millrace serves, the levels it can run with, and what an empty log starts from.
+//! The features that Millrace supports, their levels, and the bootstrap records of a new cluster.
 //!
-//! Only what is served stands here: a level that promises more than the nodes do must not be finalised.
+//! Only implemented levels are listed, because a level that promises more than the nodes do must not be finalized.
 
 mod levels;
 mod required_level;

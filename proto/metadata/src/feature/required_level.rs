@@ -1,18 +1,18 @@
-//! From which level on a record may stand in the log: below it, a node that the cluster admits could not read it.
+//! The feature level that each record type requires. Below that level, the cluster may admit nodes that cannot read the
+//! record.
 
 use super::levels::{METADATA_VERSION, MILLRACE_VERSION, TRANSACTION_VERSION};
 use crate::image::Image;
 use crate::record::Record;
 use crate::security::{HostKind, SecurityImage};
 
-/// A level that something needs.
+/// A feature level that a kind of metadata requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequiredLevel {
-    /// Of which feature.
     pub feature: &'static str,
-    /// From this level on.
+    /// The minimum level.
     pub level: i16,
-    /// What it is, in the plural.
+    /// The kind of metadata, as a plural noun for messages.
     pub description: &'static str,
 }
 
@@ -38,7 +38,7 @@ const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
 const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
-    /// All of them.
+    /// All requirements.
     pub const ALL: [Self; 7] = [
         ACLS,
         QUOTAS,
@@ -48,14 +48,14 @@ impl RequiredLevel {
         CORDONS,
         CIDR_ACLS,
     ];
-    /// Of `cordoned.log.dirs=*` (R4.16).
+    /// The requirements of `cordoned.log.dirs=*` (R4.16).
     pub const FOR_CORDONS: &[Self] = &[CORDONS];
-    /// Of cordons that a broker reports.
+    /// The requirements of directory cordons that a broker reports.
     pub const FOR_DIRECTORY_CORDONS: &[Self] = &[CORDONS, DIRECTORY_CORDONS];
-    /// Of a rule whose host is a range (R4.51).
+    /// The requirements of an ACL whose host is a CIDR range (R4.51).
     pub const FOR_CIDR_ACLS: &[Self] = &[CIDR_ACLS, ACLS];
 
-    /// What a record needs.
+    /// Returns the requirements of a record.
     #[must_use]
     pub fn for_record(record: &Record) -> &'static [Self] {
         match record {
@@ -80,11 +80,11 @@ impl RequiredLevel {
         }
     }
 
-    /// Whether a cluster has it.
+    /// Returns true if the cluster meets this requirement.
     #[must_use]
     pub fn is_met(&self, image: &Image) -> bool {
-        // Releases wrote the records of level 1 before there was a level. A cluster that has some, or a `transaction.version`,
-        // admits no node that is older than they are.
+        // Some releases wrote level 1 records before the level existed. A cluster that has such records, or a
+        // `transaction.version`, admits no older node.
         let is_implied = (self.feature, self.level) == (MILLRACE_VERSION, 1)
             && (0 < image.feature_level(TRANSACTION_VERSION) || image.security != SecurityImage::default());
         self.level <= image.feature_level(self.feature) || is_implied

@@ -1,4 +1,4 @@
-//! Who changed each value last.
+//! Finds the last change to each metadata value.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,23 +6,23 @@ use std::sync::Arc;
 use super::path::Path;
 use super::step::{Origin, Step};
 
-/// The last change of each value at a path and below, also of those that are gone.
+/// The last change to each value under a path, including deleted values.
 #[derive(Clone, Debug)]
 pub struct Blame {
     prefix: Path,
-    /// The value, and where it comes from if that is known.
+    /// Each value, with its origin if that is known.
     pub last: BTreeMap<Path, (Option<String>, Option<Arc<Origin>>)>,
 }
 
 impl Blame {
-    /// Before any step.
+    /// Creates an empty blame for the values under `prefix`.
     #[must_use]
     pub fn new(prefix: Path) -> Self {
         let last = BTreeMap::new();
         Self { prefix, last }
     }
 
-    /// Takes in the next step.
+    /// Records the changes of the next history step.
     pub fn record_step(&mut self, step: &Step) {
         for change in step.changes(&self.prefix) {
             self.last.insert(change.path, (change.after, step.origin.clone()));

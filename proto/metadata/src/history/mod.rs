@@ -1,6 +1,6 @@
-//! The metadata as people look at it: a tree of paths with values, what a batch changed in it, and who did.
+//! A human-readable view of the metadata: a tree of paths and values, the changes of each batch, and their authors.
 //!
-//! Must not: show a secret, or know where a history is kept.
+//! Must not: show a secret, or know where the history is stored.
 
 mod blame;
 mod path;

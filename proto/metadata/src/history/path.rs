@@ -1,15 +1,15 @@
-//! Names of places in the metadata: `/topics/orders/config/retention.ms`.
+//! Paths in the metadata tree, such as `/topics/orders/config/retention.ms`.
 
 use std::cmp::Ordering;
 use std::convert::Infallible;
 use std::fmt::{self, Display, Write as _};
 
-/// A place in the tree; the root by default. Numbers sort as numbers.
+/// A path in the metadata tree. The default is the root. Numeric segments sort numerically.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Path(String);
 
 impl Path {
-    /// One level down. What would be taken for more than a name, by this type or by a terminal, is written as in a URL.
+    /// Appends a segment. `/`, `%` and control characters are percent-encoded.
     #[must_use]
     pub fn join(&self, name: impl Display) -> Self {
         let mut text = format!("{}/", self.0);
@@ -25,20 +25,20 @@ impl Path {
         Self(text)
     }
 
-    /// Whether this is `folder` or lies below it.
+    /// Returns true if this path is `ancestor` or is below it.
     #[must_use]
     pub fn starts_with(&self, ancestor: &Self) -> bool {
         let rest = self.0.strip_prefix(&ancestor.0);
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
-    /// Whether anything lies within both.
+    /// Returns true if either path is a prefix of the other.
     #[must_use]
     pub fn overlaps(&self, other: &Self) -> bool {
         self.starts_with(other) || other.starts_with(self)
     }
 
-    /// Its first name; none of the root.
+    /// Returns the first segment, or `None` for the root.
     #[must_use]
     pub fn first_segment(&self) -> Option<&str> {
         self.0.split('/').nth(1)
@@ -70,7 +70,7 @@ impl Display for Path {
 impl std::str::FromStr for Path {
     type Err = Infallible;
 
-    /// With slashes at its ends or without.
+    /// Leading and trailing slashes are optional.
     fn from_str(text: &str) -> Result<Self, Infallible> {
         let names = text.split('/').filter(|name| !name.is_empty());
         Ok(Self(names.flat_map(|name| ["/", name]).collect()))

@@ -1,4 +1,4 @@
-//! One step of a history, and where it comes from.
+//! One step of the metadata history, and its origin.
 
 use std::sync::Arc;
 
@@ -10,33 +10,29 @@ use crate::image::Image;
 use crate::replay::ReplayError;
 use ids::MetadataOffset;
 
-/// Where in the log something was written, by whom and why.
+/// The log position, author and reason of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin {
-    /// Of the last record of its batch: the first offset at which it is seen.
+    /// The offset of the batch's last record, which is the first offset at which the change is visible.
     pub offset: MetadataOffset,
-    /// Who asked.
     pub provenance: Provenance,
 }
 
-/// From one state of the metadata to the next.
+/// A transition from one metadata image to the next.
 #[derive(Clone, Debug)]
 pub struct Step {
-    /// The state before.
     pub before: Image,
-    /// The state after.
     pub after: Image,
-    /// What differs.
     pub delta: Delta,
-    /// `None` where the batches between are not kept.
+    /// `None` if the batches in between are not retained.
     pub origin: Option<Arc<Origin>>,
 }
 
 impl Step {
-    /// The next batch of a history, which leaves out those that say nothing.
+    /// Creates the step for the next batch of a history. A history omits no-op batches, so offsets may jump.
     ///
     /// # Errors
-    /// When it contradicts the state before it.
+    /// The batch contradicts the previous image.
     pub fn from_batch(before: &Image, batch: &MetadataBatch) -> Result<Self, ReplayError> {
         let (mut after, mut touched) = (before.clone(), ChangedKeys::default());
         after.next_offset = batch.base_offset;
@@ -53,7 +49,7 @@ impl Step {
         })
     }
 
-    /// To a state of which it is not known how it came about.
+    /// Creates a step to an image whose intermediate batches are unknown.
     #[must_use]
     pub fn from_gap(before: &Image, after: Image) -> Self {
         Self {
@@ -64,7 +60,7 @@ impl Step {
         }
     }
 
-    /// What it changed at a path and below.
+    /// Returns the step's changes under a path.
     #[must_use]
     pub fn changes(&self, prefix: &Path) -> Vec<Change> {
         changes(&self.before, &self.after, &self.delta, prefix)

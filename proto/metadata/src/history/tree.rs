@@ -1,4 +1,4 @@
-//! Every value of an image under its path, and which of them differ between two images.
+//! The values of an image by path, and the differences between two images.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
@@ -14,13 +14,11 @@ use crate::record::{ConfigResource, LeaderRecovery};
 use crate::security::{EntityKind, EntityName, QuotaEntity, SecurityImage};
 use ids::{BrokerId, PartitionId};
 
-/// A value that came, went or became another one. Of a secret both may read the same.
+/// A value that was added, removed or changed. For a secret, `before` and `after` may look the same.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     pub path: Path,
-    /// What it was.
     pub before: Option<String>,
-    /// What it is.
     pub after: Option<String>,
 }
 
@@ -39,7 +37,7 @@ impl Display for Change {
     }
 }
 
-/// What `delta` changes at a path and below, in the order of paths.
+/// Returns the changes that `delta` makes under a path, sorted by path.
 #[must_use]
 pub fn changes(before: &Image, after: &Image, delta: &Delta, prefix: &Path) -> Vec<Change> {
     let [mut old, new] = [before, after].map(|image| LeafCollector::collect(image, delta, prefix));
@@ -60,7 +58,7 @@ pub fn changes(before: &Image, after: &Image, delta: &Delta, prefix: &Path) -> V
     changes
 }
 
-/// The values at a path and below.
+/// Returns the values under a path.
 #[must_use]
 pub fn values(image: &Image, prefix: &Path) -> Vec<(Path, String)> {
     let leaves = LeafCollector::collect(image, &Delta::between(&Image::default(), image), prefix);
@@ -73,7 +71,7 @@ pub fn values(image: &Image, prefix: &Path) -> Vec<(Path, String)> {
 #[derive(PartialEq, Eq)]
 struct Leaf {
     display: String,
-    /// Only compared.
+    /// Used only for comparison, and never displayed.
     secret: Bytes,
 }
 
@@ -84,7 +82,7 @@ struct LeafCollector<'a> {
 }
 
 impl<'a> LeafCollector<'a> {
-    /// Those of an image that a delta is about.
+    /// Collects the values of an image that a delta affects.
     fn collect(image: &'a Image, delta: &Delta, prefix: &'a Path) -> BTreeMap<Path, Leaf> {
         let found = BTreeMap::new();
         let mut leaves = Self { image, prefix, found };
@@ -138,7 +136,7 @@ impl<'a> LeafCollector<'a> {
         }
     }
 
-    /// An empty list is no value.
+    /// An empty list is omitted.
     fn put_list(&mut self, path: Path, items: impl IntoIterator<Item = impl Display>) {
         let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
         if !items.is_empty() {

@@ -1,4 +1,4 @@
-//! Registrations and what changes them.
+//! Replay of broker registrations and their changes.
 
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ impl Image {
             .get(&it.broker)
             .map(|broker| (broker.epoch, broker.incarnation));
         let in_order = match existing {
-            // The same incarnation keeps its epoch (R1.5); another one gets a higher (R1.4).
+            // The same incarnation keeps its epoch (R1.5); a new one gets a higher epoch (R1.4).
             Some((epoch, incarnation)) if incarnation == it.incarnation => it.epoch == epoch,
             Some((epoch, _)) => it.epoch > epoch,
             None => true,

@@ -1,15 +1,15 @@
-//! What replay notes beside its work, so that nobody must compare whole images to find what changed.
+//! Change tracking during replay, so that a delta can be built without comparing whole images.
 
 use std::collections::BTreeSet;
 
 use crate::record::ConfigResource;
 use ids::{BrokerId, PartitionId, TopicId};
 
-/// The names of what replay changed, gathered while it runs. A name may be noted although nothing came of it.
+/// The keys that replay touched. A key may be listed although its value did not change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ChangedKeys {
     pub(crate) brokers: BTreeSet<BrokerId>,
-    /// Created or deleted; changed partitions stand below.
+    /// Created or deleted topics. Partition changes are in `partitions`.
     pub(crate) topics: BTreeSet<TopicId>,
     pub(crate) partitions: BTreeSet<PartitionId>,
     pub(crate) configs: BTreeSet<ConfigResource>,

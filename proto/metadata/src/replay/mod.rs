@@ -1,7 +1,9 @@
-//! How records change the image. Every node replays the same records with the same result.
+//! Applies records to the image. Every node replays the same records with the same result.
 //!
-//! A record that contradicts the image is an error that says what it contradicts, and the image stays as it was:
-//! never skip one, never guess (R0.9). Must not decide anything.
+//! A record that contradicts the image is an error and leaves the image unchanged. Replay never skips a record and
+//! never guesses (R0.9).
+//!
+//! Must not: make decisions.
 
 mod brokers;
 mod changed_keys;
@@ -20,45 +22,45 @@ use ids::{MetadataOffset, Term};
 pub use changed_keys::ChangedKeys;
 pub use error::{ReplayError, ReplayErrorKind};
 
-/// What became of a batch. Every node comes to the same answer.
+/// The outcome of applying a batch. It is the same on every node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplayOutcome {
-    /// Its records are in the image.
     Applied,
-    /// It was decided on another state than this one; it consumes no offsets.
+    /// The batch was decided on a different state. It consumes no offsets.
     Skipped(SkipReason),
 }
 
-/// Why a batch does not follow from the state before it.
+/// The reason why a batch is skipped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SkipReason {
-    /// Its leader was deposed before the batch came into the log.
+    /// The batch's leader was deposed before the batch was appended.
     OtherTerm {
-        /// Term of the entry that carries it.
+        /// The term of the Raft entry.
         entry: Term,
-        /// Term it was decided in.
+        /// The term in which the batch was decided.
         decided: Term,
     },
-    /// A batch before it never came into the log, or came in twice.
+    /// An earlier batch was never appended, or was appended twice.
     OtherOffset {
         /// The image's next offset.
         held: MetadataOffset,
-        /// Where the batch begins.
+        /// The batch's base offset.
         given: MetadataOffset,
     },
 }
 
 impl Image {
-    /// Applies a committed batch that an entry of `entry_term` carried: all of its records, or none when it does not
-    /// follow from this state. Every node must skip the same batches, so nothing but the image and the arguments counts.
+    /// Applies a committed batch from a Raft entry of `entry_term`: all of its records, or none if its term or offset
+    /// does not match. Every node must skip the same batches, so the outcome depends only on the image and the
+    /// arguments.
     ///
     /// # Errors
-    /// When a record contradicts the image, which then stays as it was before the batch.
+    /// A record contradicts the image. The image is then unchanged.
     pub fn apply(&mut self, batch: &MetadataBatch, entry_term: Term) -> Result<ReplayOutcome, ReplayError> {
         self.apply_tracked(batch, entry_term, &mut ChangedKeys::default())
     }
 
-    /// As [`Image::apply`], and notes what changed in `touched`.
+    /// Like [`Image::apply`], but records the changed keys in `touched`.
     ///
     /// # Errors
     /// As [`Image::apply`].
@@ -103,15 +105,15 @@ impl Image {
     /// Replays one record at the image's next offset.
     ///
     /// # Errors
-    /// When the record contradicts the image, which then stays as it was.
+    /// The record contradicts the image. The image is then unchanged.
     pub fn replay(&mut self, record: &Record) -> Result<(), ReplayError> {
         self.replay_tracked(record, &mut ChangedKeys::default())
     }
 
-    /// Replays records one after the other.
+    /// Replays records in order.
     ///
     /// # Errors
-    /// At the first record that contradicts the image; those before it stay replayed.
+    /// A record contradicts the image. The records before it stay applied.
     pub fn replay_all<'a>(
         &mut self,
         records: impl IntoIterator<Item = &'a Record>,
@@ -125,7 +127,7 @@ impl Image {
         Ok(())
     }
 
-    /// Carries out a record without moving the offset, as a dump is loaded.
+    /// Applies a record without advancing the offset, as when a snapshot is loaded.
     pub(crate) fn apply_record(
         &mut self,
         record: &Record,

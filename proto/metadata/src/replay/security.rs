@@ -1,4 +1,4 @@
-//! Records about who may do what, and how much.
+//! Replay of ACL, quota and SCRAM credential records.
 
 use super::changed_keys::ChangedKeys;
 use super::error::ReplayErrorKind;
@@ -6,7 +6,7 @@ use crate::image::Image;
 use crate::record::Record;
 
 impl Image {
-    /// Carries out a record about rules, quotas or credentials.
+    /// Applies an ACL, quota or credential record.
     pub(super) fn replay_security(
         &mut self,
         record: &Record,

@@ -1,4 +1,4 @@
-//! Topics and partitions, and the laws that every partition keeps.
+//! Replay of topic and partition records, and the partition invariants.
 
 use std::sync::Arc;
 
@@ -124,8 +124,8 @@ impl Image {
                     .map(|(index, state)| (existing.id, *index, state))
             })
             .filter(|(_, _, state)| !state.elr.is_empty() || state.last_known_leader.is_some())
-            // Nothing is committed where nobody leads: whoever was eligible holds everything still, and is all that
-            // tells who does.
+            // Nothing is committed without a leader, so the ELR still has all data, and is the only record of which
+            // replicas do.
             .filter(|(_, _, state)| !state.isr.is_empty())
             .map(|(topic, index, state)| {
                 let mut after = Partition::clone(state);
@@ -142,8 +142,8 @@ impl Image {
     }
 }
 
-/// A partition after a change: one more partition epoch (R3.1), one more leader epoch iff the change names a
-/// leader (R3.2).
+/// Applies a change to a partition. It increments the partition epoch (R3.1), and the leader epoch iff the change sets
+/// the leader (R3.2).
 fn merge_change(before: &Partition, it: &PartitionChanged) -> Partition {
     let or = |new: &Option<Vec<BrokerId>>, old: &Vec<BrokerId>| new.as_ref().unwrap_or(old).clone();
     let (leader, leader_epoch): (Option<BrokerId>, LeaderEpoch) = match it.leader {
@@ -172,7 +172,7 @@ fn merge_change(before: &Partition, it: &PartitionChanged) -> Partition {
     }
 }
 
-/// The laws of partitions. What breaks one was never decided by a sound controller.
+/// Checks the partition invariants. A correct controller never writes a record that violates one.
 fn validate_partition(id: PartitionId, state: &Partition) -> Result<(), ReplayErrorKind> {
     let distinct = |ids: &[BrokerId]| ids.iter().enumerate().all(|(at, id)| !ids[..at].contains(id));
     let within = |ids: &[BrokerId]| ids.iter().all(|id| state.replicas.contains(id));

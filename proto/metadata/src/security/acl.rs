@@ -1,28 +1,25 @@
-//! One rule, as Kafka has it: who, from where, may or may not do what to which resources.
+//! A Kafka ACL: it allows or denies an operation on matching resources to a principal at a host.
 
 use super::types::{Operation, PatternType, Permission, ResourceType};
 
-/// As a literal name: every resource of the type. As the name of a user: everybody.
+/// As a literal resource name, matches every resource of the type. As a user name, matches every user.
 pub const WILDCARD: &str = "*";
-/// The only name that a cluster has.
+/// The name of the cluster resource.
 pub const CLUSTER_NAME: &str = "kafka-cluster";
 
-/// A rule. Two rules that say the same are the same. The order of fields is the order in which rules are looked through.
+/// An ACL, compared by value. The field order defines the sort order that lookups depend on.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(alias = "StandardAcl")]
 #[doc(alias = "AclBinding")]
 pub struct Acl {
-    /// What kind of resource.
     pub resource_type: ResourceType,
-    /// How it is named.
     pub pattern_type: PatternType,
-    /// Its name, or how names begin.
+    /// The resource name or name prefix.
     pub name: String,
-    /// Whom it is about, as `User:alice`; `User:*` is everybody.
+    /// A principal such as `User:alice`. `User:*` matches everyone.
     pub principal: String,
-    /// From where: `*`, an address, or a range of addresses such as `10.0.0.0/8`.
+    /// `*`, an IP address, or a CIDR range such as `10.0.0.0/8`.
     pub host: String,
     pub operation: Operation,
-    /// Whether he may.
     pub permission: Permission,
 }

@@ -1,4 +1,4 @@
-//! All rules, in an order in which those about a resource stand together.
+//! The set of all ACLs, sorted so that the ACLs of a resource are adjacent.
 
 use std::cmp::Ordering;
 use std::ops::Bound;
@@ -11,13 +11,13 @@ use super::acl::{Acl, WILDCARD};
 use super::filter::{AclFilter, PatternFilter};
 use super::types::{PatternType, ResourceType};
 
-/// The rules of a cluster. A copy costs next to nothing.
+/// The ACLs of a cluster. Cloning is cheap.
 #[derive(Clone, Debug, Default)]
 #[doc(alias = "AclsImage")]
 pub struct Acls(OrdSet<Acl>);
 
 impl PartialEq for Acls {
-    /// Looks only at what the two do not share.
+    /// Compares only the structure that the two sets do not share.
     fn eq(&self, other: &Self) -> bool {
         self.0.diff(&other.0).next().is_none()
     }
@@ -26,48 +26,48 @@ impl PartialEq for Acls {
 impl Eq for Acls {}
 
 impl Acls {
-    /// Adds a rule; false where it is there already.
+    /// Adds an ACL. Returns false if it already exists.
     pub fn insert(&mut self, acl: Acl) -> bool {
         self.0.insert(acl).is_none()
     }
 
-    /// Takes a rule out; false where there is none.
+    /// Removes an ACL. Returns false if it does not exist.
     pub fn remove(&mut self, acl: &Acl) -> bool {
         self.0.remove(acl).is_some()
     }
 
-    /// Whether this rule is there.
+    /// Returns true if the ACL exists.
     #[must_use]
     pub fn contains(&self, acl: &Acl) -> bool {
         self.0.contains(acl)
     }
 
-    /// All rules, in their order.
+    /// Returns all ACLs in sort order.
     pub fn iter(&self) -> impl Iterator<Item = &Acl> {
         self.0.iter()
     }
 
-    /// How many there are.
+    /// Returns the number of ACLs.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there is none.
+    /// Returns true if there are no ACLs.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The rules that `other` has and this has not, and the other way round.
+    /// Returns the ACLs that are in exactly one of the two sets.
     pub fn difference<'a>(&'a self, other: &'a Acls) -> impl Iterator<Item = &'a Acl> {
         self.0.diff(&other.0).map(|item| match item {
             DiffItem::Add(acl) | DiffItem::Remove(acl) => acl,
         })
     }
 
-    /// Every rule that can be about a resource: by its name, by a beginning of it, or about all. `principal` takes only those about
-    /// him.
+    /// Returns the ACLs that match a resource by literal name, prefix or wildcard. `principal` restricts the result to
+    /// that principal.
     pub(super) fn for_resource<'a, 'b: 'a>(
         &'b self,
         resource_type: ResourceType,
@@ -75,7 +75,7 @@ impl Acls {
         principal: Option<&'a str>,
     ) -> impl Iterator<Item = &'b Acl> + use<'a, 'b> {
         let patterns = [(PatternType::Literal, name), (PatternType::Literal, WILDCARD)];
-        // Whoever asks about `*` itself is told once.
+        // For the name `*` itself, return its ACLs only once.
         let patterns = patterns.into_iter().take(if name == WILDCARD { 1 } else { 2 });
         let prefixes = MatchingPrefixes {
             acls: self,
@@ -88,7 +88,7 @@ impl Acls {
         })
     }
 
-    /// Every rule with exactly this pattern.
+    /// Returns the ACLs with exactly this resource pattern.
     fn with_pattern<'a, 'b: 'a>(
         &'b self,
         resource_type: ResourceType,
@@ -110,8 +110,7 @@ impl Acls {
         })
     }
 
-    /// Every rule that a filter lets through; those with one pattern come one after the other. All rules are looked through only
-    /// where the filter has no name.
+    /// Returns the ACLs that match a filter, grouped by resource pattern. Only a filter without a name scans all ACLs.
     pub fn matching<'a, 'b: 'a>(&'b self, filter: &'a AclFilter) -> Box<dyn Iterator<Item = &'b Acl> + 'a> {
         let Some(name) = filter.name.as_deref() else {
             return Box::new(self.iter().filter(|acl| filter.matches(acl)));
@@ -140,7 +139,7 @@ impl Acls {
         }
     }
 
-    /// Every rule about resources of a type.
+    /// Returns the ACLs of a resource type.
     pub(super) fn for_resource_type(&self, resource_type: ResourceType) -> impl Iterator<Item = &Acl> {
         let first = LowerBound {
             resource_type,
@@ -157,7 +156,7 @@ impl Acls {
     }
 }
 
-/// Where in the order the rules of a principal about a pattern begin.
+/// A range bound at the first ACL of a principal for a resource pattern.
 #[derive(Clone, Copy, Debug)]
 struct LowerBound<'a> {
     resource_type: ResourceType,
@@ -173,7 +172,7 @@ impl Equivalent<Acl> for LowerBound<'_> {
 }
 
 impl Comparable<Acl> for LowerBound<'_> {
-    /// A place stands before every rule that begins there.
+    /// The bound sorts before every ACL with the same leading fields.
     fn compare(&self, acl: &Acl) -> Ordering {
         let bound = (self.resource_type, self.pattern_type, self.name, self.principal);
         let candidate = (
@@ -186,12 +185,12 @@ impl Comparable<Acl> for LowerBound<'_> {
     }
 }
 
-/// The beginnings of a name that rules name, the longest first. Found from one to the next, so that it does not matter how many
-/// rules there are.
+/// An iterator over the prefixes of a name that have prefixed ACLs, longest first. It seeks from one to the next, so it
+/// does not scan the ACLs.
 struct MatchingPrefixes<'a> {
     acls: &'a Acls,
     resource_type: ResourceType,
-    /// What is left to be looked at.
+    /// The part of the name that is still to be searched.
     name: Option<&'a str>,
 }
 
@@ -212,7 +211,7 @@ impl<'a> Iterator for MatchingPrefixes<'a> {
             let shared = name.bytes().zip(candidate.name.bytes());
             let shared = shared.take_while(|(left, right)| left == right).count();
             if shared == candidate.name.len() {
-                // No rule begins with nothing, so the next one is shorter.
+                // No ACL has an empty prefix, so the next match is shorter.
                 self.name = shared
                     .checked_sub(1)
                     .map(|end| &name[..name.floor_char_boundary(end)]);
@@ -223,7 +222,7 @@ impl<'a> Iterator for MatchingPrefixes<'a> {
     }
 }
 
-/// Behind every rule about names that begin so, up to exactly this name.
+/// A range bound after all prefixed ACLs up to and including this name.
 struct PrefixUpperBound<'a>(ResourceType, &'a str);
 
 impl Equivalent<Acl> for PrefixUpperBound<'_> {

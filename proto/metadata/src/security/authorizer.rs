@@ -1,5 +1,5 @@
-//! What is decided by the rules, as Kafka's `StandardAuthorizer` does it (R4.53 to R4.57). One function decides, for those who
-//! serve and for those who explain.
+//! Authorization by ACLs, equivalent to Kafka's `StandardAuthorizer` (R4.53 to R4.57). Request handling and `explain`
+//! use the same function.
 
 use core::net::IpAddr;
 
@@ -9,46 +9,44 @@ use super::hosts::host_matches;
 use super::types::{Operation, PatternType, Permission, ResourceType};
 use crate::principal::Principal;
 
-/// Everybody, as a rule names him.
+/// The ACL principal that matches everyone.
 const WILDCARD_PRINCIPAL: &str = "User:*";
 
-/// How a cluster decides, beside its rules.
+/// The authorization settings that apply in addition to the ACLs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "StandardAuthorizer")]
 pub struct Authorizer {
-    /// `super.users`: they may do everything.
+    /// `super.users`: principals that may do everything.
     pub super_users: Vec<Principal>,
-    /// `allow.everyone.if.no.acl.found`: what no rule names is open to everybody.
+    /// `allow.everyone.if.no.acl.found`: a resource without ACLs is open to everyone.
     pub allow_if_no_acl_found: bool,
 }
 
-/// Who asks.
+/// The principal and address of a caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "AuthorizableRequestContext")]
 pub struct AuthContext<'a> {
-    /// As whom he is known.
     pub principal: &'a Principal,
-    /// From where.
     pub host: IpAddr,
 }
 
-/// What was decided, and why.
+/// An authorization decision and its reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AuthorizationResult<'a> {
-    /// He is one of `super.users`.
+    /// The principal is in `super.users`.
     SuperUser,
-    /// A rule forbids it; none that allows it counts.
+    /// An ACL denies the operation, which overrides any ACL that allows it.
     DeniedBy(&'a Acl),
-    /// A rule allows it.
+    /// An ACL allows the operation.
     AllowedBy(&'a Acl),
-    /// No rule names the resource, and what none names is open.
+    /// The resource has no ACL, and `allow.everyone.if.no.acl.found` is set.
     NoAclFound,
-    /// No rule allows it.
+    /// No ACL allows the operation.
     DefaultDeny,
 }
 
 impl AuthorizationResult<'_> {
-    /// Whether he may.
+    /// Returns true if the operation is allowed.
     #[must_use]
     pub fn is_allowed(self) -> bool {
         matches!(
@@ -61,13 +59,13 @@ impl AuthorizationResult<'_> {
 }
 
 impl Authorizer {
-    /// Whether somebody is one of `super.users`.
+    /// Returns true if the principal is in `super.users`.
     #[must_use]
     pub fn is_super_user(&self, principal: &Principal) -> bool {
         self.super_users.contains(principal)
     }
 
-    /// Decides whether somebody may do something to a resource.
+    /// Decides whether a caller may perform an operation on a resource.
     #[must_use]
     pub fn authorize<'a>(
         &self,
@@ -101,7 +99,7 @@ impl Authorizer {
         }
         match allowed {
             Some(acl) => AuthorizationResult::AllowedBy(acl),
-            // Any rule about the resource ends this, also another user's.
+            // Any ACL on the resource disables this, even one for another principal.
             None if self.allow_if_no_acl_found
                 && acls.for_resource(resource_type, name, None).next().is_none() =>
             {
@@ -111,8 +109,8 @@ impl Authorizer {
         }
     }
 
-    /// Whether there can be a resource of a type to which somebody may do something (R4.57): an idempotent producer need not say
-    /// where he will write.
+    /// Returns true if the caller may perform the operation on at least one possible resource of a type (R4.57). An
+    /// idempotent producer needs this, because it does not name its topics in advance.
     #[must_use]
     pub fn authorize_by_resource_type(
         &self,

@@ -1,46 +1,43 @@
-//! Which rules somebody wants to see or to delete.
+//! Filters that select ACLs to describe or to delete.
 
 use super::acl::{Acl, WILDCARD};
 use super::types::{Operation, PatternType, Permission, ResourceType};
 
-/// A filter; `None` is any.
+/// An ACL filter. A field of `None` matches anything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "AclBindingFilter")]
 pub struct AclFilter {
-    /// What kind of resource.
     pub resource_type: Option<ResourceType>,
-    /// How names are compared.
     pub pattern: PatternFilter,
-    /// The name of the resource.
     pub name: Option<String>,
-    /// Whom it is about; only the same text, never `User:*` for somebody (R4.54).
+    /// Compared literally: a filter for a user does not match `User:*` (R4.54).
     pub principal: Option<String>,
-    /// From where; only the same text.
+    /// Compared literally.
     pub host: Option<String>,
     pub operation: Option<Operation>,
-    /// Whether he may.
     pub permission: Option<Permission>,
 }
 
-/// How the name of a filter is compared with those of rules.
+/// The way in which a filter's name is compared with ACL names.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum PatternFilter {
-    /// The same text, however the rule means it.
+    /// The same name, with any pattern type.
     #[default]
     Any,
-    /// Every rule that holds for a resource of this name.
+    /// Every ACL that applies to a resource of this name.
     Match,
-    /// The same text, and the rule means it so.
+    /// The same name, with this pattern type.
     Only(PatternType),
 }
 
-/// Kafka's number for "any".
+/// Kafka's code for `ANY`.
 const ANY: i8 = 1;
-/// Kafka's number for a name that rules are to hold for.
+/// Kafka's code for the pattern type `MATCH`.
 const MATCH: i8 = 2;
 
 impl AclFilter {
-    /// A filter by Kafka's numbers, for every name, principal and host; `None` where a number means nothing.
+    /// Creates a filter from Kafka's codes that matches any name, principal and host. Returns `None` if a code is
+    /// unknown.
     #[must_use]
     pub fn from_numbers(
         resource_type: i8,
@@ -67,7 +64,7 @@ impl AclFilter {
         })
     }
 
-    /// Whether it lets a rule through.
+    /// Returns true if the filter matches the ACL.
     #[must_use]
     pub fn matches(&self, acl: &Acl) -> bool {
         fn field_matches<T: PartialEq>(expected: Option<T>, actual: T) -> bool {

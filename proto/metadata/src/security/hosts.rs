@@ -1,10 +1,13 @@
-//! From where a rule holds. Must not resolve a name: the same rule must mean the same everywhere.
+//! Matching of ACL hosts.
+//!
+//! Must not: resolve host names, because an ACL must mean the same on every node.
 
 use core::net::IpAddr;
 
 use super::acl::WILDCARD;
 
-/// Whether `host` of a rule covers an address (R4.54). A host that is neither an address nor a range covers nothing, as in Kafka.
+/// Returns true if an ACL's `host` matches an address (R4.54). As in Kafka, a host that is neither an address nor a
+/// range matches nothing.
 pub(super) fn host_matches(host: &str, client_address: IpAddr) -> bool {
     if host == WILDCARD {
         return true;
@@ -17,19 +20,19 @@ pub(super) fn host_matches(host: &str, client_address: IpAddr) -> bool {
     }
 }
 
-/// What the host of a rule is.
+/// The kind of an ACL's host field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HostKind {
-    /// Every address, one, or a name that covers none.
+    /// `*`, a single address, or a host name, which matches nothing.
     Plain,
-    /// Addresses that begin with the same bits.
+    /// A CIDR range.
     Range,
-    /// Nothing that a rule can have (R4.51).
+    /// Not valid in an ACL (R4.51).
     Malformed,
 }
 
 impl HostKind {
-    /// What this text is.
+    /// Classifies a host string.
     #[must_use]
     pub fn classify(host: &str) -> HostKind {
         match host {
@@ -41,14 +44,14 @@ impl HostKind {
     }
 }
 
-/// Addresses that begin with the same bits.
+/// A range of addresses with a common prefix of `bits` bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct CidrRange {
     base: IpAddr,
     bits: u32,
 }
 
-/// Reads `address/bits`.
+/// Parses `address/bits`.
 fn parse_cidr(text: &str) -> Option<CidrRange> {
     let (base, bits) = text.split_once('/')?;
     let base = base.parse::<IpAddr>().ok()?.to_canonical();

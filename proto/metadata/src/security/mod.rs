@@ -1,8 +1,9 @@
-//! Who may do what, and how much: the rules, credentials and quotas that the metadata log holds, and what follows from them.
+//! The ACLs, SCRAM credentials and quotas in the metadata log, and the decisions that follow from them.
 //!
-//! Reading order: [`words`] (Kafka's words and numbers), [`acl`] (a rule and what it matches), [`acls`] (all rules, quick to
-//! look through), [`authorizer`] (what is decided by them), [`encode_quota`] and [`scram`]. Must not know who asks over which
-//! connection.
+//! Reading order: [`types`] (Kafka's enums and codes), [`acl`] (one ACL), [`acls`] (the indexed set), [`authorizer`]
+//! (decisions), [`quota`] and [`scram`].
+//!
+//! Must not: know about connections.
 
 pub mod acl;
 pub mod acls;
@@ -22,22 +23,19 @@ pub use quota::{EntityKind, EntityName, QuotaEntity, QuotaKey, Quotas, Rate, can
 pub use scram::{ITERATIONS_MAX, ITERATIONS_MIN, ScramCredential, ScramCredentials, ScramMechanism};
 pub use types::{Operation, PatternType, Permission, ResourceType};
 
-/// All of it, as it stands in an image.
+/// The security metadata of an image.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SecurityImage {
-    /// The rules.
     pub acls: Acls,
-    /// The quotas.
     pub quotas: Quotas,
-    /// What users log in with by SCRAM.
     pub scram: ScramCredentials,
-    /// The credentials that the controllers' configuration begins a cluster with were written: never again, or a deleted user
-    /// would come back.
+    /// True once the initial credentials were written. They are never written again, because that would restore a
+    /// deleted user.
     pub is_bootstrapped: bool,
 }
 
 impl SecurityImage {
-    /// How many rules, entities with quotas and users became different on the way to `after`.
+    /// Returns the number of ACLs, quota entities and users that differ in `after`.
     #[must_use]
     pub fn count_changes(&self, after: &SecurityImage) -> usize {
         self.acls.difference(&after.acls).count()

@@ -1,4 +1,4 @@
-//! How much clients may take, and whose quota counts for whom.
+//! Client quotas, and the rules that select the quota for a client.
 
 use core::net::IpAddr;
 use std::collections::BTreeMap;
@@ -6,65 +6,60 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 
-/// A limit: never infinite and no "not a number", so that it equals itself.
+/// A quota value. It is finite and never NaN, so it can implement `Eq`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Rate(f64);
 
 impl Eq for Rate {}
 
 impl Rate {
-    /// A limit above nothing.
+    /// Returns `None` unless the value is finite and positive.
     #[must_use]
     pub fn new(value: f64) -> Option<Rate> {
         (value.is_finite() && 0.0 < value).then_some(Rate(value))
     }
 
-    /// Its value.
+    /// Returns the value.
     #[must_use]
     pub const fn get(self) -> f64 {
         self.0
     }
 }
 
-/// A user, a client id or an address that a quota is for.
+/// The name of a user, client ID or IP address in a quota entity.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum EntityName {
-    /// Whoever has none of his own.
+    /// The default, for all that have no quota of their own.
     Default,
-    /// This one.
     Named(String),
 }
 
-/// Whom a quota is for.
+/// The entity to which a quota applies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(alias = "ClientQuotaEntity")]
 pub enum QuotaEntity {
-    /// A user, whatever his programs call themselves.
+    /// A user, with any client ID.
     User(EntityName),
-    /// A client id, whoever uses it.
+    /// A client ID, with any user.
     Client(EntityName),
     /// A client id of a user.
     UserClient(EntityName, EntityName),
-    /// An address.
     Ip(EntityName),
 }
 
-/// What a part of an entity names.
+/// The type of one component of a quota entity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum EntityKind {
-    /// A user.
     User,
-    /// A client id.
     Client,
-    /// An address.
     Ip,
 }
 
 impl EntityKind {
-    /// All of them.
+    /// All component types.
     pub const ALL: [Self; 3] = [Self::User, Self::Client, Self::Ip];
 
-    /// Kafka's word for it.
+    /// Returns Kafka's name for the type.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -74,7 +69,7 @@ impl EntityKind {
         }
     }
 
-    /// The kind of this word, if there is one.
+    /// Returns the type with this name, if there is one.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.name() == name)
@@ -82,7 +77,7 @@ impl EntityKind {
 }
 
 impl QuotaEntity {
-    /// The entity of these parts; `None` where they do not go together.
+    /// Builds an entity from its components. Returns `None` for an invalid combination.
     #[must_use]
     pub fn from_parts(
         user: Option<EntityName>,
@@ -98,7 +93,7 @@ impl QuotaEntity {
         }
     }
 
-    /// What names this entity, by the kind of part.
+    /// Returns the entity's component of this type, if it has one.
     #[must_use]
     pub fn component(&self, kind: EntityKind) -> Option<&EntityName> {
         match (kind, self) {
@@ -110,30 +105,30 @@ impl QuotaEntity {
     }
 }
 
-/// An address as the name of an entity: always written in the same way, so that it is found however it was given.
+/// Returns the canonical form of an IP address, so that any spelling finds the same entity.
 #[must_use]
 pub fn canonical_ip(text: &str) -> Option<String> {
     let address: IpAddr = text.parse().ok()?;
     Some(address.to_canonical().to_string())
 }
 
-/// What is limited, by Kafka's keys.
+/// The type of a quota, named after Kafka's key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum QuotaKey {
-    /// Bytes written in a second.
+    /// Bytes produced per second.
     ProducerByteRate,
-    /// Bytes read in a second.
+    /// Bytes fetched per second.
     ConsumerByteRate,
-    /// Time of a thread, in hundredths of it.
+    /// Request handling time, in percent of one thread.
     RequestPercentage,
-    /// Partitions created and deleted in a second.
+    /// Partitions created and deleted per second.
     ControllerMutationRate,
-    /// New connections in a second.
+    /// New connections per second.
     ConnectionCreationRate,
 }
 
 impl QuotaKey {
-    /// All of them.
+    /// All quota keys.
     pub const ALL: [Self; 5] = [
         Self::ProducerByteRate,
         Self::ConsumerByteRate,
@@ -142,7 +137,7 @@ impl QuotaKey {
         Self::ConnectionCreationRate,
     ];
 
-    /// Kafka's name for it.
+    /// Returns Kafka's name for the key.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -154,13 +149,13 @@ impl QuotaKey {
         }
     }
 
-    /// Whether it is for addresses, and not for users and client ids (R4.31).
+    /// Returns true if the key applies to IP addresses instead of users and client IDs (R4.31).
     #[must_use]
     pub const fn is_ip_quota(self) -> bool {
         matches!(self, Self::ConnectionCreationRate)
     }
 
-    /// The highest limit where only whole numbers are limits.
+    /// Returns the maximum value if the key accepts only integers.
     #[must_use]
     pub const fn integer_max(self) -> Option<f64> {
         match self {
@@ -170,7 +165,7 @@ impl QuotaKey {
         }
     }
 
-    /// The key of this name, if there is one.
+    /// Returns the key with this name, if there is one.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|key| key.name() == name)
@@ -183,7 +178,7 @@ impl QuotaKey {
 pub struct Quotas(OrdMap<QuotaEntity, Arc<BTreeMap<QuotaKey, Rate>>>);
 
 impl Quotas {
-    /// Sets or removes one limit.
+    /// Sets or removes one quota.
     pub fn set(&mut self, entity: QuotaEntity, key: QuotaKey, rate: Option<Rate>) {
         let mut limits = self.0.get(&entity).cloned().unwrap_or_default();
         match rate {
@@ -196,13 +191,13 @@ impl Quotas {
         };
     }
 
-    /// The limits of one entity.
+    /// Returns the quotas of an entity.
     #[must_use]
     pub fn get(&self, entity: &QuotaEntity) -> Option<&BTreeMap<QuotaKey, Rate>> {
         self.0.get(entity).map(AsRef::as_ref)
     }
 
-    /// Every entity with its limits, in order.
+    /// Returns every entity with its quotas, in order.
     pub fn iter(&self) -> impl Iterator<Item = (&QuotaEntity, &BTreeMap<QuotaKey, Rate>)> {
         self.0.iter().map(|(entity, limits)| (entity, limits.as_ref()))
     }
@@ -211,13 +206,13 @@ impl Quotas {
         self.0.diff(&after.0).count()
     }
 
-    /// Whether there is none at all.
+    /// Returns true if no quota is set.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The limit that holds for a client: that of the most specific entity that has one (R4.33). All clients of that entity share
+    /// Returns a client's quota, from the most specific entity that has one (R4.33). All clients of that entity share
     /// it.
     #[must_use]
     pub fn for_client(&self, key: QuotaKey, user: &str, client_id: &str) -> Option<(QuotaEntity, Rate)> {
@@ -239,7 +234,7 @@ impl Quotas {
         self.first_match(key, candidates)
     }
 
-    /// The limit that holds for new connections from an address.
+    /// Returns the connection rate quota of an address.
     #[must_use]
     pub fn for_address(&self, address: &str) -> Option<(QuotaEntity, Rate)> {
         let address = canonical_ip(address).unwrap_or_else(|| address.to_owned());

@@ -1,4 +1,4 @@
-//! What is kept of a user's password: enough to check it, not enough to log in with.
+//! Stored SCRAM credentials. They suffice to verify a password, but not to authenticate with.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,12 +7,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use imbl::OrdMap;
 
-/// The fewest iterations that are taken (R4.40).
+/// The minimum number of iterations (R4.40).
 pub const ITERATIONS_MIN: i32 = 4_096;
-/// The most.
+/// The maximum number of iterations.
 pub const ITERATIONS_MAX: i32 = 16_384;
 
-/// Which hash.
+/// A SCRAM mechanism, defined by its hash function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ScramMechanism {
     /// `SCRAM-SHA-256`.
@@ -22,16 +22,16 @@ pub enum ScramMechanism {
 }
 
 impl ScramMechanism {
-    /// Both, by their numbers.
+    /// Both mechanisms, ordered by number.
     pub const ALL: [Self; 2] = [Self::Sha256, Self::Sha512];
 
-    /// Kafka's number for it.
+    /// Returns Kafka's number for the mechanism.
     #[must_use]
     pub const fn number(self) -> i8 {
         self as i8
     }
 
-    /// The mechanism of a number, if there is one.
+    /// Returns the mechanism with this number, if there is one.
     #[must_use]
     pub fn from_number(number: i8) -> Option<Self> {
         Self::ALL
@@ -39,7 +39,7 @@ impl ScramMechanism {
             .find(|mechanism| mechanism.number() == number)
     }
 
-    /// How long its keys are.
+    /// Returns the key length in bytes.
     #[must_use]
     pub const fn key_bytes(self) -> usize {
         match self {
@@ -48,7 +48,7 @@ impl ScramMechanism {
         }
     }
 
-    /// Its name.
+    /// Returns the SASL name.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -58,21 +58,21 @@ impl ScramMechanism {
     }
 }
 
-/// What a user logs in with by one mechanism.
+/// A user's credential for one SCRAM mechanism.
 #[derive(Clone, PartialEq, Eq)]
 #[doc(alias = "ScramCredentialData")]
 pub struct ScramCredential {
-    /// Told to whoever logs in.
+    /// Sent to the client during authentication.
     pub salt: Bytes,
-    /// Checks what he proves.
+    /// Verifies the client's proof.
     pub stored_key: Bytes,
-    /// Proves to him that he is where he wants to be.
+    /// Proves the server's identity to the client.
     pub server_key: Bytes,
-    /// How often his password is hashed.
+    /// The number of hash iterations.
     pub iterations: i32,
 }
 
-/// Whoever has the keys can try passwords, or pretend to be this cluster: they are never shown.
+/// Hides the keys, because they allow offline password guessing and impersonating the cluster.
 impl fmt::Debug for ScramCredential {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ScramCredential")
@@ -87,7 +87,7 @@ impl fmt::Debug for ScramCredential {
 pub struct ScramCredentials(OrdMap<String, Arc<BTreeMap<ScramMechanism, ScramCredential>>>);
 
 impl ScramCredentials {
-    /// Sets or removes one.
+    /// Sets or removes one credential.
     pub fn set(&mut self, user: &str, mechanism: ScramMechanism, credential: Option<ScramCredential>) {
         let mut credentials = self.0.get(user).cloned().unwrap_or_default();
         match credential {
@@ -104,19 +104,19 @@ impl ScramCredentials {
         self.0.diff(&after.0).count()
     }
 
-    /// All of a user.
+    /// Returns all credentials of a user.
     #[must_use]
     pub fn for_user(&self, user: &str) -> Option<&BTreeMap<ScramMechanism, ScramCredential>> {
         self.0.get(user).map(AsRef::as_ref)
     }
 
-    /// That of a user for one mechanism.
+    /// Returns a user's credential for one mechanism.
     #[must_use]
     pub fn get(&self, user: &str, mechanism: ScramMechanism) -> Option<&ScramCredential> {
         self.for_user(user)?.get(&mechanism)
     }
 
-    /// Every user with his credentials, in order.
+    /// Returns every user with its credentials, in order.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &BTreeMap<ScramMechanism, ScramCredential>)> {
         self.0
             .iter()

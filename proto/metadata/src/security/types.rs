@@ -1,5 +1,5 @@
-//! Kafka's words around rules, with their numbers on the wire. Numbers that stand for "any" and "unknown" are no words: a filter
-//! has `None` for the first, and nothing has the second.
+//! Kafka's ACL enums and their wire codes. `ANY` and `UNKNOWN` have no variants: a filter uses `None` for the first,
+//! and the second is never stored.
 
 macro_rules! wire_enum {
     ($(#[$doc:meta])* $name:ident { $($(#[$word_doc:meta])* $word:ident = $number:literal $text:literal,)+ }) => {
@@ -10,22 +10,22 @@ macro_rules! wire_enum {
         }
 
         impl $name {
-            /// All of them, by their numbers.
+            /// All variants, ordered by code.
             pub const ALL: &[Self] = &[$(Self::$word,)+];
 
-            /// Its number on the wire.
+            /// Returns the wire code.
             #[must_use]
             pub const fn number(self) -> i8 {
                 self as i8
             }
 
-            /// The word of a number, if there is one.
+            /// Returns the variant with this code, if there is one.
             #[must_use]
             pub fn from_number(number: i8) -> Option<Self> {
                 Self::ALL.iter().copied().find(|word| word.number() == number)
             }
 
-            /// Kafka's name for it.
+            /// Returns Kafka's name for the variant.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self {
@@ -43,61 +43,48 @@ macro_rules! wire_enum {
 }
 
 wire_enum! {
-    /// What a rule can be about.
+    /// The type of resource to which an ACL applies.
     ResourceType {
-        /// A topic.
         Topic = 2 "TOPIC",
-        /// A group.
         Group = 3 "GROUP",
-        /// The cluster as a whole.
         Cluster = 4 "CLUSTER",
-        /// A transactional id.
         TransactionalId = 5 "TRANSACTIONAL_ID",
-        /// A delegation token.
         DelegationToken = 6 "DELEGATION_TOKEN",
-        /// A user, for whom tokens are made.
+        /// A user for whom delegation tokens are created.
         User = 7 "USER",
     }
 }
 
 wire_enum! {
-    /// How a rule names resources.
+    /// The way in which an ACL matches resource names.
     PatternType {
-        /// One by its whole name, or all by `*`.
+        /// The exact name, or every name for `*`.
         Literal = 3 "LITERAL",
-        /// All whose names begin so.
+        /// Every name with this prefix.
         Prefixed = 4 "PREFIXED",
     }
 }
 
 wire_enum! {
-    /// What somebody may do.
+    /// An operation that an ACL allows or denies.
     Operation {
-        /// Everything.
+        /// Every operation.
         All = 2 "ALL",
-        /// Read.
         Read = 3 "READ",
-        /// Write.
         Write = 4 "WRITE",
-        /// Create.
         Create = 5 "CREATE",
-        /// Delete.
         Delete = 6 "DELETE",
-        /// Alter.
         Alter = 7 "ALTER",
-        /// Know that it exists, and what it looks like.
+        /// See that the resource exists, and its metadata.
         Describe = 8 "DESCRIBE",
-        /// What only nodes ask.
+        /// Requests that only nodes send.
         ClusterAction = 9 "CLUSTER_ACTION",
-        /// See configurations.
         DescribeConfigs = 10 "DESCRIBE_CONFIGS",
-        /// Alter configurations.
         AlterConfigs = 11 "ALTER_CONFIGS",
-        /// Write idempotently.
         IdempotentWrite = 12 "IDEMPOTENT_WRITE",
-        /// Make tokens for somebody else.
+        /// Create delegation tokens for another user.
         CreateTokens = 13 "CREATE_TOKENS",
-        /// See the tokens of somebody else.
+        /// Describe the delegation tokens of another user.
         DescribeTokens = 14 "DESCRIBE_TOKENS",
         /// Take part in a two-phase commit.
         TwoPhaseCommit = 15 "TWO_PHASE_COMMIT",
@@ -105,17 +92,16 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// Whether a rule allows or forbids.
+    /// The permission type of an ACL.
     Permission {
-        /// It forbids, and wins.
+        /// Takes precedence over `Allow`.
         Deny = 2 "DENY",
-        /// It allows.
         Allow = 3 "ALLOW",
     }
 }
 
 impl Operation {
-    /// Whether a rule that allows `self` also allows `asked` (R4.55). One that denies never goes further than its word.
+    /// Returns true if an ACL that allows `self` also allows `requested` (R4.55). A deny ACL implies nothing.
     #[must_use]
     pub fn implies(self, requested: Operation) -> bool {
         match requested {
@@ -130,7 +116,7 @@ impl Operation {
 }
 
 impl ResourceType {
-    /// The operations that make sense for it (R4.59), by their numbers.
+    /// Returns the operations that are valid for this resource type (R4.59), ordered by code.
     #[must_use]
     pub const fn operations(self) -> &'static [Operation] {
         use Operation::{

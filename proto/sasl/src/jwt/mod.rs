@@ -1,6 +1,6 @@
-//! Tokens as signed JSON (RFC 7519): whether one is good, by the keys of whoever signs them.
+//! Validation of JSON Web Tokens (RFC 7519) against the issuer's keys.
 //!
-//! What must never be in it: a clock, a fetch.
+//! Must not: read a clock, or fetch anything.
 
 use host::WallMs;
 use jsonwebtoken::{AlgorithmFamily, Header, Validation};
@@ -9,20 +9,20 @@ use serde_json::{Map, Value};
 
 use crate::jwks::Jwks;
 
-/// Whom a good token stands for.
+/// The user and the expiry time of a valid token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ValidatedToken {
     pub(crate) user: String,
     pub(crate) expires_at: WallMs,
 }
 
-/// Why a token is not good.
+/// The reason why a token is invalid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TokenError {
     pub(crate) reason: String,
-    /// Whom it names, where the signature is right.
+    /// The token's user, if its signature is valid.
     pub(crate) user: Option<String>,
-    /// The key that nobody knows, which may be a new one.
+    /// True if the signing key is not in the JWKS. It may be a new key.
     pub(crate) unknown_key: bool,
 }
 
@@ -38,10 +38,10 @@ impl TokenError {
 
 type Claims = Map<String, Value>;
 
-/// Judges a token.
+/// Validates a token's signature and claims.
 ///
 /// # Errors
-/// Why it is not good.
+/// The reason why the token is invalid.
 pub(crate) fn validate(
     token: &str,
     keys: &Jwks,
@@ -76,13 +76,13 @@ pub(crate) fn validate(
     }
 }
 
-/// When a token of any signature says that it ends, for whoever holds it himself.
+/// Returns a token's expiry time without verifying the signature. Only for the token's holder.
 pub(crate) fn unverified_expiry(token: &str) -> Option<WallMs> {
     let claims: Claims = jsonwebtoken::dangerous::insecure_decode_claims(token).ok()?;
     time_claim(&claims, "exp")
 }
 
-/// What a token says, once its signature is found right.
+/// Verifies the signature, and returns the claims.
 fn verify_signature(token: &str, header: &Header, keys: &Jwks) -> Result<Claims, TokenError> {
     if header.alg.family() == AlgorithmFamily::Hmac {
         let reason = format!(
@@ -97,7 +97,7 @@ fn verify_signature(token: &str, header: &Header, keys: &Jwks) -> Result<Claims,
             "the token has a critical header (crit), which is not supported",
         ));
     }
-    // What is claimed is judged here, by the time that is handed in.
+    // This module checks the claims itself, against the time that the caller passes in.
     let mut validation = Validation::new(header.alg);
     validation.required_spec_claims.clear();
     (validation.validate_exp, validation.validate_aud) = (false, false);
@@ -115,7 +115,7 @@ fn verify_signature(token: &str, header: &Header, keys: &Jwks) -> Result<Claims,
     verified.ok_or_else(|| TokenError::new("the token's signature is invalid"))
 }
 
-/// Whether it is the token's time; gives when that ends.
+/// Checks that the token is valid at `now`, and returns its expiry time.
 fn check_validity_period(claims: &Claims, settings: &JwtSettings, now: WallMs) -> Result<WallMs, String> {
     let skew = i64::try_from(settings.clock_skew.as_millis()).unwrap_or(i64::MAX);
     let expires_at = time_claim(claims, "exp").ok_or("the token has no expiry time (exp)")?;
@@ -132,7 +132,7 @@ fn check_validity_period(claims: &Claims, settings: &JwtSettings, now: WallMs) -
     }
 }
 
-/// Whether the token is made by whom, for whom and for what it should be.
+/// Checks the issuer, the audience and the scopes.
 fn check_claims(claims: &Claims, settings: &JwtSettings) -> Result<(), String> {
     if let Some(issuer) = &settings.issuer
         && string_claim(claims, "iss") != Some(issuer)
@@ -152,7 +152,7 @@ fn check_claims(claims: &Claims, settings: &JwtSettings) -> Result<(), String> {
             settings.audiences.join(", ")
         ));
     }
-    // One text with spaces, as RFC 8693 has it, or a list.
+    // Either a space-separated string, as in RFC 8693, or a list.
     let scopes = string_list_claim(claims, &settings.scope_claim);
     let scopes: Vec<&str> = scopes.into_iter().flat_map(str::split_whitespace).collect();
     match settings
@@ -177,11 +177,11 @@ fn string_list_claim<'a>(claims: &'a Claims, name: &str) -> Vec<&'a str> {
     }
 }
 
-/// A time in seconds, which may have a fraction.
+/// Reads a time in seconds, which may be fractional.
 fn time_claim(claims: &Claims, name: &str) -> Option<WallMs> {
     let value = claims.get(name)?;
     let whole = value.as_i64().map(|seconds| seconds.saturating_mul(1_000));
-    // A number that is too large for the other type ends at its limit.
+    // The cast saturates if the number is too large.
     let ms = whole.or_else(|| value.as_f64().map(|seconds| (seconds * 1_000.0) as i64));
     ms.map(WallMs)
 }

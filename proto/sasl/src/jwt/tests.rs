@@ -1,4 +1,4 @@
-//! Signatures by each kind of key, as others made them.
+//! Tests with signatures of each key type, produced by other implementations.
 
 use serde_json::json;
 
@@ -7,7 +7,7 @@ use super::*;
 const JOE: &str =
     "eyJpc3MiOiJqb2UiLA0KICJleHAiOjEzMDA4MTkzODAsDQogImh0dHA6Ly9leGFtcGxlLmNvbS9pc19yb290Ijp0cnVlfQ";
 
-/// Whether a token is signed by this key.
+/// Verifies a token's signature with this key.
 fn check(key: &Value, token: &str) -> Result<Claims, String> {
     let keys = Jwks::parse(json!({ "keys": [key] }).to_string().as_bytes())?;
     let header = jsonwebtoken::decode_header(token).map_err(|error| error.to_string())?;
@@ -46,7 +46,7 @@ fn ps256_as_openssl_signs() {
     let token = "eyJhbGciOiJQUzI1NiJ9.eyJzdWIiOiJqb2UifQ.ZJ4pEHX3hCMFh17PzJcdKmulyOUyEm3BAukO1T8KmiPIYMjRTrPPYUSmqfqkTxePHdKKdndWyNAcrxpR_Dv2TeGiiNsoe4gIycw0zX69y21W2Hx77A4SDGXP6WvRIN0o6L6AoWf-b7bwHD7HTkH0RJDPYQLBzAeNRpjZ0DDh6Y1XJu31J3EGTblL8ZVE2aruGMyOX5Gb8k4o6hFRsyqjO5saTiCceSX50wep7tBcDcRASEvYulJ4MI6yJeOnvFcJIG1BaT3Z9_SC4Px4_CIozS-IorAAEwm0WywuaUnYG84qCMq_MoDWp63YaqIe4vJV2C97tj4Wd7NUx17y1d5zRQ";
     assert_eq!(check(&key, token).unwrap()["sub"], "joe");
 
-    // A key that is for one algorithm checks no other.
+    // A key bound to one algorithm verifies no other.
     let mut bound = key;
     bound["alg"] = "RS256".into();
     assert!(check(&bound, token).unwrap_err().contains("no key"));

@@ -1,4 +1,4 @@
-//! The end that proves that it knows a password, without showing it.
+//! The client side of SCRAM, which proves knowledge of a password without sending it.
 
 use std::sync::Arc;
 
@@ -8,21 +8,21 @@ use super::messages::{attribute_value, base64_encode, escape_name, parse_server_
 use super::password::SaltedPasswordCache;
 use crate::scram_keys::{client_key, constant_time_eq, hmac, scram_keys, xor};
 
-/// Channel binding is not spoken, and everybody acts as himself.
+/// No channel binding and no authorization ID.
 const GS2_HEADER: &str = "n,,";
 
-/// Somebody who proves that he knows his password.
+/// The client state of one SCRAM exchange.
 #[doc(alias = "ScramSaslClient")]
 pub(crate) struct ScramClient {
     password: Arc<SaltedPasswordCache>,
     nonce: String,
     client_first_bare: String,
-    /// What the server must prove in turn.
+    /// The signature that the server must return.
     server_signature: Option<String>,
 }
 
 impl ScramClient {
-    /// Begins. `nonce` must be new each time.
+    /// Starts an exchange. `nonce` must be fresh each time.
     pub(crate) fn new(user: &str, password: &Arc<SaltedPasswordCache>, nonce: String) -> ScramClient {
         ScramClient {
             password: Arc::clone(password),
@@ -32,15 +32,15 @@ impl ScramClient {
         }
     }
 
-    /// The first message.
+    /// Returns the client-first message.
     pub(crate) fn client_first(&self) -> Vec<u8> {
         format!("{GS2_HEADER}{}", self.client_first_bare).into_bytes()
     }
 
-    /// Takes an answer; gives the proof, or nothing when the server has proved itself as well.
+    /// Processes a server message. Returns the client-final message, or `None` once the server's signature is verified.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The message is malformed, reports an error, or fails verification.
     pub(crate) fn evaluate_challenge(&mut self, token: &[u8]) -> Result<Option<Vec<u8>>, String> {
         let text = parse_utf8(token)?;
         if let Some(reason) = text.strip_prefix("e=") {
@@ -66,7 +66,7 @@ impl ScramClient {
         if !server_first.nonce.starts_with(&self.nonce) || server_first.nonce.len() == self.nonce.len() {
             return Err("the server's nonce does not extend the client's nonce".to_owned());
         }
-        // Fewer would make the password easy to guess for whoever listens, more would only keep this end busy.
+        // Fewer iterations would let an eavesdropper guess the password, and more would waste the client's CPU.
         if !(ITERATIONS_MIN..=ITERATIONS_MAX).contains(&server_first.iterations) {
             return Err(format!(
                 "the server asks for {} iterations, but only {ITERATIONS_MIN} to {ITERATIONS_MAX} are accepted",

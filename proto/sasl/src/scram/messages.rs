@@ -1,36 +1,36 @@
-//! The four messages of an exchange as texts.
+//! Parsing and escaping for the four SCRAM messages.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
-/// What a client begins with.
+/// The client-first message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(alias = "ClientFirstMessage")]
 pub(crate) struct ClientFirst {
-    /// What comes before the rest: it is repeated in the client's second message.
+    /// The GS2 header, which the client-final message repeats.
     pub(super) gs2_header: String,
-    /// The rest as it came: it is part of what is signed.
+    /// The rest of the message as received. It is part of the signed data.
     pub(super) bare: String,
-    /// As whom he wants to act; empty where it is himself.
+    /// The authorization ID. Empty if the client acts as itself.
     pub(crate) authzid: String,
     pub(crate) user: String,
     pub(super) nonce: String,
-    /// Whether the user is the id of a delegation token.
+    /// True if the user name is a delegation token ID.
     pub(crate) is_token_auth: bool,
 }
 
-/// What a client ends with.
+/// The client-final message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(alias = "ClientFinalMessage")]
 pub(super) struct ClientFinal<'a> {
     pub(super) gs2_header: Vec<u8>,
     pub(super) nonce: &'a str,
-    /// All of it that is signed.
+    /// The signed part of the message.
     pub(super) without_proof: &'a str,
     pub(super) proof: Vec<u8>,
 }
 
-/// What a server begins with.
+/// The server-first message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(alias = "ServerFirstMessage")]
 pub(super) struct ServerFirst<'a> {
@@ -39,16 +39,16 @@ pub(super) struct ServerFirst<'a> {
     pub(super) iterations: i32,
 }
 
-/// Reads a client's first message.
+/// Parses a client-first message.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The reason why the message is malformed or unsupported.
 pub(crate) fn parse_client_first(token: &[u8]) -> Result<ClientFirst, &'static str> {
     let text = parse_utf8(token)?;
     let split_at = text.match_indices(',').nth(1).map(|(at, _)| at + 1);
     let (header, bare) = text.split_at(split_at.ok_or("the client-first message has no GS2 header")?);
     let mut parts = header.split(',');
-    // `y` is a client that could bind the channel and knows that no server of Kafka does.
+    // `y` means that the client supports channel binding but believes that the server does not.
     if !matches!(parts.next(), Some("n" | "y")) {
         return Err("the client requested channel binding, which Kafka does not support");
     }
@@ -121,7 +121,7 @@ pub(super) fn base64_decode(text: &str) -> Result<Vec<u8>, &'static str> {
         .map_err(|_| "the message contains invalid Base64")
 }
 
-/// A name as the message has it: without commas and equal signs.
+/// Escapes commas and equal signs in a user name.
 pub(super) fn escape_name(name: &str) -> String {
     name.replace('=', "=3D").replace(',', "=2C")
 }

@@ -1,6 +1,6 @@
-//! SCRAM (RFC 5802) as Kafka speaks it: without channel binding, with extensions behind the nonce.
+//! SCRAM (RFC 5802) as Kafka implements it: without channel binding, and with extensions after the nonce.
 //!
-//! What must never be in it: where credentials come from, what is answered to whom is refused.
+//! Must not: know where credentials come from, or what a rejected client is sent.
 
 mod client;
 mod messages;

@@ -1,6 +1,6 @@
-//! A password as each server wants it salted: thousands of hashes, made once and not at every login.
+//! A cache of salted passwords, so that the thousands of hash iterations run once per salt and not per connection.
 //!
-//! What must never be in it: a message of the exchange.
+//! Must not: contain SCRAM messages.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use parking_lot::Mutex;
 
 use crate::scram_keys::salted_password;
 
-/// Servers of one cluster share a salt as soon as there is metadata; before that each has its own.
+/// The servers of a cluster share one salt once metadata exists. Before that, each has its own.
 const CACHE_CAPACITY: usize = 16;
 
-/// A password, and what it came to.
+/// A password and its recently salted forms.
 pub(crate) struct SaltedPasswordCache {
     pub(super) mechanism: ScramMechanism,
     password: Secret,
@@ -37,14 +37,14 @@ impl SaltedPasswordCache {
         })
     }
 
-    /// The password after all iterations. It is remembered even if whoever asked has lost patience meanwhile, so that a slow
-    /// machine gets in at the next attempt.
+    /// Returns the salted password. It is cached even if the caller has timed out meanwhile, so that a slow machine
+    /// succeeds on the next attempt.
     pub(super) fn salted(&self, salt: &[u8], iterations: i32) -> Arc<[u8]> {
         let is_match = |entry: &&CacheEntry| entry.salt == salt && entry.iterations == iterations;
         if let Some(entry) = self.cache.lock().iter().find(is_match) {
             return Arc::clone(&entry.password);
         }
-        // Not under the lock: another server's salt need not wait.
+        // Hash outside the lock, so that a lookup for another salt does not wait.
         let password = salted_password(self.mechanism, self.password.reveal(), salt, iterations);
         let password: Arc<[u8]> = password.into();
         let mut cache = self.cache.lock();

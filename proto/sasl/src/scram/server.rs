@@ -1,11 +1,11 @@
-//! The end that checks a proof.
+//! The server side of SCRAM, which verifies the client's proof.
 
 use metadata::security::{ScramCredential, ScramMechanism};
 
 use super::messages::{ClientFirst, base64_encode, parse_client_final};
 use crate::scram_keys::{constant_time_eq, hash, hmac, xor};
 
-/// What a client was asked to prove.
+/// The server state of one SCRAM exchange.
 #[doc(alias = "ScramSaslServer")]
 pub(crate) struct ScramServer {
     mechanism: ScramMechanism,
@@ -16,7 +16,7 @@ pub(crate) struct ScramServer {
 }
 
 impl ScramServer {
-    /// Asks for a proof. `nonce` must be new each time.
+    /// Builds the challenge for a client. `nonce` must be fresh each time.
     pub(crate) fn new(
         mechanism: ScramMechanism,
         credential: ScramCredential,
@@ -38,20 +38,20 @@ impl ScramServer {
         }
     }
 
-    /// As it is sent.
+    /// Returns the server-first message.
     pub(crate) fn server_first(&self) -> &str {
         &self.server_first
     }
 
-    /// Who is to prove it.
+    /// Returns the user name that the client claims.
     pub(crate) fn user(&self) -> &str {
         &self.client_first.user
     }
 
-    /// Checks the proof; gives what proves to the client that this end knows him.
+    /// Verifies the client's proof, and returns the server-final message with the server's signature.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The reason why verification failed.
     pub(crate) fn verify_client_final(&self, token: &[u8]) -> Result<String, &'static str> {
         let final_message = parse_client_final(token)?;
         if final_message.gs2_header != self.client_first.gs2_header.as_bytes() {
@@ -59,7 +59,8 @@ impl ScramServer {
                 "the client-final message does not repeat the GS2 header of the client-first message",
             );
         }
-        // librdkafka before 2.6.1 repeats its own nonce in front, and Apache Kafka lets it: what this end chose is there in full.
+        // librdkafka before 2.6.1 prepends its nonce a second time. Apache Kafka accepts that, because the server's
+        // nonce is intact.
         if !final_message.nonce.ends_with(&self.nonce) {
             return Err("the nonce does not match this exchange");
         }

@@ -1,4 +1,4 @@
-//! Both ends against published and other exchanges, and against each other.
+//! Tests of both SCRAM sides against published exchanges, another implementation and each other.
 
 use metadata::config::Secret;
 use metadata::security::ScramMechanism::{self, Sha256, Sha512};
@@ -8,7 +8,7 @@ use super::messages::{base64_decode, base64_encode};
 use super::{SaltedPasswordCache, ScramClient, ScramServer, parse_client_first};
 use crate::scram_keys::{client_key, derive_credential, hmac, salted_password, xor};
 
-/// Plays both ends with fixed nonces; gives the three messages that depend on the password.
+/// Runs both sides with fixed nonces, and returns the last three messages.
 fn run_exchange(mechanism: ScramMechanism, salt: &[u8], nonces: (&str, &str)) -> [String; 3] {
     let password = SaltedPasswordCache::new(mechanism, &Secret::new("pencil"));
     let mut client = ScramClient::new("user", &password, nonces.0.to_owned());
@@ -42,7 +42,7 @@ fn exchange_matches_rfc_7677() {
     assert_eq!(run_exchange(Sha256, &salt, nonces), expected);
 }
 
-/// No RFC has one for SHA-512: these are what Python's `hashlib` and `hmac` make.
+/// No RFC has an example for SHA-512. These values come from Python's `hashlib` and `hmac`.
 #[test]
 fn sha_512_exchange_matches_another_implementation() {
     let nonces = ("rOprNGfwEbeRWgbNEkqO", "hvYDpWUa2RaTCAfuxFIlj");
@@ -55,7 +55,7 @@ fn sha_512_exchange_matches_another_implementation() {
     assert_eq!(run_exchange(Sha512, b"salt of a test", nonces), expected);
 }
 
-/// A proof over a last message with this nonce, as a client makes it that knows the password.
+/// Verifies a client-final message with this nonce and a proof from the correct password.
 fn verify_with_nonce(nonce: &str) -> Result<String, &'static str> {
     let stored = derive_credential("pencil", b"salt", 4096, Sha256);
     let client_key = client_key(Sha256, &salted_password(Sha256, "pencil", b"salt", 4096));
@@ -150,7 +150,7 @@ fn client_rejects_invalid_server_messages() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 8, ..ProptestConfig::default() })]
 
-    /// Each case hashes a password 4096 times at both ends: eight are enough here, the messages alone get more below.
+    /// Each case hashes a password 4096 times on both sides, so eight cases suffice. The parsers get more cases below.
     #[test]
     fn correct_password_authenticates(
         user in "[^\0]{1,12}",
@@ -168,7 +168,7 @@ proptest! {
         let final_message = server.verify_client_final(&proof).unwrap();
         prop_assert_eq!(client.evaluate_challenge(final_message.as_bytes()), Ok(None));
 
-        // Whatever is changed on its way is noticed.
+        // Any modification in transit is detected.
         let at = proof.len() / 2;
         proof[at] = if proof[at] == b'A' { b'B' } else { b'A' };
         prop_assert!(server.verify_client_final(&proof).is_err());

@@ -1,5 +1,5 @@
-//! `ssl.principal.mapping.rules`: how the subject of a certificate becomes the name of a user. What a rule means is Kafka's and
-//! Java's to say, down to what a replacement does with a text that fits twice.
+//! `ssl.principal.mapping.rules`, which map a certificate subject to a user name. Rules behave exactly as in Kafka and
+//! Java, including replacement when a pattern matches twice.
 
 mod pattern;
 mod replacement;
@@ -9,7 +9,7 @@ use regex::Regex;
 use crate::error::TlsError;
 use replacement::Replacement;
 
-/// The rules, of which the first that fits counts.
+/// A list of mapping rules. The first that matches applies.
 #[derive(Debug)]
 #[doc(alias = "SslPrincipalMapper")]
 pub(crate) struct PrincipalMapper(Vec<MappingRule>);
@@ -36,7 +36,7 @@ enum Case {
 }
 
 impl PrincipalMapper {
-    /// Reads rules that are separated by commas; `key` is the one that holds them.
+    /// Parses comma-separated rules. `key` names them in errors.
     pub fn parse(key: &str, text: &str) -> Result<PrincipalMapper, TlsError> {
         let mut rules = Vec::new();
         let mut rest = text.trim();
@@ -51,7 +51,7 @@ impl PrincipalMapper {
         Ok(PrincipalMapper(rules))
     }
 
-    /// The name of whoever has this subject; `None` where no rule fits.
+    /// Returns the user name for a subject, or `None` if no rule matches.
     pub fn map_subject(&self, subject: &str) -> Option<String> {
         self.0.iter().find_map(|rule| match rule {
             MappingRule::Default => Some(subject.to_owned()),
@@ -60,7 +60,7 @@ impl PrincipalMapper {
     }
 }
 
-/// The rule in front, if there is one before the next comma, and what is behind that comma.
+/// Parses the rule before the next comma, if there is one, and returns the text after that comma.
 fn parse_rule(text: &str) -> Result<(Option<MappingRule>, &str), String> {
     const EXPECTED_FORMAT: &str = "a rule is DEFAULT or RULE:pattern/replacement/, optionally followed by L or U for lower or upper case";
     let invalid = || EXPECTED_FORMAT.to_owned();
@@ -90,7 +90,7 @@ fn parse_rule(text: &str) -> Result<(Option<MappingRule>, &str), String> {
     Ok((Some(MappingRule::Mapping(Box::new(mapping))), rest))
 }
 
-/// What stands in front of the next slash that has no backslash, and what behind it.
+/// Splits at the next unescaped slash.
 fn up_to_slash(text: &str) -> Option<(&str, &str)> {
     let mut is_escaped = false;
     for (at, c) in text.char_indices() {
@@ -111,7 +111,7 @@ fn after_comma(text: &str) -> Option<&str> {
 }
 
 fn unsupported_pattern(error: &regex::Error) -> String {
-    // Of several lines the last says what is wrong; the others draw where.
+    // The last line of a regex error has the message; the others mark the position.
     let text = error.to_string();
     let last = text.lines().last().unwrap_or_default();
     let what = last.trim_start_matches("error: ");
@@ -131,7 +131,7 @@ impl Mapping {
         })
     }
 
-    /// Java replaces every place that fits, and takes an empty one right behind another as one more.
+    /// Replaces every match as Java does, which also counts an empty match directly after another match.
     fn replace_all(&self, subject: &str) -> String {
         let mut text = String::new();
         let mut from = 0;
@@ -168,21 +168,21 @@ mod tests {
 
     const THREE: &str = "RULE:^CN=(.*?),OU=tills.*$/$1/, RULE:^CN=(.*?),OU=(.*?),O=(.*?)$/$1@$2/L ,DEFAULT";
 
-    /// Rules, a subject, and the name that Apache Kafka 4.4 makes of them.
+    /// Rules, a subject, and the name that Apache Kafka 4.4 maps it to.
     const KAFKA_CASES: &[(&str, &str, Option<&str>)] = &[
         ("DEFAULT", "CN=a,O=b", Some("CN=a,O=b")),
         (THREE, "CN=Duke,OU=tills,O=Shop", Some("Duke")),
         (THREE, "CN=Duke,OU=Desk,O=Shop", Some("duke@desk")),
         (THREE, "CN=Duke", Some("CN=Duke")),
         (r"RULE:^CN=(.*?),O=a\/b$/$1\/x/U", "CN=me,O=a/b", Some("ME/X")),
-        // Where all of a text fits, its empty end fits once more.
+        // After a match of the whole subject, the empty end matches again.
         ("RULE:.*/x/", "CN=me", Some("xx")),
         ("RULE:a|ab/x/", "ab", Some("xb")),
         ("RULE:CN=a/b/,RULE:CN=(b)/$1/", "CN=b", Some("b")),
         ("RULE:CN=(?<who>.*)/${who}!/", "CN=me", Some("me!")),
         ("RULE:CN=(.*)/$12/", "CN=me", Some("me2")),
         ("RULE:CN=a/b/", "CN=ab", None),
-        // What letters and ends of lines are is Java's to say.
+        // Word characters and line terminators follow Java's definitions.
         (r"RULE:CN=(\w+)/$1/", "CN=\u{e9}", None),
         ("RULE:^CN=(.*)$/$1/", "CN=a\rb", None),
     ];

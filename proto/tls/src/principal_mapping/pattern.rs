@@ -1,7 +1,7 @@
-//! Java's regular expressions as the library here reads them. Most are written alike; what would mean something else is
-//! written anew or refused, since a pattern decides who somebody is.
+//! Translates Java regular expressions for the `regex` crate. Constructs that would differ are rewritten or rejected,
+//! because a pattern determines a principal.
 
-/// The same pattern for the `regex` library.
+/// Returns the equivalent pattern for the `regex` crate.
 pub(super) fn translate_java_regex(pattern: &str) -> Result<String, String> {
     let mut translator = Translator {
         rest: pattern.chars(),
@@ -19,13 +19,13 @@ pub(super) fn translate_java_regex(pattern: &str) -> Result<String, String> {
 struct Translator<'a> {
     rest: std::str::Chars<'a>,
     output: String,
-    /// How many brackets are open.
+    /// The nesting depth of character classes.
     class_depth: u32,
     dot_all: bool,
 }
 
 impl Translator<'_> {
-    /// Writes what a character means. Whether it says how often something may stand.
+    /// Translates one character. Returns true if it is a quantifier.
     fn translate_char(&mut self, c: char, is_quantified: bool) -> Result<bool, String> {
         match c {
             '\\' => self.escape()?,
@@ -37,7 +37,7 @@ impl Translator<'_> {
                 self.class_depth -= 1;
                 self.output.push(c);
             }
-            // In brackets these are operators of the library, and characters to Java.
+            // Inside a class, these can be operators for `regex` but are literals in Java.
             '-' | '~' | ':' if 0 < self.class_depth => self.in_brackets(c),
             _ if 0 < self.class_depth => self.output.push(c),
             '+' if is_quantified => {
@@ -62,7 +62,7 @@ impl Translator<'_> {
         self.output.push(c);
     }
 
-    /// Java's short classes know ASCII alone, and a backslash before any sign means the sign.
+    /// Java's shorthand classes are ASCII-only, and a backslash before any symbol makes it a literal.
     fn escape(&mut self) -> Result<(), String> {
         let Some(c) = self.rest.next() else {
             return Err("a pattern ends with a backslash".to_owned());
@@ -86,7 +86,7 @@ impl Translator<'_> {
         Ok(())
     }
 
-    /// Flags are written alike, but not all mean the same.
+    /// Rejects inline flags whose meaning differs between Java and `regex`.
     fn group(&mut self) -> Result<(), String> {
         self.output.push('(');
         let Some(after) = self.rest.as_str().strip_prefix('?') else {

@@ -1,5 +1,4 @@
-//! What takes the place of a text that fits a pattern, in Java's notation: `$1`, `${name}`, and a backslash before what is
-//! meant as it stands.
+//! Replacement strings in Java's notation: `$1`, `${name}`, and a backslash before a literal character.
 
 use regex::{Captures, Regex};
 
@@ -13,7 +12,7 @@ enum Part {
 }
 
 impl Replacement {
-    /// Reads it for a pattern, whose groups it may name.
+    /// Parses a replacement, which may refer to the groups of `pattern`.
     pub fn parse(text: &str, pattern: &Regex) -> Result<Replacement, String> {
         let mut parts = Vec::new();
         let mut rest = text.chars();
@@ -34,6 +33,7 @@ impl Replacement {
         Ok(Replacement(parts))
     }
 
+    /// Appends the replacement for a match to `to`.
     pub fn expand(&self, found: &Captures<'_>, to: &mut String) {
         for part in &self.0 {
             match part {
@@ -44,7 +44,7 @@ impl Replacement {
     }
 }
 
-/// What a dollar sign and what is behind it stand for.
+/// Parses the group reference after a dollar sign.
 fn parse_group_reference<'a>(text: &'a str, pattern: &Regex) -> Result<(Part, &'a str), String> {
     if let Some(rest) = text.strip_prefix('{') {
         let (name, after) = rest.split_once('}').ok_or("a replacement has ${ without }")?;
@@ -57,7 +57,7 @@ fn parse_group_reference<'a>(text: &'a str, pattern: &Regex) -> Result<(Part, &'
     if digits == 0 {
         return Err("a replacement has $ without a number; write \\$ for a literal dollar sign".to_owned());
     }
-    // As many digits as make a group that there is.
+    // Use the longest run of digits that names an existing group.
     let mut candidates = (1..=digits).rev().filter_map(|length| {
         let group = text[..length].parse().ok()?;
         (group <= groups).then_some((Part::Group(group), &text[length..]))
@@ -67,7 +67,7 @@ fn parse_group_reference<'a>(text: &'a str, pattern: &Regex) -> Result<(Part, &'
         None if groups == 0 => {
             Err("a replacement has $ with a number, but the pattern has no group".to_owned())
         }
-        // A number beyond all groups stands for itself.
+        // A reference beyond the last group is literal text.
         None => Ok((Part::Text("$".to_owned()), text)),
     }
 }

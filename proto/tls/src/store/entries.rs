@@ -1,4 +1,4 @@
-//! What is in a store, and of its keys the one that is used, with its certificates in the order that the other end needs.
+//! The entries of a store, the choice of a private key, and the ordering of its certificate chain.
 
 use std::sync::Arc;
 
@@ -13,34 +13,33 @@ use x509_parser::prelude::{FromDer, SubjectPublicKeyInfo, X509Certificate};
 
 use crate::error::{StoreConfigKey, TlsError};
 
-/// What opens a store.
+/// The passwords of a store.
 pub(crate) struct Passwords {
-    /// The store's own.
     pub store: Option<Secret>,
-    /// The private key's, where it has another.
+    /// The private key's password, if it differs from the store's.
     pub key: Option<Secret>,
 }
 
-/// What is in a store.
+/// The entries of a store.
 #[derive(Default)]
 pub(super) struct Contents {
     pub keys: Vec<KeyEntry>,
     pub trusted: Vec<CertificateDer<'static>>,
 }
 
-/// A key as a store holds it.
+/// A private key entry.
 pub(super) struct KeyEntry {
-    /// Its name in the store; PEM has none.
+    /// Empty for PEM.
     pub alias: String,
     pub key: PrivateKeyDer<'static>,
-    /// Its certificate and those that may belong to the chain, in any order.
+    /// The key's certificate and candidates for its chain, in any order.
     pub chain: Vec<CertificateDer<'static>>,
 }
 
-/// The own key, with its certificate first and then each one's issuer.
+/// The local private key and its certificate chain, leaf first.
 pub(crate) type IdentityKey = Arc<CertifiedKey>;
 
-/// Java takes the first name under which there is a key that can be used; the order is that of its hash table.
+/// Picks the first usable key in the order of Java's hash table of aliases, as Java does.
 pub(super) fn first_usable_key(
     store_key: &StoreConfigKey,
     mut keys: Vec<KeyEntry>,
@@ -78,7 +77,7 @@ fn to_certified_key(store_key: &StoreConfigKey, entry: KeyEntry) -> Result<Ident
     Ok(Arc::new(CertifiedKey::new(chain, key)))
 }
 
-/// The certificate of a key, then who issued it, and so on as far as the store has them.
+/// Returns the key's certificate, followed by its issuers as far as the store has them.
 fn build_chain(given: &[CertificateDer<'static>], key: &[u8]) -> Option<Vec<CertificateDer<'static>>> {
     let mut rest: Vec<(&CertificateDer<'static>, X509Certificate<'_>)> = given
         .iter()
@@ -119,7 +118,7 @@ fn signing_key(store_key: &StoreConfigKey, entry: &KeyEntry) -> Result<Arc<dyn S
     })
 }
 
-/// Java writes keys of elliptic curves without the public key, which the signing library wants beside them.
+/// Adds the public key to an EC private key. Java omits it, but the signing library requires it.
 fn with_public_key(key: &PrivateKeyDer<'_>, public: &[u8]) -> Option<PrivateKeyDer<'static>> {
     let PrivateKeyDer::Pkcs8(key) = key else {
         return None;

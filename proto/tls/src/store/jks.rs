@@ -1,7 +1,6 @@
-//! JKS, Java's own format.
+//! JKS, Java's key store format.
 //!
-//! The library that opens it believes every length in the file, so the file is walked through first: nothing is handed on
-//! that does not add up.
+//! The `jks` crate trusts every length in the file, so this module validates the structure first.
 
 use jks::common::password_bytes;
 use pkcs8::der::asn1::OctetStringRef;
@@ -17,10 +16,10 @@ use crate::error::{StoreConfigKey, StorePurpose, TlsError};
 const MAGIC: &[u8] = &[0xfe, 0xed, 0xfe, 0xed];
 const DIGEST_BYTES: usize = 20;
 
-/// The last time that the library can hold, in milliseconds since 1970: far behind any that is meant.
+/// The latest timestamp that the `jks` crate can represent, in milliseconds since 1970. It is far beyond any real one.
 const TIME_MAX: u64 = 1 << 52;
 
-/// An entry, with its key still locked.
+/// A store entry whose key is still encrypted.
 enum Entry<'a> {
     Key {
         alias: String,
@@ -42,7 +41,7 @@ pub(super) fn read(
     let entries = JksReader::new(bytes)
         .and_then(JksReader::entries)
         .ok_or_else(|| store_key.error("the JKS file is truncated or corrupt"))?;
-    // Without a password Java reads the certificates and leaves the sum unchecked.
+    // Without a password, Java reads the certificates and skips the integrity check.
     if let Some(password) = &passwords.store {
         let mut store = jks::KeyStore::new();
         store.load(bytes, &to_latin1(store_key, password)?).map_err(|_| {
@@ -54,7 +53,7 @@ pub(super) fn read(
     for entry in entries {
         match entry {
             Entry::Trusted(der) => contents.trusted.push(certificate(der)),
-            // What a trust store has of keys is their certificates.
+            // A trust store uses only the certificates of a key entry.
             Entry::Key {
                 alias,
                 encrypted,
@@ -107,7 +106,7 @@ fn private_key(
     Ok(plain.into())
 }
 
-/// The format knows characters of 16 bits, the library one byte for each.
+/// The format has 16-bit characters, but the `jks` crate takes one byte per character.
 fn to_latin1(store_key: &StoreConfigKey, password: &Secret) -> Result<Vec<u8>, TlsError> {
     let bytes = password.reveal().chars().map(u8::try_from);
     bytes.collect::<Result<_, _>>().map_err(|_| {
@@ -118,7 +117,7 @@ fn to_latin1(store_key: &StoreConfigKey, password: &Secret) -> Result<Vec<u8>, T
     })
 }
 
-/// Whether it is what the library takes for granted: an algorithm, then bytes.
+/// Checks the structure that the `jks` crate assumes: an algorithm identifier, then an octet string.
 fn is_encrypted_key(encrypted: &[u8]) -> bool {
     let parsed = |reader: &mut SliceReader<'_>| {
         reader.sequence(|reader| {
@@ -131,7 +130,7 @@ fn is_encrypted_key(encrypted: &[u8]) -> bool {
     reader.is_ok_and(|mut reader| parsed(&mut reader).is_ok() && reader.is_finished())
 }
 
-/// Goes through a file; `None` as soon as something does not add up.
+/// A validating JKS reader. Its methods return `None` on any inconsistency.
 struct JksReader<'a> {
     rest: &'a [u8],
     version: u32,
@@ -168,7 +167,7 @@ impl<'a> JksReader<'a> {
             1 => {
                 let encrypted = self.read_long_bytes()?;
                 let count = self.read_u32()?;
-                // The library makes room for as many as are promised; each takes four bytes at least.
+                // The `jks` crate preallocates for the declared count. Each certificate takes at least four bytes.
                 if self.rest.len() / 4 < usize::try_from(count).ok()? {
                     return None;
                 }

@@ -1,6 +1,6 @@
-//! Stores of keys and certificates, in each format that Kafka reads.
+//! Key stores and trust stores, in every format that Kafka reads.
 //!
-//! What must never be in it: a decision about whom to trust.
+//! Must not: decide which peers to trust.
 
 mod entries;
 mod jks;
@@ -15,7 +15,7 @@ pub(crate) use entries::{IdentityKey, Passwords};
 use crate::error::{StoreConfigKey, TlsError};
 use entries::Contents;
 
-/// The key and the certificates that a key store gives.
+/// Loads the private key and certificate chain from a key store.
 pub(crate) fn load_identity_key(
     store_key: &StoreConfigKey,
     kind: StoreType,
@@ -26,7 +26,7 @@ pub(crate) fn load_identity_key(
     entries::first_usable_key(store_key, contents.keys)
 }
 
-/// The certificates that a trust store gives.
+/// Loads the certificates from a trust store.
 pub(crate) fn load_trusted(
     store_key: &StoreConfigKey,
     kind: StoreType,
@@ -35,7 +35,7 @@ pub(crate) fn load_trusted(
 ) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let contents = parse_contents(store_key, kind, bytes, passwords)?;
     let mut trusted = contents.trusted;
-    // As in Java, a key store that is taken as a trust store trusts what belongs to its keys.
+    // As in Java, a key store that is used as a trust store trusts the certificates of its keys.
     let leaves = contents
         .keys
         .into_iter()
@@ -68,7 +68,7 @@ fn parse_contents(
     }
 }
 
-/// What the bytes are, whatever the configuration calls them: Java too reads PKCS12 where JKS is said, and the reverse.
+/// Detects the format from the content. Java also reads PKCS12 when JKS is configured, and the reverse.
 fn detect_type(bytes: &[u8]) -> Option<StoreType> {
     if jks::is_jks(bytes) {
         Some(StoreType::Jks)

@@ -1,5 +1,5 @@
-//! PEM: text around blocks of base64, written by many hands. Blanks may stand where line ends belong, for that is what
-//! pasting into a configuration makes of it.
+//! A lenient PEM parser. It accepts spaces in place of line breaks, which is what pasting PEM into a configuration
+//! produces.
 
 use metadata::config::Secret;
 use pkcs8::EncryptedPrivateKeyInfoRef;
@@ -12,7 +12,7 @@ use crate::error::{StoreConfigKey, StorePurpose, TlsError};
 const BEGIN: &str = "-----BEGIN ";
 const DASHES: &str = "-----";
 
-/// A block: what it says that it holds, and its text.
+/// A PEM block: its label and its body.
 struct Block<'a> {
     label: &'a str,
     text: &'a str,
@@ -22,7 +22,7 @@ pub(super) fn is_pem(bytes: &[u8]) -> bool {
     decode_text(bytes).contains(BEGIN)
 }
 
-/// Around the blocks may be anything, in any encoding.
+/// The text around the blocks may be anything, in any encoding.
 fn decode_text(bytes: &[u8]) -> String {
     host::decode_text(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into())
 }
@@ -63,7 +63,7 @@ fn blocks<'a>(store_key: &StoreConfigKey, text: &'a str) -> Result<Vec<Block<'a>
     let mut blocks = Vec::new();
     let mut rest = text;
     while let Some((_, block_start)) = rest.split_once(BEGIN) {
-        // What stands there otherwise may be a part of the key, which nobody must see.
+        // Anything other than a label could be key material, which must not appear in an error.
         let is_label = |text: &str| {
             text.len() <= 40
                 && text
@@ -86,7 +86,7 @@ fn blocks<'a>(store_key: &StoreConfigKey, text: &'a str) -> Result<Vec<Block<'a>
 
 fn certificate(store_key: &StoreConfigKey, block: &Block<'_>) -> Result<CertificateDer<'static>, TlsError> {
     let der = decode_block(store_key, block)?;
-    // A "trusted certificate" of openssl has more behind the certificate.
+    // An OpenSSL "trusted certificate" has extra data after the certificate.
     let length = match x509_parser::parse_x509_certificate(&der) {
         Ok((rest, _)) => der.len() - rest.len(),
         Err(_) => return Err(store_key.error("cannot parse a certificate in the store")),
@@ -135,7 +135,7 @@ fn decrypt_key(
     Ok(PrivatePkcs8KeyDer::from(plain.as_bytes().to_vec()).into())
 }
 
-/// The library reads whole lines, and fewer kinds of blocks, so it gets the text of the block as it likes it.
+/// The PEM library needs proper lines and knows fewer labels, so the block is normalized first.
 fn decode_block(store_key: &StoreConfigKey, block: &Block<'_>) -> Result<Vec<u8>, TlsError> {
     let mut text = String::with_capacity(block.text.len() + 64);
     text.push_str("-----BEGIN PRIVATE KEY-----\n");

@@ -23,8 +23,8 @@ pub(super) fn read(
     })
 }
 
-/// Java trusts only certificates that `keytool` marked. A store of certificates alone that has no mark at all is openssl's, and
-/// then nothing but trust can be meant.
+/// Java trusts only certificates that `keytool` marked as trusted. A store with no keys and no marks comes from OpenSSL
+/// and can only be a trust store, so all its certificates are trusted.
 fn load_trusted(certificates: &[CertificateBag], is_without_keys: bool) -> Vec<CertificateDer<'static>> {
     let is_marked = certificates.iter().any(|bag| bag.trusted);
     let taken = certificates
@@ -33,7 +33,7 @@ fn load_trusted(certificates: &[CertificateBag], is_without_keys: bool) -> Vec<C
     taken.map(der).collect()
 }
 
-/// A key with its certificate first, and with all others of the store, from which the chain is made.
+/// Builds a key entry with its own certificate first, followed by all others as chain candidates.
 fn entry(key: PrivateKeyBag, certificates: &[CertificateBag]) -> KeyEntry {
     let id = key.local_key_id.as_ref().map(AsRef::as_ref);
     let is_matching = |bag: &&CertificateBag| id.is_some() && bag.local_key_id.as_deref() == id;

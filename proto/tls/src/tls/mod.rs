@@ -1,4 +1,4 @@
-//! What others hold of `ssl.*`: it stays the same while the files behind it change.
+//! A stable handle to a TLS configuration whose files can be reloaded.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -21,26 +21,26 @@ use crate::principal_mapping::PrincipalMapper;
 use crate::reload::{ReloadEvent, StoreReloader};
 use crate::suites;
 
-/// How often files are looked at.
+/// The interval between checks for replaced files.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Both ends of connections that are protected in one way.
+/// The client and server TLS configurations for one group of `ssl.*` keys.
 #[derive(Debug)]
 #[doc(alias = "SslFactory")]
 pub struct Tls {
     settings: TlsSettings,
     principal_mapper: PrincipalMapper,
     configs: ArcSwap<TlsConfigs>,
-    /// As `watch` has it, whose lock is held for as long as files are being read.
+    /// A copy of the reloader's error, because the reloader is locked while it reads files.
     reload_error: ArcSwapOption<String>,
     reloader: Mutex<StoreReloader>,
 }
 
 impl Tls {
-    /// Reads everything that the settings name.
+    /// Loads the stores that the settings name.
     ///
     /// # Errors
-    /// What is wrong, with the key to mend.
+    /// An error that names the key to fix.
     pub fn open(settings: &TlsSettings) -> Result<Arc<Tls>, TlsError> {
         Tls::open_at(settings, now_seconds())
     }
@@ -59,14 +59,14 @@ impl Tls {
         }))
     }
 
-    /// For connections that come in; `None` without a key of one's own. Each connection asks anew, and so gets the
-    /// certificates that are in use by then.
+    /// Returns the configuration for inbound connections, or `None` without a key store. Call it for each connection to
+    /// get the current certificates.
     pub fn server(&self) -> Option<Arc<ServerConfig>> {
         self.configs.load().server.clone()
     }
 
-    /// As [`Self::server`] where a good certificate is not enough: `judge` sees it during the handshake, and whoever does not pass
-    /// hears so (`access_denied`). `None` also where no certificate is asked for.
+    /// Like [`Self::server`], but `check` must also accept the client's certificate during the handshake. A rejected
+    /// client gets an `access_denied` alert. Also returns `None` if client certificates are not requested.
     pub fn server_with_check(
         &self,
         check: impl Fn(&CertificateDer<'_>) -> bool + Send + Sync + 'static,
@@ -77,15 +77,15 @@ impl Tls {
             .map(Arc::new)
     }
 
-    /// For connections that go out; asked for each as well.
+    /// Returns the configuration for outbound connections. Call it for each connection.
     pub fn client(&self) -> Arc<ClientConfig> {
         self.configs.load().client.clone()
     }
 
-    /// Whom the other end stands for, by the certificates that it showed.
+    /// Returns the peer's identity from the certificates that it presented.
     ///
     /// # Errors
-    /// When no rule of `ssl.principal.mapping.rules` fits, or when the certificate names a node in a way that is not understood.
+    /// No rule of `ssl.principal.mapping.rules` matches, or the certificate has a malformed node name.
     pub fn peer(&self, presented: Option<&[CertificateDer<'_>]>) -> Result<Peer, TlsError> {
         match presented.and_then(<[_]>::first) {
             Some(first) => Peer::from_certificate(first, &self.principal_mapper, &rules_key(&self.settings)),
@@ -93,29 +93,29 @@ impl Tls {
         }
     }
 
-    /// Whom this end stands for.
+    /// Returns the principal of the local certificate.
     pub fn local_principal(&self) -> Option<Principal> {
         self.configs.load().principal.clone()
     }
 
-    /// The certificates in use: the own one with its chain, then those of the trust store.
+    /// Returns the certificates in use: the local chain, then those of the trust store.
     pub fn certificates(&self) -> Vec<CertificateInfo> {
         self.configs.load().certificates.clone()
     }
 
-    /// What is wrong with a file that was replaced, while the one before it is still in use.
+    /// Returns the error in a replaced file, while the previous store is still in use.
     pub fn reload_error(&self) -> Option<String> {
         self.reload_error.load().as_deref().cloned()
     }
 
-    /// Takes replaced files for as long as it is polled; ends only where there is nothing to look after.
+    /// Reloads replaced files for as long as the future is polled. It returns only if `all` is empty.
     pub async fn reload_loop(all: Vec<Arc<Tls>>) {
         let mut interval = tokio::time::interval(RELOAD_INTERVAL);
         interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         while !all.is_empty() {
             interval.tick().await;
             let all = all.clone();
-            // A file may lie on a disk that does not answer, and a key may take a while to be opened.
+            // Use a blocking thread: a disk may hang, and decrypting a key can be slow.
             let result = tokio::task::spawn_blocking(move || log_events(reload_all(&all, now_seconds())));
             if result.await.is_err() {
                 warn!("the check for replaced certificates was aborted");
@@ -123,7 +123,7 @@ impl Tls {
         }
     }
 
-    /// Looks once whether files were replaced, and takes what is good. Connections that are open stay as they are.
+    /// Checks once for replaced files, and loads the valid ones. Open connections are not affected.
     pub fn refresh(&self) {
         log_events(self.refresh_at(now_seconds()));
     }
@@ -145,7 +145,7 @@ impl Tls {
     }
 }
 
-/// What is new to any of them. Several may read the same file by keys that differ in their prefix alone: that is told once.
+/// Refreshes all configurations. An event about a file that several listeners share is reported once.
 fn reload_all(all: &[Arc<Tls>], now: i64) -> Vec<ReloadEvent> {
     let mut reported = HashSet::new();
     let mut events = Vec::new();
@@ -165,7 +165,7 @@ fn log_events(events: Vec<ReloadEvent>) {
     }
 }
 
-/// What works, though not as somebody may think.
+/// Warns about settings that work, but probably not as intended.
 fn warn_about_settings(settings: &TlsSettings, configs: &TlsConfigs) {
     let prefix = &settings.prefix;
     let unsupported = suites::unsupported_suites(settings);

@@ -1,4 +1,4 @@
-//! What is told about files that change and certificates that end, as time goes by.
+//! Tests for the log events about replaced files and expiring certificates.
 
 use std::path::{Path, PathBuf};
 
@@ -10,7 +10,7 @@ use super::*;
 
 const DAY: i64 = 24 * 60 * 60;
 
-/// A certificate of itself, good in the years from 2030 to 2040 at most.
+/// Returns a self-signed certificate with this validity period, and its key.
 fn self_signed_pem(from: (i32, u8, u8), until: (i32, u8, u8)) -> String {
     let mut params = CertificateParams::new(["a.example".to_owned()]).unwrap();
     params.distinguished_name = rcgen::DistinguishedName::new();
@@ -61,7 +61,7 @@ fn persistent_reload_error_is_logged_once_and_a_renewal_immediately() {
     let store_key = format!("listener.name.outside.ssl.keystore.location={}", path.display());
     assert_eq!(tls.refresh_at(now), []);
 
-    // It is being written, and whole at the next look.
+    // The file is partly written, and is complete at the next poll.
     std::fs::write(&path, &first[..100]).unwrap();
     assert_eq!(tls.refresh_at(now), []);
     assert!(tls.reload_error().is_some());
@@ -125,7 +125,7 @@ fn events_of_a_shared_file_are_logged_once() {
     std::fs::write(&path, self_signed_pem((2030, 1, 1), (2031, 1, 20))).unwrap();
     let reported = reload_all(&all, now);
 
-    // That there is a new one, and that it ends soon.
+    // One event for the new certificate, and one for its approaching expiry.
     assert!(
         matches!(&reported[..], [ReloadEvent::Info(_), ReloadEvent::Warning(_)]),
         "{reported:?}"

@@ -1,7 +1,7 @@
-//! Certificates that the library takes for nobody's own, though Java does: those of version 1, as `openssl x509 -req` makes them
-//! where no extensions are asked for, and those with CA:TRUE. Signatures are the library's to check here as well.
+//! Verification of leaf certificates that Java accepts but rustls does not: version 1 certificates, which `openssl x509
+//! -req` creates without extensions, and certificates with CA:TRUE. The library still verifies the signatures.
 //!
-//! What must never be in it: a way around a check. What is not understood here is refused.
+//! Must not: bypass any check. Anything that is not understood is rejected.
 
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::{verify_tls12_signature, verify_tls13_signature_with_raw_key};
@@ -15,13 +15,13 @@ use x509_parser::x509::{SubjectPublicKeyInfo, X509Version};
 
 use super::roots::{TrustRoots, is_ca};
 
-/// How many authorities may stand between a certificate and one that is trusted: as many as the library allows.
+/// The maximum number of intermediate CAs in a chain, the same as in the library.
 const INTERMEDIATES_MAX: usize = 6;
 
 type Algorithm = &'static dyn SignatureVerificationAlgorithm;
 
 impl TrustRoots {
-    /// Whether a certificate is taken; `false` leaves the answer to the library.
+    /// Returns true if the certificate is accepted here, and false if the library must verify it.
     pub fn verify_java_compatible(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -31,7 +31,8 @@ impl TrustRoots {
     ) -> Result<bool, Error> {
         let parsed = parse_certificate(end_entity)?;
         if self.certificates.contains(end_entity) {
-            // Java asks no more of one that is in the store itself; here it must also be valid now.
+            // Java accepts any certificate that is itself in the trust store. Here it must also be within its validity
+            // period.
             return check_validity(&parsed, now).map(|()| true);
         }
         if parsed.version() == X509Version::V3 && !parsed.is_ca() {
@@ -80,16 +81,17 @@ impl TrustRoots {
         Err(CertificateError::UnknownIssuer.into())
     }
 
-    /// How a certificate says that it was signed; nothing where that is not taken, as with SHA-1.
+    /// Returns the algorithms that match the certificate's signature. Empty if it is unsupported, such as SHA-1.
     fn signature_algorithms(&self, parsed: &X509Certificate<'_>) -> Vec<Algorithm> {
         let id = parsed.signature_algorithm.algorithm.as_bytes();
-        // In front are the type of what follows, and its length.
+        // Skip the DER tag and length.
         let has_id = |known: &[u8]| known.get(2..).is_some_and(|known| known.starts_with(id));
         let all = self.algorithms.all.iter().copied();
         all.filter(|algorithm| has_id(&algorithm.signature_alg_id()))
             .collect()
     }
 
+    /// Verifies a TLS 1.2 handshake signature, also for certificates before version 3.
     pub fn verify_tls12_signature(
         &self,
         message: &[u8],
@@ -113,6 +115,7 @@ impl TrustRoots {
         }
     }
 
+    /// Verifies a TLS 1.3 handshake signature, also for certificates before version 3.
     pub fn verify_tls13_signature(
         &self,
         message: &[u8],
@@ -125,7 +128,7 @@ impl TrustRoots {
     }
 }
 
-/// Only version 3 has extensions, each once, and nothing may follow a certificate.
+/// Parses strictly: only version 3 has extensions, each at most once, and trailing bytes are rejected.
 fn parse_certificate<'a>(der: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, Error> {
     let is_well_formed = |parsed: &X509Certificate<'_>| match parsed.version() {
         X509Version::V3 => parsed.extensions_map().is_ok(),
@@ -140,14 +143,14 @@ fn parse_certificate<'a>(der: &'a CertificateDer<'_>) -> Result<X509Certificate<
 fn has_issued(issuer: &X509Certificate<'_>, parsed: &X509Certificate<'_>, algorithms: &[Algorithm]) -> bool {
     let signature = &parsed.signature_value;
     issuer.subject().as_raw() == parsed.issuer().as_raw()
-        // Which names an authority may give away is not weighed here, so one that is limited gives away none.
+        // Name constraints are not evaluated here, so a CA that has any is not accepted as an issuer.
         && matches!(issuer.name_constraints(), Ok(None))
         && parsed.signature_algorithm == parsed.tbs_certificate.signature
         && signature.unused_bits == 0
         && verify_signature(issuer.public_key(), algorithms, parsed.tbs_certificate.as_ref(), &signature.data)
 }
 
-/// Whether the owner of a key signed the message in one of these ways.
+/// Returns true if the signature verifies with one of these algorithms.
 fn verify_signature(
     key: &SubjectPublicKeyInfo<'_>,
     algorithms: &[Algorithm],
@@ -162,7 +165,7 @@ fn verify_signature(
     algorithms.any(|algorithm| key.verify_signature(*algorithm, message, signature).is_ok())
 }
 
-/// Whether a certificate that was shown is an authority's that allows as many others `below` it.
+/// Returns true if a presented certificate is a CA that allows `depth` intermediate CAs below it.
 fn is_valid_intermediate(parsed: &X509Certificate<'_>, depth: usize) -> bool {
     let allows_depth = |length: u32| usize::try_from(length).is_ok_and(|length| depth <= length);
     let has_ca_constraint = matches!(parsed.basic_constraints(), Ok(Some(limits))
@@ -170,7 +173,7 @@ fn is_valid_intermediate(parsed: &X509Certificate<'_>, depth: usize) -> bool {
     has_ca_constraint && has_key_usage(parsed, KeyUsage::key_cert_sign)
 }
 
-/// Whether a key may be used so; where nothing is said, it may.
+/// Returns true if the key usage extension has the bit, or is absent.
 fn has_key_usage(parsed: &X509Certificate<'_>, has_bit: fn(&KeyUsage) -> bool) -> bool {
     let usage = parsed.key_usage();
     usage.is_ok_and(|usage| usage.is_none_or(|usage| has_bit(usage.value)))

@@ -1,4 +1,4 @@
-//! Whether a client's certificate is taken.
+//! Verification of client certificates.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,20 +14,21 @@ use rustls::{
 
 use super::TrustRoots;
 
-/// Says who may come in, where a good certificate is not enough.
+/// An additional check on a valid client certificate.
 type CertificateCheck = dyn Fn(&CertificateDer<'_>) -> bool + Send + Sync;
 
-/// Checks what clients show.
+/// The verifier of client certificates.
 #[derive(Clone)]
 pub(crate) struct ClientVerifier {
     trust: Arc<TrustRoots>,
-    /// Checks chains; there is none without authorities.
+    /// `None` if the trust store has no CA.
     chain_verifier: Option<Arc<dyn ClientCertVerifier>>,
     is_required: bool,
     check: Option<Arc<CertificateCheck>>,
 }
 
 impl ClientVerifier {
+    /// Creates a verifier. `is_required` makes a client certificate mandatory.
     pub fn new(trust: Arc<TrustRoots>, provider: Arc<CryptoProvider>, is_required: bool) -> ClientVerifier {
         let chain_verifier = WebPkiClientVerifier::builder_with_provider(trust.roots.clone(), provider);
         ClientVerifier {
@@ -38,7 +39,7 @@ impl ClientVerifier {
         }
     }
 
-    /// The same, where `judge` must also agree.
+    /// Returns a verifier in which `check` must also accept the certificate.
     pub fn with_check(
         &self,
         check: impl Fn(&CertificateDer<'_>) -> bool + Send + Sync + 'static,
@@ -83,7 +84,7 @@ impl ClientCertVerifier for ClientVerifier {
             chain_verifier.verify_client_cert(end_entity, intermediates, now)?;
         }
         match &self.check {
-            // The other end hears `access_denied`.
+            // The peer receives an `access_denied` alert.
             Some(check) if !check(end_entity) => Err(CertificateError::ApplicationVerificationFailure.into()),
             _ => Ok(ClientCertVerified::assertion()),
         }

@@ -1,4 +1,4 @@
-//! Whether a certificate is that of the host that was dialled.
+//! Host name verification.
 
 use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, DnsName, ServerName};
@@ -8,13 +8,13 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::x509::X509Version;
 
-/// Looks for the host among the alternative names. Where those have no name of a host at all, Java takes the common name, but
-/// never for an address.
+/// Matches the host against the subject alternative names. As in Java, the common name is used if there is no DNS name
+/// among them, but never for an IP address.
 pub(super) fn check_hostname(der: &CertificateDer<'_>, server_name: &ServerName<'_>) -> Result<(), Error> {
     let (_, parsed) = x509_parser::parse_x509_certificate(der).map_err(|_| CertificateError::BadEncoding)?;
     let checked = match parsed.version() {
         X509Version::V3 => verify_server_name(&ParsedCertificate::try_from(der)?, server_name),
-        // Before that there were no alternative names.
+        // Certificates before version 3 have no alternative names.
         _ => Err(Error::from(CertificateError::NotValidForNameContext {
             expected: server_name.to_owned(),
             presented: Vec::new(),
@@ -30,7 +30,7 @@ fn has_dns_name(parsed: &X509Certificate<'_>) -> bool {
     match parsed.subject_alternative_name() {
         Ok(Some(names)) => {
             let mut names = names.value.general_names.iter();
-            // One that cannot be read is none that the common name may stand in for.
+            // An unparsable name also rules out the fallback to the common name.
             names.any(|name| matches!(name, GeneralName::DNSName(_) | GeneralName::Invalid(..)))
         }
         Ok(None) => false,
@@ -49,7 +49,7 @@ fn has_common_name(parsed: &X509Certificate<'_>, server_name: &DnsName<'_>) -> b
     };
     let server_name = server_name.as_ref();
     let (common, server_name) = match (common.strip_prefix("*."), server_name.split_once('.')) {
-        // A star stands for one label, and not for all of a domain.
+        // A wildcard matches one label, and not directly below a top-level domain.
         (Some(domain), Some((_, rest))) if domain.contains('.') => (domain, rest),
         _ => (common, server_name),
     };

@@ -1,7 +1,7 @@
-//! Whom this end trusts, as Java does it, so that stores that work with Kafka work here. Signatures and chains are the
-//! library's to check.
+//! Certificate verification that follows Java, so that stores that work with Kafka work here. The library verifies
+//! signatures and chains.
 //!
-//! What must never be in it: who somebody is, or what he may do.
+//! Must not: derive principals, or make authorization decisions.
 
 mod chain;
 mod client;

@@ -1,4 +1,4 @@
-//! The certificates of a trust store: who may issue others, and who is trusted by himself.
+//! The certificates of a trust store: CAs, and certificates that are trusted directly.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -9,18 +9,19 @@ use rustls::pki_types::CertificateDer;
 use rustls::{DistinguishedName, RootCertStore};
 use x509_parser::x509::X509Version;
 
-/// Who is trusted.
+/// The trust anchors.
 pub(crate) struct TrustRoots {
     pub roots: Arc<RootCertStore>,
-    /// What clients are told: whose certificates are taken.
+    /// The accepted issuer names that are sent to clients.
     pub subjects: Vec<DistinguishedName>,
     pub algorithms: WebPkiSupportedAlgorithms,
-    /// Each certificate of the store is good for the one whose it is.
+    /// All certificates of the store. Each is trusted directly for its own subject.
     pub certificates: HashSet<CertificateDer<'static>>,
 }
 
 impl TrustRoots {
-    /// Takes the certificates of a trust store. One that the library cannot read is no authority, and the others still are.
+    /// Builds the anchors from a trust store. A certificate that the library cannot parse is not used as a CA, but the
+    /// others still are.
     pub fn new(certificates: &[CertificateDer<'static>], provider: &CryptoProvider) -> TrustRoots {
         let mut all = RootCertStore::empty();
         all.add_parsable_certificates(certificates.iter().cloned());
@@ -42,8 +43,8 @@ impl fmt::Debug for TrustRoots {
     }
 }
 
-/// The end certificate of somebody must not make him an authority only because it is trusted. Before version 3 nothing tells
-/// the two apart but that an authority issues its own.
+/// Returns true for a CA certificate. A trusted leaf certificate must not act as a CA. Before version 3, the only sign
+/// of a CA is that it is self-issued.
 pub(super) fn is_ca(certificate: &CertificateDer<'_>) -> bool {
     let parsed = x509_parser::parse_x509_certificate(certificate);
     parsed.is_ok_and(|(_, parsed)| match parsed.version() {

@@ -1,4 +1,4 @@
-//! Whether a server's certificate is taken.
+//! Verification of server certificates.
 
 use std::sync::Arc;
 
@@ -10,11 +10,11 @@ use rustls::{DigitallySignedStruct, Error, ExtendedKeyPurpose, SignatureScheme};
 
 use super::{TrustRoots, hostname};
 
-/// Checks what servers show.
+/// The verifier of server certificates.
 #[derive(Debug)]
 pub(crate) struct ServerVerifier {
     pub trust: Arc<TrustRoots>,
-    /// Whether the name that was dialled must be in the certificate.
+    /// If true, the certificate must match the requested host name.
     pub verify_hostname: bool,
 }
 

@@ -1,4 +1,4 @@
-//! What an operator reads when two ends do not come together.
+//! Tests for the messages that an operator sees when a handshake fails.
 
 use std::io;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use tls::{Tls, describe_error};
 
 use crate::pki::{IssuedCertificate, TestCa, cert_params, handshake, inline, open_endpoint, settings};
 
-/// A client that takes up its sessions again where it can.
+/// Returns a client configuration with session resumption enabled.
 pub fn resuming_client(ca: &TestCa, presented: &IssuedCertificate) -> Arc<ClientConfig> {
     let chain = CertificateDer::pem_slice_iter(presented.certificate.as_bytes());
     let key = PrivateKeyDer::from_pem_slice(presented.key.as_bytes()).unwrap();
@@ -21,7 +21,7 @@ pub fn resuming_client(ca: &TestCa, presented: &IssuedCertificate) -> Arc<Client
     client_presenting(ca, chain.map(Result::unwrap).collect(), key)
 }
 
-/// A client that shows whatever it likes.
+/// Returns a client configuration that presents any chain, without validating it.
 pub fn client_presenting(
     ca: &TestCa,
     chain: Vec<CertificateDer<'static>>,
@@ -38,7 +38,7 @@ pub fn client_presenting(
     Arc::new(config)
 }
 
-/// What a server makes of such a client.
+/// Runs a handshake, and returns `connected` or the server's error.
 pub fn connect(client: &Arc<ClientConfig>, server: &Tls) -> String {
     let name = ServerName::try_from("localhost").unwrap();
     let mut client = ClientConnection::new(client.clone(), name).unwrap();
@@ -178,7 +178,7 @@ fn plaintext_peer_is_reported_as_plaintext() {
     let shop = TestCa::new("shop");
     let tls = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
     let plain = "the peer uses plaintext, not TLS; its security.protocol should be SSL";
-    // A request of Kafka's protocol, and one of a browser.
+    // A Kafka request and an HTTP request.
     for negotiated in [
         &b"\x00\x00\x00\x1a\x00\x12\x00\x04\x00\x00\x00\x01\x00\x04"[..],
         b"GET / HTTP/1.1\r\n\r\n",

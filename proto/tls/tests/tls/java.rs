@@ -1,5 +1,5 @@
-//! Certificates that Java takes, and therefore Kafka: of version 1, as the signing command of Kafka's older documentation makes
-//! them, and with CA:TRUE, as many a company's own tools do.
+//! Tests for certificates that Java, and therefore Kafka, accepts: version 1, as created by the signing command in
+//! Kafka's older documentation, and CA:TRUE, as many in-house tools create.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::pki::{
 const RSA: &str = "rsa:2048";
 const EC: &str = "ec -pkeyopt ec_paramgen_curve:P-256";
 
-/// What an authority signs for the owner of a new key where nothing is said of extensions.
+/// Issues a version 1 certificate, without extensions, for a new key.
 fn version_1(by: &IssuedCertificate, common_name: &str, key: &str) -> IssuedCertificate {
     signed_with("sha256", by, common_name, key)
 }
@@ -38,7 +38,7 @@ fn signed_with(digest: &str, by: &IssuedCertificate, common_name: &str, key: &st
     let args =
         format!("-{digest} -CA ca-cert -CAkey ca-key -in cert-file -out cert-signed -days 9 -set_serial 7");
     if dir.run("openssl req -help").contains("-x509v1") {
-        // Newer ones add extensions unless told otherwise.
+        // Newer OpenSSL versions add extensions by default.
         dir.write("none", "[req]\ndistinguished_name=none\n[none]\n");
         dir.run(&format!("openssl req -x509v1 -config none {args}"));
     } else {
@@ -54,7 +54,7 @@ fn signed_with(digest: &str, by: &IssuedCertificate, common_name: &str, key: &st
     }
 }
 
-/// An authority in its own right, who also speaks for himself.
+/// Returns the parameters of a CA certificate that is also used as a leaf.
 fn ca_params_for(names: &[&str]) -> CertificateParams {
     let mut params = cert_params("somebody", names);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -74,7 +74,7 @@ fn open_with_version(version: TlsVersion, identity: &IssuedCertificate, trusted:
 #[test]
 fn certificates_that_kafka_accepts_work_on_both_sides_in_each_tls_version() {
     let (dir, shop) = (WorkDir::new(), TestCa::new("shop"));
-    // Word by word as it was documented.
+    // The command from Kafka's documentation.
     dir.run("openssl req -new -x509 -nodes -keyout ca-key -out ca-cert -days 9 -subj /CN=ca");
     let parsed = |name: &str| std::fs::read_to_string(dir.path(name)).unwrap();
     let documented = IssuedCertificate {
@@ -91,13 +91,13 @@ fn certificates_that_kafka_accepts_work_on_both_sides_in_each_tls_version() {
             let handshake_result = handshake(&end, &end, "localhost");
             assert!(handshake_result.is_connected(), "{handshake_result:?}");
         }
-        // And trusted by itself alone.
+        // It also works as the only certificate in the trust store.
         let end = open_endpoint(&identity, &identity.certificate);
         assert!(handshake(&end, &end, "localhost").is_connected());
     }
 }
 
-/// Clients of before TLS 1.3 that know no other signatures of RSA keys.
+/// A signing key of a client from before TLS 1.3 that supports only PKCS #1 RSA signatures.
 #[derive(Debug)]
 struct OldSignatures(Arc<dyn SigningKey>);
 
@@ -162,7 +162,7 @@ fn common_name_is_the_host_when_there_is_no_san() {
     );
 }
 
-/// A server that trusts `shop` and one who shows what it is told to.
+/// Connects a client that presents this certificate to a server that trusts `shop`.
 fn connect_with(shop: &TestCa, presented: &IssuedCertificate) -> String {
     let server = shop.issue(&cert_params("server", &["localhost"]));
     connect(
@@ -180,7 +180,7 @@ fn untrusted_or_non_ca_issuers_are_rejected() {
     let weak = signed_with("sha1", &shop.identity(), "alice", EC);
     assert!(connect_with(&shop, &weak).contains("is signed with an unsupported algorithm, such as SHA-1"));
 
-    // An end's certificate is no authority's, of whatever version it is.
+    // A leaf certificate of any version is not a CA.
     for alice in [
         version_1(&shop.identity(), "alice", EC),
         shop.issue(&cert_params("alice", &[])),
@@ -188,7 +188,7 @@ fn untrusted_or_non_ca_issuers_are_rejected() {
         let mut forged = version_1(&alice, "admin", EC);
         forged.certificate += &alice.certificate;
         assert!(connect_with(&shop, &forged).contains(untrusted));
-        // Nor does it become one by being trusted itself.
+        // Being in the trust store does not make it one.
         let server = open_endpoint(
             &shop.issue(&cert_params("server", &["localhost"])),
             &alice.certificate,
@@ -238,7 +238,7 @@ fn intermediate_cas_are_held_to_their_constraints() {
     };
     assert!(below(names).contains(untrusted));
 
-    // One authority below another that allows none.
+    // A CA below another CA whose path length is 0.
     let mut params = ca_params("upper");
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     let upper = shop.intermediate_with(params);
@@ -293,7 +293,7 @@ fn any_change_to_the_signed_data_or_signature_is_rejected() {
             )
         };
         assert_eq!(presented(good.to_vec()), "connected");
-        // Between the two stands only in which way it was signed.
+        // The bytes between the two ranges only name the signature algorithm.
         let (signed, signature) = (0..good.len() - 90, good.len() - 60..good.len());
         for at in signed.chain(signature).step_by(11) {
             let mut bytes = good.to_vec();

@@ -1,4 +1,4 @@
-//! The crate as a node and its operator meet it: files made by the usual tools, and handshakes without a socket.
+//! Integration tests with files made by `openssl` and `keytool`, and with in-memory handshakes.
 
 mod handshake_errors;
 mod java;

@@ -1,4 +1,4 @@
-//! Authorities, certificates, settings, and two ends that meet in memory.
+//! Test helpers: CAs, certificates, settings and in-memory handshakes.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use rustls::{ClientConnection, ServerConnection};
 use tempfile::TempDir;
 use tls::{Peer, Tls, TlsError, describe_error};
 
-/// Somebody who issues certificates.
+/// A test CA.
 pub struct TestCa(CertifiedIssuer<'static, KeyPair>);
 
 /// A certificate with its key, as PEM.
@@ -59,7 +59,7 @@ impl TestCa {
         TestCa(CertifiedIssuer::signed_by(params, key, &self.0).unwrap())
     }
 
-    /// What it signs with.
+    /// Returns the CA's own certificate and key.
     pub fn identity(&self) -> IssuedCertificate {
         IssuedCertificate {
             certificate: self.pem(),
@@ -88,7 +88,7 @@ pub fn self_signed(params: &CertificateParams) -> IssuedCertificate {
     }
 }
 
-/// Settings as they are where nothing is said, but that clients must show who they are.
+/// Returns the default settings, except that client certificates are required.
 pub fn settings() -> TlsSettings {
     TlsSettings {
         prefix: String::new(),
@@ -117,7 +117,7 @@ pub fn file(path: &Path, store_type: StoreType, password: &str) -> Option<Store>
     })
 }
 
-/// One end with a key of its own and an authority that it trusts.
+/// Opens an endpoint with this identity and trust store.
 pub fn open_endpoint(identity: &IssuedCertificate, trusted: &str) -> Arc<Tls> {
     Tls::open(&TlsSettings {
         key_store: inline(identity.key_and_certificate()),
@@ -134,7 +134,7 @@ pub fn open_error(settings: &TlsSettings) -> String {
     line
 }
 
-/// What each end makes of the other: who it is, or why there is no connection.
+/// The result on each side of a handshake: the peer's identity, or the error.
 #[derive(Debug)]
 pub struct HandshakeResult {
     pub by_client: Result<Peer, String>,
@@ -147,7 +147,7 @@ impl HandshakeResult {
     }
 }
 
-/// Has two ends shake hands.
+/// Runs a handshake between two endpoints.
 pub fn handshake(client: &Tls, server: &Tls, server_name: &str) -> HandshakeResult {
     let name = ServerName::try_from(server_name.to_owned()).unwrap();
     let mut out = ClientConnection::new(client.client(), name).unwrap();
@@ -190,7 +190,7 @@ fn feed(
     }
 }
 
-/// A folder with files that the usual tools made.
+/// A temporary directory for files made by `openssl` and `keytool`.
 pub struct WorkDir(TempDir);
 
 impl WorkDir {
@@ -207,7 +207,7 @@ impl WorkDir {
         self.path(name)
     }
 
-    /// Runs `openssl` or `keytool` in the folder; the words are separated by blanks. Returns what it said.
+    /// Runs an `openssl` or `keytool` command line, split at whitespace, in the directory. Returns its output.
     pub fn run(&self, command: &str) -> String {
         let mut words = command.split_whitespace();
         let mut tool = Command::new(words.next().unwrap());

@@ -1,4 +1,4 @@
-//! Files that are replaced while a node runs.
+//! Tests for reloading files that are replaced while a node runs.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -48,7 +48,7 @@ fn new_key_and_new_cas_are_reloaded_independently() {
 
     dir.write("own.pem", server(&new).key_and_certificate());
     node.refresh();
-    // It shows the new certificate, and still trusts the old clients alone.
+    // The node presents the new certificate, but still trusts only the old CA.
     let handshake_result = is_accepted(&new_client);
     assert!(
         handshake_result
@@ -70,7 +70,7 @@ fn new_key_and_new_cas_are_reloaded_independently() {
     assert_eq!(node.reload_error(), None);
 }
 
-/// As Kubernetes replaces a secret: `own.pem` leads to `..data/own.pem`, and `..data` is swapped for another link.
+/// Kubernetes updates a Secret this way: `own.pem` links to `..data/own.pem`, and the `..data` link is swapped.
 #[test]
 fn swapped_symlink_triggers_a_reload() {
     let (dir, shop) = (WorkDir::new(), TestCa::new("shop"));
@@ -117,7 +117,7 @@ fn invalid_file_keeps_the_previous_store_until_it_is_fixed() {
             .to_owned()
     };
 
-    // Half written, without its key, and with another's.
+    // A partly written file, a missing key, and a mismatched key.
     assert_eq!(
         error_for(&new.key_and_certificate()[..400]),
         "the PEM block CERTIFICATE has no END line"
@@ -215,7 +215,7 @@ fn certificates_in_use_are_listed_with_key_and_expiry() {
     assert_eq!(listed[0].not_after, 32_538_067_200_000);
 }
 
-/// Whoever is no longer trusted must not come back by a session of before, in either version of the protocol.
+/// A client that is no longer trusted must not get back in by resuming a session, in either TLS version.
 #[test]
 fn session_resumption_does_not_bypass_a_changed_trust_store() {
     use metadata::config::TlsVersion;

@@ -1,4 +1,4 @@
-//! Every way in which people write down keys and certificates, and what they read when something is wrong with one.
+//! Tests for every key and certificate format, and for the errors about invalid stores.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ fn stores(key: Option<metadata::config::Store>, trust: Option<metadata::config::
     }
 }
 
-/// Whether an end with these settings can speak with itself.
+/// Returns true if an endpoint with these settings can connect to itself.
 fn self_connects(settings: &TlsSettings) -> bool {
     let end: Arc<Tls> = Tls::open(settings).unwrap();
     let handshake_result = handshake(&end, &end, "localhost");
@@ -53,7 +53,7 @@ fn pem_is_read_despite_reordering_and_whitespace_changes() {
         )));
         let dir = WorkDir::new();
         let path = dir.write("own.pem", text);
-        // As `>` of PowerShell saves it.
+        // PowerShell's `>` saves files as UTF-16.
         let wide: Vec<u8> = format!("\u{feff}{}", root.pem())
             .encode_utf16()
             .flat_map(u16::to_le_bytes)
@@ -66,7 +66,7 @@ fn pem_is_read_despite_reordering_and_whitespace_changes() {
     }
 }
 
-/// Makes `ca.pem`, and for each algorithm `NAME.key` and `NAME.pem`, as an operator does with openssl.
+/// Creates `ca.pem`, and `NAME.key` and `NAME.pem` for each algorithm, with openssl.
 fn openssl_work_dir() -> WorkDir {
     let dir = WorkDir::new();
     dir.write("san", "subjectAltName=DNS:localhost\n");
@@ -109,7 +109,7 @@ fn openssl_pkcs12_is_read_in_current_and_legacy_format() {
         dir.run(&format!(
             "openssl pkcs12 -export {how} -inkey {name}.key -in {name}.pem -certfile ca.pem -passout pass:{PASSWORD} -out own.p12"
         ));
-        // It lacks the mark by which Java knows whom to trust; a store of certificates alone can mean nothing else.
+        // This store lacks Java's trust marks, but a store with only certificates must be a trust store.
         dir.run(&format!(
             "openssl pkcs12 -export {how} -nokeys -in ca.pem -passout pass:{PASSWORD} -out trust.p12"
         ));
@@ -153,7 +153,7 @@ fn keytool_stores_are_read_regardless_of_the_configured_type() {
         settings.key_password = (made == "JKS").then(|| Secret::new("key-secret"));
         assert!(self_connects(&settings), "{made}");
 
-        // A key store may also be what is trusted, and a trust store of Java's own type needs no password.
+        // A key store can serve as a trust store, and a JKS trust store needs no password.
         settings.trust_store = file(&dir.path(&identity), output, PASSWORD);
         assert!(self_connects(&settings), "{made}");
         if made == "JKS" {
@@ -250,7 +250,7 @@ fn expired_certificate_is_rejected_at_startup() {
     );
 }
 
-/// Files are read while others write them, so each beginning of one comes by, and now and then a bad disk's work.
+/// A file may be read while it is being written, so any prefix can occur. A failing disk can also corrupt it.
 #[test]
 fn damaged_store_is_an_error_and_never_a_panic() {
     let dir = WorkDir::new();
@@ -265,7 +265,7 @@ fn damaged_store_is_an_error_and_never_a_panic() {
             for password in [PASSWORD, ""] {
                 let store = || file(&path, StoreType::Jks, password);
                 Tls::open(&stores(store(), None)).unwrap_err();
-                // Without a password the sum of a trust store is not checked, so it may also pass.
+                // Without a password, a trust store's integrity is not checked, so this may succeed.
                 let _: Result<_, _> = Tls::open(&stores(None, store()));
             }
         };
@@ -313,7 +313,7 @@ fn no_secret_is_ever_shown() {
         "{presented}"
     );
 
-    // With one thing wrong each.
+    // Each case has one error.
     settings.key_password = Some(Secret::new("key-secret-"));
     assert!(is_clean(&open_error(&settings)));
     let path: &Path = &dir.path("own.p12");

@@ -1,4 +1,4 @@
-//! Whom each end trusts, as Java would.
+//! Tests that certificate verification matches Java's.
 
 use metadata::config::{ClientAuth, NodeId, Role, TlsSettings};
 use metadata::principal::Principal;
@@ -68,7 +68,7 @@ fn certificate_with_an_invalid_node_name_or_two_is_rejected() {
     assert!(two.unwrap_err().contains("more than one node"));
 }
 
-/// `openssl req -x509` makes it an authority, and Java takes it nevertheless.
+/// `openssl req -x509` creates a CA certificate, and Java still accepts it as a leaf.
 #[test]
 fn a_certificate_in_the_trust_store_is_trusted_itself() {
     for wanted in [cert_params("me", &["localhost"]), {
@@ -82,7 +82,7 @@ fn a_certificate_in_the_trust_store_is_trusted_itself() {
     }
 }
 
-/// Otherwise each client that is trusted by name could write a certificate for any other name.
+/// Otherwise any directly trusted client could issue a certificate for another name.
 #[test]
 fn trusted_leaf_certificate_cannot_issue_certificates() {
     let key = rcgen::KeyPair::generate().unwrap();
@@ -125,7 +125,7 @@ fn chain_may_end_at_a_trusted_intermediate_ca() {
         .is_connected()
     );
 
-    // And to the root with the authority in the middle shown.
+    // The chain also verifies up to the root if the intermediate CA is presented.
     server.certificate += &middle.pem();
     assert!(
         handshake(
@@ -167,7 +167,7 @@ fn host_name_must_match_unless_verification_is_disabled() {
 
     assert!(is_accepted("A.example") && is_accepted("x.b.example") && is_accepted("10.0.0.1"));
     assert!(!is_accepted("b.example") && !is_accepted("x.y.b.example") && !is_accepted("10.0.0.2"));
-    // The common name counts only where no name of a host is given.
+    // The common name is used only if there is no DNS alternative name.
     assert!(!is_accepted("broker-1"));
 
     assert!(handshake(&client(&shop.pem(), false), &server, "elsewhere.example").is_connected());
@@ -196,7 +196,7 @@ fn common_name_replaces_a_missing_san_but_never_for_an_ip_address() {
 fn expired_future_or_wrong_purpose_certificate_is_rejected() {
     let shop = TestCa::new("shop");
     let server = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
-    // An end refuses to start with such a certificate of its own, so the handshake is played by hand.
+    // `Tls::open` rejects such a local certificate, so the test builds the client directly.
     let invalid = |params: &CertificateParams| {
         let presented = shop.issue(params);
         connect(&resuming_client(&shop, &presented), &server)

@@ -1,4 +1,4 @@
-//! Builds batches from records: for clients of our own, for rebuilt batches, for tests.
+//! Builds record batches, for Millrace's own clients, for rewritten batches and for tests.
 
 use bytes::Bytes;
 
@@ -6,18 +6,16 @@ use super::header::{self, Attributes, BatchHeader, HEADER_SIZE, TimestampType};
 use crate::codec::{self, Codec};
 use crate::varint;
 
-/// What an idempotent producer writes into its batches.
+/// The batch header fields of an idempotent producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProducerState {
-    /// The producer's id.
     pub id: i64,
-    /// Its epoch.
     pub epoch: i16,
     /// The sequence of the batch's first record.
     pub base_sequence: i32,
 }
 
-/// Collects records, then gives the batch.
+/// A builder that collects records into a batch.
 ///
 /// ```
 /// use wire::batch::{Batch, BatchBuilder};
@@ -48,7 +46,7 @@ pub struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    /// A batch as a client sends it: base offset 0, no leader epoch, no producer.
+    /// Starts a batch as a client sends it: base offset 0, no leader epoch and no producer.
     pub fn new(codec: Codec) -> BatchBuilder {
         BatchBuilder {
             codec,
@@ -69,21 +67,21 @@ impl BatchBuilder {
         }
     }
 
-    /// Sets the codec's level; its default otherwise.
+    /// Sets the compression level. Without it, the codec's default applies.
     #[must_use]
     pub fn level(mut self, level: i32) -> BatchBuilder {
         self.level = Some(level);
         self
     }
 
-    /// Sets the offset of delta 0.
+    /// Sets the base offset.
     #[must_use]
     pub fn base_offset(mut self, offset: i64) -> BatchBuilder {
         self.base_offset = offset;
         self
     }
 
-    /// Sets the epoch of the leader.
+    /// Sets the partition leader epoch.
     #[must_use]
     pub fn leader_epoch(mut self, epoch: i32) -> BatchBuilder {
         self.leader_epoch = epoch;
@@ -97,21 +95,21 @@ impl BatchBuilder {
         self
     }
 
-    /// Makes the batch a part of a transaction.
+    /// Marks the batch as transactional.
     #[must_use]
     pub fn transactional(mut self) -> BatchBuilder {
         self.attributes = self.attributes.transactional();
         self
     }
 
-    /// Makes the records markers.
+    /// Marks the batch as a control batch.
     #[must_use]
     pub fn control(mut self) -> BatchBuilder {
         self.attributes = self.attributes.control();
         self
     }
 
-    /// Appends a record behind the last one. `timestamp` is in ms since 1970; a header without a value has a null value.
+    /// Appends a record at the next offset. `timestamp` is in ms since 1970. A header value of `None` is null.
     pub fn append(
         &mut self,
         timestamp: i64,
@@ -122,7 +120,7 @@ impl BatchBuilder {
         self.append_at(self.next_offset_delta, timestamp, key, value, headers);
     }
 
-    /// Appends a record at an offset delta of its own, as when a batch is rebuilt.
+    /// Appends a record at a given offset delta, as when a batch is rebuilt.
     pub fn append_at(
         &mut self,
         offset_delta: i32,
@@ -149,22 +147,22 @@ impl BatchBuilder {
         self.count += 1;
     }
 
-    /// How many bytes the records take so far, before compression.
+    /// Returns the uncompressed size of the records so far.
     pub fn body_size(&self) -> usize {
         self.body.len()
     }
 
-    /// How many records there are so far.
+    /// Returns the number of records so far.
     pub fn count(&self) -> usize {
         usize::try_from(self.count).unwrap_or(0)
     }
 
-    /// The batch.
+    /// Returns the encoded batch.
     pub fn build(self) -> Bytes {
         self.finish(None)
     }
 
-    /// The batch with the broker's time for all its records (R-33).
+    /// Returns the encoded batch, with `now` as the log append time of all its records (R-33).
     pub fn build_log_append_time(mut self, now: i64) -> Bytes {
         self.attributes = self.attributes.with_timestamp_type(TimestampType::LogAppendTime);
         self.finish(Some(now))

@@ -1,32 +1,34 @@
-//! A batch with fewer records than it had, as compaction leaves it (L-38, L-40, L-41).
+//! Rewrites a batch with a subset of its records, for compaction (L-38, L-40, L-41).
 //!
-//! Offsets, sequences and the producer stay what they were. Must not: decide which records stay.
+//! Offsets, sequences and the producer are preserved.
+//!
+//! Must not: decide which records to retain.
 
 use super::header::{Attributes, BatchHeader, HEADER_SIZE, TimestampType};
 use super::record::Record;
 use crate::codec::{Codec, Compressor};
 use crate::varint;
 
-/// A batch in two parts, which are written one behind the other.
+/// A rewritten batch, as a header and the record bytes that follow it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FilteredBatch {
-    /// With length and checksum.
+    /// Includes the updated length and checksum.
     pub header: BatchHeader,
-    /// As they are stored.
+    /// The records in their stored form.
     pub records: Vec<u8>,
 }
 
-/// Collects the records of a batch that stay.
+/// A builder that collects the retained records of a batch.
 pub struct BatchRewriter {
     header: BatchHeader,
-    /// By how much the times of the records are counted from later than before.
+    /// The amount by which the base timestamp has moved forward.
     shift_ms: i64,
     compressor: Compressor,
     record_prefix: Vec<u8>,
 }
 
 impl BatchRewriter {
-    /// None of the records of this batch yet. They keep their codec, at `level` or at its default.
+    /// Starts a rewrite with no records. They keep their codec, at `level` or at its default.
     pub fn new(original: &BatchHeader, level: Option<i32>) -> BatchRewriter {
         let mut header = *original;
         header.record_count = 0;
@@ -42,7 +44,7 @@ impl BatchRewriter {
         }
     }
 
-    /// The batch says from when on its tombstones may go. That takes the place of the time that its records count from.
+    /// Sets the time after which the batch's tombstones may be removed. It replaces the base timestamp.
     #[must_use]
     pub fn with_delete_horizon(mut self, horizon_ms: i64) -> BatchRewriter {
         assert!(
@@ -55,7 +57,7 @@ impl BatchRewriter {
         self
     }
 
-    /// A record stays; `stored` are all its bytes, as [`super::RecordStream::next_with_bytes`] gave them.
+    /// Retains a record. `stored` is its complete encoding, from [`super::RecordStream::next_with_bytes`].
     pub fn retain(&mut self, record: &Record<'_>, stored: &[u8]) {
         let delta = record.timestamp_delta.wrapping_sub(self.shift_ms);
         self.header.record_count += 1;
@@ -79,7 +81,7 @@ impl BatchRewriter {
         self.compressor.append(rest);
     }
 
-    /// The batch; nothing if it would be larger than a batch can say.
+    /// Returns the batch, or `None` if it would exceed the maximum batch length.
     pub fn finish(self) -> Option<FilteredBatch> {
         Some(FilteredBatch::finalized(
             self.header,
@@ -89,7 +91,7 @@ impl BatchRewriter {
 }
 
 impl FilteredBatch {
-    /// What stays of a batch without any of its records.
+    /// Returns the original batch without any records.
     pub fn empty(original: &BatchHeader) -> FilteredBatch {
         let header = BatchHeader {
             attributes: original

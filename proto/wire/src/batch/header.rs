@@ -1,13 +1,14 @@
-//! The 61 bytes in front of a batch's records.
+//! The 61-byte header of a record batch.
 //!
 //! ```text
 //!  0 baseOffset i64          12 partitionLeaderEpoch i32   23 lastOffsetDelta i32   43 producerId i64
 //!  8 batchLength i32         16 magic i8                   27 baseTimestamp i64     51 producerEpoch i16
-//!    (bytes behind itself)   17 crc u32                    35 maxTimestamp i64      53 baseSequence i32
+//!    (bytes after itself)    17 crc u32                    35 maxTimestamp i64      53 baseSequence i32
 //!                            21 attributes i16                                      57 recordsCount i32
 //! ```
-//! The checksum covers everything from the attributes on. Base offset and leader epoch stand in front of it: a broker
-//! writes them into a batch that it took from a client without touching the rest.
+//!
+//! The checksum covers everything from the attributes on. The base offset and the leader epoch precede it, so a broker
+//! can set them in a client's batch without touching the rest.
 
 use super::error::BatchError;
 use crate::codec::Codec;
@@ -15,37 +16,37 @@ use crate::codec::Codec;
 /// The size of the header, in bytes.
 pub const HEADER_SIZE: usize = 61;
 
-/// Base offset and length, which the length does not count.
+/// The size of the base offset and length fields, which the length excludes.
 const LENGTH_END: usize = 12;
 const MAGIC_AT: usize = 16;
 const CRC_AT: usize = 17;
-/// Where the bytes that the checksum covers begin.
+/// The start of the bytes that the checksum covers.
 const CRC_START: usize = 21;
-/// The only format that is read.
+/// The only supported format.
 const MAGIC: i8 = 2;
-/// The smallest length field of the oldest format; less is no batch of any format.
+/// The minimum length in the oldest format. A smaller length is invalid in every format.
 const LENGTH_MIN_ANY: i32 = 14;
-/// The smallest length field of v2.
+/// The minimum length in format v2.
 const LENGTH_MIN: i32 = (HEADER_SIZE - LENGTH_END) as i32;
 
-/// The header of a batch, field by field.
+/// The parsed header of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BatchHeader {
     /// The offset of the first record.
     pub base_offset: i64,
-    /// Bytes behind the length field, that is all but the first 12.
+    /// The number of bytes after the length field, which is the batch size minus 12.
     pub length: i32,
     /// The epoch of the leader that appended the batch, −1 from a client.
     pub partition_leader_epoch: i32,
-    /// CRC-32C of everything behind this field.
+    /// The CRC-32C of everything after this field.
     pub crc: u32,
     /// Codec and flags.
     pub attributes: Attributes,
-    /// The offset of the last record, counted from the base offset.
+    /// The offset of the last record, relative to the base offset.
     pub last_offset_delta: i32,
-    /// What the records' times are counted from, in ms since 1970; the delete horizon where that flag is set.
+    /// The base of the records' timestamps, in ms since 1970. It is the delete horizon if that flag is set.
     pub base_timestamp: i64,
-    /// The largest time of a record, or the time of the append, in ms since 1970; −1 for none.
+    /// The largest record timestamp or the log append time, in ms since 1970. −1 if there is none.
     pub max_timestamp: i64,
     /// −1 without an idempotent producer.
     pub producer_id: i64,
@@ -53,11 +54,10 @@ pub struct BatchHeader {
     pub producer_epoch: i16,
     /// The sequence of the first record; −1 without an idempotent producer.
     pub base_sequence: i32,
-    /// How many records there are.
     pub record_count: i32,
 }
 
-/// Who gave the records their time.
+/// The source of the records' timestamps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TimestampType {
     /// The producer.
@@ -66,7 +66,7 @@ pub enum TimestampType {
     LogAppendTime,
 }
 
-/// The attributes of a batch, as the 16 bits that they are. Unused bits are kept (R-31).
+/// The 16 attribute bits of a batch. Unused bits are preserved (R-31).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Attributes(pub i16);
 
@@ -77,17 +77,17 @@ impl Attributes {
     const CONTROL: i16 = 0x20;
     const DELETE_HORIZON: i16 = 0x40;
 
-    /// The number of the codec, 0 to 7.
+    /// Returns the codec number, 0 to 7.
     pub fn codec_id(self) -> u8 {
         (self.0 & Self::CODEC) as u8
     }
 
-    /// The codec, when there is one of that number.
+    /// Returns the codec, if its number is known.
     pub fn codec(self) -> Option<Codec> {
         Codec::from_id(self.codec_id())
     }
 
-    /// Who gave the records their time.
+    /// Returns the timestamp type.
     pub fn timestamp_type(self) -> TimestampType {
         match self.0 & Self::LOG_APPEND_TIME {
             0 => TimestampType::CreateTime,
@@ -95,28 +95,28 @@ impl Attributes {
         }
     }
 
-    /// Whether the batch belongs to a transaction.
+    /// Returns true if the batch belongs to a transaction.
     pub fn is_transactional(self) -> bool {
         self.0 & Self::TRANSACTIONAL != 0
     }
 
-    /// Whether the records are markers and not a user's.
+    /// Returns true for a control batch, which holds markers instead of user records.
     pub fn is_control(self) -> bool {
         self.0 & Self::CONTROL != 0
     }
 
-    /// Whether the base timestamp is the time after which tombstones may go.
+    /// Returns true if the base timestamp is the time after which tombstones may be removed.
     pub fn has_delete_horizon(self) -> bool {
         self.0 & Self::DELETE_HORIZON != 0
     }
 
-    /// The same with another codec.
+    /// Returns the attributes with this codec.
     #[must_use]
     pub fn with_codec(self, codec: Codec) -> Attributes {
         Attributes(self.0 & !Self::CODEC | i16::from(codec.id()))
     }
 
-    /// The same with another origin of times.
+    /// Returns the attributes with this timestamp type.
     #[must_use]
     pub fn with_timestamp_type(self, kind: TimestampType) -> Attributes {
         match kind {
@@ -125,25 +125,25 @@ impl Attributes {
         }
     }
 
-    /// The same, where the base timestamp is the time after which tombstones may go.
+    /// Returns the attributes with the delete horizon flag set.
     #[must_use]
     pub fn with_delete_horizon(self) -> Attributes {
         Attributes(self.0 | Self::DELETE_HORIZON)
     }
 
-    /// The same, where it is not.
+    /// Returns the attributes with the delete horizon flag cleared.
     #[must_use]
     pub fn without_delete_horizon(self) -> Attributes {
         Attributes(self.0 & !Self::DELETE_HORIZON)
     }
 
-    /// The same, as a part of a transaction.
+    /// Returns the attributes with the transactional flag set.
     #[must_use]
     pub fn transactional(self) -> Attributes {
         Attributes(self.0 | Self::TRANSACTIONAL)
     }
 
-    /// The same, as a batch of markers.
+    /// Returns the attributes with the control flag set.
     #[must_use]
     pub fn control(self) -> Attributes {
         Attributes(self.0 | Self::CONTROL)
@@ -157,11 +157,11 @@ fn field<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
 }
 
 impl BatchHeader {
-    /// Reads the header at the start of `bytes`; the batch need not be there as a whole.
+    /// Parses the header at the start of `bytes`. The rest of the batch may be missing.
     ///
     /// # Errors
-    /// When the bytes end too early, the length is impossible or the format is not v2, judged in this order: a length that
-    /// no format has, a format that is not v2, a length that v2 does not have (R-5).
+    /// The bytes are truncated, the length is invalid, or the format is not v2. The checks run in this order: a length
+    /// that is invalid in every format, a format other than v2, a length that is invalid in v2 (R-5).
     pub fn parse(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
         let left = bytes.len();
         if left <= MAGIC_AT {
@@ -203,7 +203,7 @@ impl BatchHeader {
         })
     }
 
-    /// The header as bytes, with the checksum that the field says.
+    /// Encodes the header. The checksum is not recomputed.
     pub fn to_bytes(&self) -> [u8; HEADER_SIZE] {
         let mut bytes = [0; HEADER_SIZE];
         bytes[0..8].copy_from_slice(&self.base_offset.to_be_bytes());
@@ -222,59 +222,59 @@ impl BatchHeader {
         bytes
     }
 
-    /// Length and checksum become those of this header with `records` behind it, without putting them together.
+    /// Sets the length and the checksum for this header followed by `records`, without concatenating them.
     ///
     /// # Panics
-    /// When they have 2 GiB or more.
+    /// If the batch has 2 GiB or more.
     pub fn update_length_and_checksum(&mut self, records: &[u8]) {
         let length = i32::try_from(HEADER_SIZE - LENGTH_END + records.len());
         self.length = length.expect("a stored batch is smaller than 2 GiB");
         self.crc = crc32c::crc32c_append(crc32c::crc32c(&self.to_bytes()[CRC_START..]), records);
     }
 
-    /// The size of the whole batch in bytes, header included.
+    /// Returns the size of the batch in bytes, including the header.
     pub fn size(&self) -> usize {
         // A parsed length is never negative.
         LENGTH_END + usize::try_from(self.length).unwrap_or(0)
     }
 
-    /// The offset of the last record; the header of a client may say nonsense, hence the wrap.
+    /// Returns the offset of the last record. The addition wraps, because a client's header may hold any values.
     pub fn last_offset(&self) -> i64 {
         self.base_offset.wrapping_add(i64::from(self.last_offset_delta))
     }
 }
 
-/// The CRC-32C that the header of this whole batch should have.
+/// Computes the CRC-32C of a complete batch.
 ///
 /// # Panics
-/// When there is no whole header.
+/// If `batch` is shorter than a header.
 pub fn checksum(batch: &[u8]) -> u32 {
     assert!(HEADER_SIZE <= batch.len(), "a batch begins with its header");
     crc32c::crc32c(&batch[CRC_START..])
 }
 
-/// Writes the checksum into the header of this whole batch, after anything behind the checksum was changed.
+/// Recomputes the checksum of a complete batch in place, after a change to the bytes that it covers.
 ///
 /// # Panics
-/// When there is no whole header.
+/// If `batch` is shorter than a header.
 pub fn update_checksum(batch: &mut [u8]) {
     let crc = checksum(batch);
     batch[CRC_AT..CRC_START].copy_from_slice(&crc.to_be_bytes());
 }
 
-/// Writes the base offset into a header in place; the checksum does not cover it.
+/// Sets the base offset in place. The checksum does not cover it.
 ///
 /// # Panics
-/// When there is no whole header.
+/// If the slice is shorter than a header.
 pub fn set_base_offset(header: &mut [u8], base_offset: i64) {
     assert!(HEADER_SIZE <= header.len(), "a batch begins with its header");
     header[0..8].copy_from_slice(&base_offset.to_be_bytes());
 }
 
-/// Writes the leader epoch into a header in place; the checksum does not cover it.
+/// Sets the leader epoch in place. The checksum does not cover it.
 ///
 /// # Panics
-/// When there is no whole header.
+/// If the slice is shorter than a header.
 pub fn set_leader_epoch(header: &mut [u8], epoch: i32) {
     assert!(HEADER_SIZE <= header.len(), "a batch begins with its header");
     header[12..16].copy_from_slice(&epoch.to_be_bytes());

@@ -8,26 +8,25 @@ use super::Batch;
 use super::builder::{BatchBuilder, ProducerState};
 use crate::codec::Codec;
 
-/// A control record has a key of 4 bytes and a value of 6; later versions may say more.
+/// A control record has a 4-byte key and a 6-byte value, but later versions may be larger.
 const MARKER_BYTES_MAX: usize = 64 * 1024;
 
-/// What a marker says.
+/// The contents of a transaction marker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[doc(alias = "EndTransactionMarker")]
 pub struct EndTxnMarker {
-    /// Whose transaction ends.
     pub producer_id: i64,
     /// The producer's epoch, or the one after it.
     pub producer_epoch: i16,
-    /// Whether it is committed, or else aborted.
+    /// True for a commit, false for an abort.
     pub committed: bool,
     /// The leader epoch of the coordinator that decided it.
     pub coordinator_epoch: i32,
 }
 
 impl EndTxnMarker {
-    /// The marker that a batch is; nothing for records, for control records of another kind, and for a header that
-    /// compaction has left alone.
+    /// Parses a marker. Returns `None` for a data batch, another type of control record, or a batch that compaction has
+    /// emptied.
     pub fn from_batch(batch: &Batch) -> Option<EndTxnMarker> {
         if !batch.header.attributes.is_control() {
             return None;
@@ -47,7 +46,7 @@ impl EndTxnMarker {
         })
     }
 
-    /// Its batch, with this time in ms since 1970.
+    /// Builds the marker's batch. `timestamp` is in ms since 1970.
     pub fn to_batch(self, timestamp: i64) -> Batch {
         let producer = ProducerState {
             id: self.producer_id,

@@ -1,7 +1,7 @@
-//! The record batch, format v2 (magic 2): header, batches in a buffer, records in a batch, and a builder.
+//! The record batch format v2 (magic 2): the header, iterators over batches and records, and a builder.
 //!
-//! Checks only what must hold for the bytes to be read safely; which batch may be appended is the broker's decision
-//! (R-5…R-36). Older formats are recognised and not read.
+//! This module checks only what is needed to read the bytes safely. The broker decides which batches may be appended
+//! (R-5…R-36). Older formats are recognised but not read.
 
 mod builder;
 mod error;
@@ -26,22 +26,21 @@ use bytes::Bytes;
 
 use crate::codec::{self, Codec};
 
-/// One whole batch: its header and all its bytes, header included.
+/// A complete batch: its parsed header and all its bytes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(alias = "DefaultRecordBatch")]
 #[doc(alias = "RecordBatch")]
 pub struct Batch {
-    /// The header.
     pub header: BatchHeader,
-    /// All bytes; a slice of what the batch was read from.
+    /// The whole batch including the header, as a slice of the source buffer.
     pub bytes: Bytes,
 }
 
 impl Batch {
-    /// The batch at the start of `bytes`, which may go on behind it.
+    /// Parses the batch at the start of `bytes`. More data may follow it.
     ///
     /// # Errors
-    /// When there is no whole batch. The checksum is not computed here, see [`Batch::check`].
+    /// The batch is incomplete or its header is invalid. The checksum is not verified: see [`Batch::check`].
     pub fn parse(bytes: &Bytes) -> Result<Batch, BatchError> {
         let header = BatchHeader::parse(bytes)?;
         let needed = header.size();
@@ -57,10 +56,10 @@ impl Batch {
         })
     }
 
-    /// Compares the checksum with the bytes.
+    /// Verifies the checksum.
     ///
     /// # Errors
-    /// When they differ.
+    /// The checksum does not match.
     pub fn check(&self) -> Result<(), BatchError> {
         let computed = checksum(&self.bytes);
         match self.header.crc {
@@ -69,20 +68,20 @@ impl Batch {
         }
     }
 
-    /// The records, decompressed on the way into at most `budget` bytes: little of them is in memory at a time.
+    /// Streams the records with little memory, decompressing at most `budget` bytes in total.
     ///
     /// # Errors
-    /// When the codec is unknown.
+    /// The codec is unknown.
     pub fn stream(&self, budget: usize) -> Result<RecordStream<'_>, BatchError> {
         let stored = &self.bytes[HEADER_SIZE..];
         let count = self.header.record_count;
         Ok(RecordStream::new(self.codec()?, stored, count, budget))
     }
 
-    /// The records' bytes, decompressed where needed into at most `budget` bytes. Not compressed, they are a slice.
+    /// Returns the record bytes, decompressed to at most `budget` bytes. Uncompressed records are not copied.
     ///
     /// # Errors
-    /// When the codec is unknown, the bytes do not decompress, or the budget does not suffice.
+    /// The codec is unknown, decompression fails, or the budget is exceeded.
     pub fn body(&self, budget: usize) -> Result<Bytes, BatchError> {
         let stored = self.bytes.slice(HEADER_SIZE..);
         match self.codec()? {
@@ -96,14 +95,14 @@ impl Batch {
         Codec::from_id(id).ok_or(BatchError::UnknownCodec(id))
     }
 
-    /// The records in a body that [`Batch::body`] gave.
+    /// Iterates over the records in a body from [`Batch::body`].
     pub fn records<'a>(&self, body: &'a [u8]) -> RecordIter<'a> {
         RecordIter::new(body, self.header.record_count)
     }
 }
 
-/// The whole batches in a buffer, in order. A batch that is cut off at the end is left out silently, as when a fetch ends
-/// in the middle of one; what is left then is [`Batches::rest`]. Ends after the first error.
+/// An iterator over the complete batches in a buffer. A truncated last batch, as at the end of a fetch, is not an error
+/// and remains in [`Batches::rest`]. Iteration stops after the first error.
 #[derive(Debug, Clone)]
 #[doc(alias = "MemoryRecords")]
 pub struct Batches {
@@ -112,7 +111,7 @@ pub struct Batches {
 }
 
 impl Batches {
-    /// The batches of `bytes`.
+    /// Creates an iterator over the batches in `bytes`.
     pub fn new(bytes: Bytes) -> Batches {
         Batches {
             left: bytes,
@@ -120,7 +119,7 @@ impl Batches {
         }
     }
 
-    /// What has not been given yet.
+    /// Returns the bytes that have not been consumed.
     pub fn rest(&self) -> &Bytes {
         &self.left
     }

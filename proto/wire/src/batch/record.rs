@@ -1,4 +1,4 @@
-//! The records inside a batch's decompressed body. Reads them in place, with every bound checked.
+//! Reads the records of a decompressed batch body in place, with all bounds checked.
 
 use super::error::BatchError;
 use crate::varint;
@@ -7,21 +7,19 @@ use crate::varint;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[doc(alias = "DefaultRecord")]
 pub struct Record<'a> {
-    /// No bit has a meaning in v2.
+    /// Unused in format v2.
     pub attributes: i8,
-    /// Counted from the batch's base timestamp, in ms.
+    /// Relative to the batch's base timestamp, in ms.
     pub timestamp_delta: i64,
-    /// Counted from the batch's base offset.
+    /// Relative to the batch's base offset.
     pub offset_delta: i32,
-    /// The key.
     pub key: Option<&'a [u8]>,
-    /// The value; none is a tombstone.
+    /// `None` is a tombstone.
     pub value: Option<&'a [u8]>,
-    /// The headers.
     pub headers: Headers<'a>,
 }
 
-/// The headers of a record; iterate over them. They were checked when the record was read.
+/// An iterator over a record's headers. They were validated when the record was read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Headers<'a> {
     left: Cursor<'a>,
@@ -31,14 +29,13 @@ pub struct Headers<'a> {
 /// One header of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Header<'a> {
-    /// The key; UTF-8 by convention, which nobody checks.
+    /// UTF-8 by convention, but not validated.
     pub key: &'a [u8],
-    /// The value.
     pub value: Option<&'a [u8]>,
 }
 
-/// The records of a batch in order, as many as its header says. Fewer, broken ones, or bytes behind the last one give an
-/// error, after which it ends.
+/// An iterator over as many records as the batch header declares. Missing or malformed records and trailing bytes give
+/// an error, which ends the iteration.
 #[derive(Debug, Clone)]
 pub struct RecordIter<'a> {
     left: Cursor<'a>,
@@ -80,7 +77,7 @@ impl<'a> Iterator for RecordIter<'a> {
 }
 
 impl<'a> Headers<'a> {
-    /// How many there are left.
+    /// Returns the number of remaining headers.
     pub fn remaining(&self) -> usize {
         self.count
     }
@@ -108,7 +105,7 @@ pub(super) fn record<'a>(body: &mut Cursor<'a>) -> Result<Record<'a>, &'static s
     let value = bytes.nullable()?;
     let count = usize::try_from(bytes.varint()?).map_err(|_| "negative header count")?;
     let headers = Headers { left: bytes, count };
-    // A header takes two bytes at least, so a count that lies ends the loop early.
+    // A header takes at least two bytes, so an inflated count fails early.
     for _ in 0..count {
         header(&mut bytes)?;
     }
@@ -131,7 +128,7 @@ fn header<'a>(bytes: &mut Cursor<'a>) -> Result<Header<'a>, &'static str> {
     Ok(Header { key, value })
 }
 
-/// What is left of some bytes.
+/// The unread part of a byte slice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Cursor<'a> {
     pub(super) bytes: &'a [u8],
@@ -159,7 +156,7 @@ impl<'a> Cursor<'a> {
         Ok(value)
     }
 
-    /// A length below zero is null.
+    /// A negative length means null.
     fn nullable(&mut self) -> Result<Option<&'a [u8]>, &'static str> {
         match usize::try_from(self.varint()?) {
             Ok(size) => self.take(size).map(Some),

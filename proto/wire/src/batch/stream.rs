@@ -1,28 +1,29 @@
-//! The records of a batch while it is being decompressed: memory follows the codec's blocks, whatever the batch holds.
+//! Reads the records of a batch during decompression, so that memory use depends on the codec's block size and not on
+//! the batch.
 //!
-//! Must not: check more than what [`super::RecordIter`] checks of the same bytes.
+//! Must not: check more than [`super::RecordIter`] does for the same bytes.
 
 use super::error::BatchError;
 use super::record::{Cursor, Record, record};
 use crate::codec::{Codec, CodecError, Decompressor};
 use crate::varint;
 
-/// What is known of a record when it was read over.
+/// The fields of a record that are kept when its contents are skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordSummary {
-    /// Counted from the batch's base timestamp, in ms.
+    /// Relative to the batch's base timestamp, in ms.
     pub timestamp_delta: i64,
-    /// Counted from the batch's base offset.
+    /// Relative to the batch's base offset.
     pub offset_delta: i32,
-    /// How long the key is, where there is one.
+    /// `None` for a null key.
     pub key_size: Option<usize>,
 }
 
-/// Is shown bytes as they are decompressed.
+/// A callback that receives the bytes as they are decompressed.
 type ChunkObserver<'a> = &'a mut dyn FnMut(&[u8]);
 
-/// The records of a batch in order, as many as its header says. Fewer, broken ones, or bytes behind the last one give an
-/// error, after which it ends.
+/// A stream of as many records as the batch header declares. Missing or malformed records and trailing bytes give an
+/// error, which ends the stream.
 pub struct RecordStream<'a> {
     chunks: ChunkBuffer<'a>,
     index: usize,
@@ -42,14 +43,14 @@ impl<'a> RecordStream<'a> {
         }
     }
 
-    /// No more than this is decompressed to give one record.
+    /// Limits the decompressed size of a single record.
     #[must_use]
     pub fn with_max_record_size(mut self, size: usize) -> RecordStream<'a> {
         self.record_size_max = size;
         self
     }
 
-    /// Shows all decompressed bytes to `watcher` too, in order, before their records are given.
+    /// Passes all decompressed bytes to `observer`, in order, before their records are returned.
     #[must_use]
     pub fn with_observer(mut self, observer: ChunkObserver<'a>) -> RecordStream<'a> {
         if self.chunks.decompressor.is_none() {
@@ -59,7 +60,7 @@ impl<'a> RecordStream<'a> {
         self
     }
 
-    /// The next record, without its contents: a large one takes no memory.
+    /// Returns a summary of the next record. The contents are skipped, so a large record needs no memory.
     pub fn next_summary(&mut self) -> Option<Result<RecordSummary, BatchError>> {
         if !self.has_next() {
             return self.finish();
@@ -73,18 +74,18 @@ impl<'a> RecordStream<'a> {
                 self.chunks.consume(size);
                 Ok(summary)
             }
-            // It may go on in the next piece.
+            // The record may continue in the next chunk.
             Err(_) => SpanningRecord::read(&mut self.chunks),
         };
         Some(self.advance_index(summary))
     }
 
-    /// The next record. Memory follows the largest one.
+    /// Returns the next record. Memory use grows to the size of the largest record.
     pub fn next_record(&mut self) -> Option<Result<Record<'_>, BatchError>> {
         self.next_with_bytes().map(|next| next.map(|(record, _)| record))
     }
 
-    /// The same with all its bytes.
+    /// Returns the next record together with its complete encoding.
     pub fn next_with_bytes(&mut self) -> Option<Result<(Record<'_>, &[u8]), BatchError>> {
         if !self.has_next() {
             return self.finish();
@@ -107,7 +108,7 @@ impl<'a> RecordStream<'a> {
         !self.done && self.index < self.count
     }
 
-    /// Behind the last record there must be nothing.
+    /// Checks that no bytes follow the last record.
     fn finish<T>(&mut self) -> Option<Result<T, BatchError>> {
         if std::mem::replace(&mut self.done, true) {
             return None;
@@ -139,7 +140,7 @@ impl RecordSummary {
     }
 }
 
-/// Why a record cannot be read.
+/// The reason why a record cannot be read.
 enum RecordError {
     Codec(CodecError),
     Record(&'static str),
@@ -164,13 +165,13 @@ impl From<CodecError> for RecordError {
 
 const TRUNCATED: &str = "the record is truncated";
 
-/// What was decompressed and not read yet. Without a codec all of it is there at once, and is not copied.
+/// Decompressed bytes that are not read yet. Uncompressed input is used in place.
 struct ChunkBuffer<'a> {
     stored: &'a [u8],
-    /// Absent without a codec.
+    /// `None` for uncompressed input.
     decompressor: Option<Decompressor<'a>>,
     chunk: Vec<u8>,
-    /// How much of the piece was read.
+    /// The read position in `chunk`.
     position: usize,
     observer: Option<ChunkObserver<'a>>,
 }
@@ -194,7 +195,7 @@ impl<'a> ChunkBuffer<'a> {
         }
     }
 
-    /// Goes over bytes that are here.
+    /// Skips buffered bytes.
     fn consume(&mut self, size: usize) {
         match self.decompressor {
             None => self.stored = &self.stored[size..],
@@ -202,7 +203,7 @@ impl<'a> ChunkBuffer<'a> {
         }
     }
 
-    /// Makes sure that something is here, unless this is the end.
+    /// Refills the buffer if it is empty. It stays empty at the end of the input.
     fn fill(&mut self) -> Result<(), CodecError> {
         if self.buffered().is_empty() {
             self.chunk.clear();
@@ -224,7 +225,7 @@ impl<'a> ChunkBuffer<'a> {
         Ok(())
     }
 
-    /// Makes sure that all of the next record is here; its size, the field that says so included.
+    /// Buffers the whole next record, and returns its size including the length field.
     fn buffer_record(&mut self, limit: usize) -> Result<usize, RecordError> {
         loop {
             let buffered = self.buffered();
@@ -253,7 +254,7 @@ impl<'a> ChunkBuffer<'a> {
         }
     }
 
-    /// Takes bytes that are here.
+    /// Consumes and returns buffered bytes.
     fn take(&mut self, size: usize) -> &[u8] {
         match self.decompressor {
             None => {
@@ -269,16 +270,16 @@ impl<'a> ChunkBuffer<'a> {
     }
 }
 
-/// A record that is not in one piece: its contents are gone over, and only their sizes are looked at.
+/// A reader for a record that spans chunks. It skips the contents and checks only their sizes.
 struct SpanningRecord<'p, 'a> {
     chunks: &'p mut ChunkBuffer<'a>,
-    /// What is left of the record, as its size says.
+    /// The remaining bytes of the record, by its declared size.
     left: usize,
 }
 
 impl<'p, 'a> SpanningRecord<'p, 'a> {
     fn read(chunks: &'p mut ChunkBuffer<'a>) -> Result<RecordSummary, RecordError> {
-        // No field that says the size is longer than this.
+        // The length varint has at most five bytes.
         let mut record = SpanningRecord { chunks, left: 5 };
         let size = record.varint()?;
         record.left = usize::try_from(size).map_err(|_| RecordError::Record("negative record size"))?;
@@ -343,7 +344,7 @@ impl<'p, 'a> SpanningRecord<'p, 'a> {
         Ok(value)
     }
 
-    /// The bytes up to the first one that ends a varint; ten at most.
+    /// Reads the bytes of one varint, at most ten.
     fn varint_bytes(&mut self) -> Result<([u8; 10], usize), RecordError> {
         let mut bytes = [0; 10];
         for (at, byte) in bytes.iter_mut().enumerate() {

@@ -1,11 +1,11 @@
-//! How much may come out when something is decompressed, in all and at a time.
+//! Limits on decompressed output, in total and per chunk.
 
 use super::kind::{Codec, CodecError};
 
-/// About the size of a piece in bytes, where the codec has no blocks of its own.
+/// The approximate chunk size in bytes, for codecs without their own blocks.
 pub(super) const CHUNK_SIZE: usize = 64 * 1024;
 
-/// What was allowed, and what is left of it, in bytes.
+/// The total and the remaining allowance of decompressed bytes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Budget {
     codec: Codec,
@@ -26,7 +26,7 @@ impl Budget {
         self.remaining
     }
 
-    /// So much came out.
+    /// Charges `size` decompressed bytes to the budget.
     pub(super) fn consume(&mut self, size: usize) -> Result<(), CodecError> {
         self.remaining = self.remaining.checked_sub(size).ok_or_else(|| self.exceeded())?;
         Ok(())

@@ -1,4 +1,4 @@
-//! Compresses piece by piece, and keeps no more of the outcome than may be used.
+//! Streaming compression that discards output beyond a size limit.
 
 use std::io::{self, Write};
 
@@ -8,10 +8,10 @@ use lz4_flex::frame::FrameEncoder;
 use super::kind::Codec;
 use super::{compress, gzip, lz4, snappy, zstd};
 
-/// Texts up to this size are compressed at once: an encoder that knows the whole is faster, and does better.
+/// Input up to this size is compressed in one call, which is faster and compresses better.
 const ONE_SHOT_MAX: usize = 1 << 20;
 
-/// A text that is being compressed.
+/// A streaming compressor.
 pub struct Compressor {
     codec: Codec,
     level: Option<i32>,
@@ -20,7 +20,7 @@ pub struct Compressor {
 }
 
 enum State {
-    /// Everything so far.
+    /// The uncompressed input so far.
     Buffered(Vec<u8>),
     Plain(LimitedSink),
     Gzip(Box<GzEncoder<LimitedSink>>),
@@ -29,17 +29,17 @@ enum State {
     Zstd(Box<::zstd::stream::write::Encoder<'static, LimitedSink>>),
 }
 
-/// What a text became.
+/// The result of compression.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Compressed {
-    /// How many bytes there are.
+    /// The compressed size.
     pub size: usize,
-    /// They, unless there are more than the limit.
+    /// `None` if the size exceeds the limit.
     pub bytes: Option<Vec<u8>>,
 }
 
 impl Compressor {
-    /// An empty text. More than `limit` bytes are counted, and not kept. `level` as in [`super::compress`].
+    /// Creates a compressor. Output beyond `limit` bytes is counted but not kept. `level` is as in [`super::compress`].
     pub fn new(codec: Codec, level: Option<i32>, limit: usize) -> Compressor {
         Compressor {
             codec,
@@ -49,10 +49,10 @@ impl Compressor {
         }
     }
 
-    /// The text goes on.
+    /// Appends input.
     ///
     /// # Panics
-    /// Never in practice: compressing into memory has no way to fail.
+    /// Never in practice, because compressing into memory cannot fail.
     pub fn append(&mut self, plain: &[u8]) {
         if let State::Buffered(text) = &mut self.state {
             if text.len() + plain.len() <= ONE_SHOT_MAX {
@@ -99,10 +99,10 @@ impl Compressor {
         written.expect("writing to memory cannot fail");
     }
 
-    /// The text is whole.
+    /// Finishes the compression.
     ///
     /// # Panics
-    /// Never in practice, see [`Compressor::append`].
+    /// Never in practice. See [`Compressor::append`].
     pub fn finish(self) -> Compressed {
         let sink = match self.state {
             State::Buffered(text) => {
@@ -126,7 +126,7 @@ impl Compressor {
     }
 }
 
-/// What came out of an encoder.
+/// An output buffer that only counts bytes once they exceed its limit.
 struct LimitedSink {
     size: usize,
     limit: usize,

@@ -1,4 +1,4 @@
-//! Decompresses piece by piece, so that memory follows the blocks of the codec and not what comes out in all.
+//! Streaming decompression, whose memory use depends on the codec's block size and not on the total output.
 
 use super::budget::Budget;
 use super::gzip::Members;
@@ -7,7 +7,7 @@ use super::lz4::Lz4Blocks;
 use super::snappy::SnappyBlocks;
 use super::zstd::Frames;
 
-/// Compressed bytes that are being decompressed.
+/// A streaming decompressor.
 #[derive(Debug)]
 pub struct Decompressor<'a> {
     budget: Budget,
@@ -24,7 +24,7 @@ enum Source<'a> {
 }
 
 impl<'a> Decompressor<'a> {
-    /// Begins with `stored`, which may give at most `budget` bytes.
+    /// Starts decompressing `stored` to at most `budget` bytes.
     pub fn new(codec: Codec, stored: &'a [u8], budget: usize) -> Decompressor<'a> {
         let source = match codec {
             Codec::None => Source::Plain(stored),
@@ -39,10 +39,10 @@ impl<'a> Decompressor<'a> {
         }
     }
 
-    /// Appends the next piece to `plain`. Nothing is appended when everything was given.
+    /// Appends the next chunk to `plain`. Appends nothing at the end of the input.
     ///
     /// # Errors
-    /// When the bytes are broken, or more than the budget would come out. Nothing more can be had then.
+    /// The input is corrupt, or the output would exceed the budget. The decompressor is then unusable.
     pub fn append_next(&mut self, plain: &mut Vec<u8>) -> Result<(), CodecError> {
         let budget = &mut self.budget;
         match &mut self.source {

@@ -1,4 +1,4 @@
-//! Gzip, one member after another.
+//! Gzip, including concatenated members.
 
 use std::io::{Read, Write};
 
@@ -9,7 +9,7 @@ use flate2::write::GzEncoder;
 use super::budget::{Budget, CHUNK_SIZE};
 use super::kind::{Codec, CodecError};
 
-/// Everything that the decoder gives, a piece at a time.
+/// A chunked decoder for all members.
 #[derive(Debug)]
 pub(super) struct Members<'a>(MultiGzDecoder<&'a [u8]>);
 
@@ -19,7 +19,7 @@ impl<'a> Members<'a> {
     }
 
     pub(super) fn append_next(&mut self, budget: &mut Budget, plain: &mut Vec<u8>) -> Result<(), CodecError> {
-        // One byte more tells a full budget from one that does not suffice.
+        // Read one extra byte to distinguish an exactly full budget from an exceeded one.
         let most = budget.remaining().saturating_add(1).min(CHUNK_SIZE);
         let given = (&mut self.0)
             .take(most as u64)
@@ -29,7 +29,7 @@ impl<'a> Members<'a> {
     }
 }
 
-/// A level that gzip does not have is its default.
+/// An invalid level falls back to gzip's default.
 pub(super) fn encoder<W: Write>(level: Option<i32>, out: W) -> GzEncoder<W> {
     let level = level
         .and_then(|level| u32::try_from(level).ok())

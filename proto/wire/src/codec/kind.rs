@@ -1,15 +1,13 @@
-//! Which codecs there are, and why one cannot decompress.
+//! The compression codecs and their errors.
 
 use std::fmt;
 
-/// A codec, as the attributes of a batch name it.
+/// A compression codec, as named in the attributes of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 #[doc(alias = "CompressionType")]
 pub enum Codec {
-    /// Not compressed.
     None = 0,
-    /// Gzip.
     Gzip = 1,
     /// Snappy, raw or in xerial's framing.
     Snappy = 2,
@@ -20,20 +18,20 @@ pub enum Codec {
 }
 
 impl Codec {
-    /// All of them.
+    /// All codecs.
     pub const ALL: [Codec; 5] = [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
 
-    /// The codec of a number.
+    /// Returns the codec with this number, if there is one.
     pub fn from_id(id: u8) -> Option<Codec> {
         Codec::ALL.get(usize::from(id)).copied()
     }
 
-    /// The number in a batch's attributes.
+    /// Returns the codec's number in the batch attributes.
     pub fn id(self) -> u8 {
         self as u8
     }
 
-    /// The name in `compression.type`.
+    /// Returns the codec's name in `compression.type`.
     pub fn name(self) -> &'static str {
         match self {
             Codec::None => "none",
@@ -44,7 +42,7 @@ impl Codec {
         }
     }
 
-    /// Says that the bytes are not what this codec makes.
+    /// Builds the error for corrupt input.
     pub(super) fn corrupt(self, what: impl fmt::Display) -> CodecError {
         CodecError::Corrupt {
             codec: self,
@@ -59,23 +57,21 @@ impl fmt::Display for Codec {
     }
 }
 
-/// Why bytes could not be decompressed.
+/// The reason why decompression failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
-    /// They would take more than the budget.
+    /// The output would exceed the budget.
     #[error("{codec}: more than {budget} bytes when decompressed")]
     OverBudget {
-        /// The codec.
         codec: Codec,
-        /// What was allowed, in bytes.
+        /// The limit, in bytes.
         budget: usize,
     },
-    /// They are not what the codec makes.
+    /// The input is not valid for the codec.
     #[error("{codec}: {what}")]
     Corrupt {
-        /// The codec.
         codec: Codec,
-        /// What the decoder said.
+        /// The decoder's message.
         what: String,
     },
 }

@@ -16,31 +16,31 @@ use super::budget::Budget;
 use super::kind::{Codec, CodecError};
 
 const MAGIC: [u8; 4] = [0x04, 0x22, 0x4d, 0x18];
-/// The bits of the flag byte: the version (two bits), independent blocks, checksums of blocks, the content's size, the
-/// content's checksum, and what must be zero (a dictionary id among it).
+/// The bits of the flag byte: version (two bits), block independence, block checksums, content size, and the bits that
+/// must be zero, including the dictionary ID.
 const VERSION_MASK: u8 = 0xc0;
 const VERSION: u8 = 0x40;
 const INDEPENDENT: u8 = 0x20;
 const BLOCK_CHECKSUM: u8 = 0x10;
 const CONTENT_SIZE: u8 = 0x08;
 const RESERVED: u8 = 0x03;
-/// A block that was stored as it is.
+/// The size bit that marks an uncompressed block.
 const NOT_COMPRESSED: u32 = 1 << 31;
-/// LZ4 makes at most 255 bytes of one.
+/// LZ4 expands one byte to at most 255.
 const EXPANSION_MAX: usize = 255;
 
-/// What the header of a frame says.
+/// The fields of a frame header.
 #[derive(Clone, Copy, Debug)]
 struct Frame {
     block_size_max: usize,
     block_checksums: bool,
 }
 
-/// The blocks of one frame of format version 1 with independent blocks, which is all that Kafka takes. As in Kafka, what
-/// the header says of the content's size and checksum is not compared, and bytes behind the frame do not matter.
+/// The blocks of one version 1 frame with independent blocks, the only kind that Kafka accepts. As in Kafka, the
+/// content size and checksum are not verified, and bytes after the frame are ignored.
 #[derive(Debug)]
 pub(super) struct Lz4Blocks<'a> {
-    /// Absent before the header was read.
+    /// `None` until the header is read.
     frame: Option<Frame>,
     left: &'a [u8],
 }
@@ -53,7 +53,7 @@ impl<'a> Lz4Blocks<'a> {
         }
     }
 
-    /// Appends the next block that holds anything.
+    /// Appends the next non-empty block.
     pub(super) fn append_next(&mut self, budget: &mut Budget, plain: &mut Vec<u8>) -> Result<(), CodecError> {
         let frame = match self.frame {
             Some(frame) => frame,
@@ -78,12 +78,12 @@ impl<'a> Lz4Blocks<'a> {
         Ok(())
     }
 
-    /// The next block and its size field; none at the end mark.
+    /// Returns the next block and its size field, or `None` at the end mark.
     fn next_block(&mut self, frame: Frame) -> Result<Option<(u32, &'a [u8])>, CodecError> {
         let (size, rest) = self.left.split_first_chunk::<4>().ok_or_else(truncated)?;
         let field = u32::from_le_bytes(*size);
         if field == 0 {
-            // It stays, and is met again whenever more is asked for.
+            // Leave the end mark unconsumed, so that later calls also see the end.
             return Ok(None);
         }
         let size = (field & !NOT_COMPRESSED) as usize;
@@ -131,7 +131,7 @@ fn header(stored: &[u8]) -> Result<(Frame, &[u8]), CodecError> {
     Ok((frame, blocks))
 }
 
-/// Appends what a compressed block holds.
+/// Decompresses a block and appends it to `plain`.
 fn decompress_block(
     stored: &[u8],
     block_size_max: usize,
@@ -157,7 +157,7 @@ fn truncated() -> CodecError {
     Codec::Lz4.corrupt("truncated frame")
 }
 
-/// Blocks of 64 KiB, independent, no checksums.
+/// Creates an encoder for independent 64 KiB blocks without checksums.
 pub(super) fn encoder<W: Write>(out: W) -> FrameEncoder<W> {
     let info = FrameInfo::new()
         .block_size(BlockSize::Max64KB)

@@ -1,6 +1,6 @@
-//! The compression codecs of record batches. Decompression never gives more than a budget that the caller sets, and
-//! never reserves more memory than a small multiple of what came in before output is there to fill it. [`Decompressor`]
-//! and [`Compressor`] work piece by piece, for what need not be in memory as a whole.
+//! The compression codecs of record batches. Decompression never exceeds the caller's budget, and never reserves more
+//! than a small multiple of the input size before there is output to fill it. [`Decompressor`] and [`Compressor`] work
+//! in chunks, for data that need not be in memory at once.
 
 mod budget;
 mod compress;
@@ -18,17 +18,17 @@ pub use compress::{Compressed, Compressor};
 pub use decompress::Decompressor;
 pub use kind::{Codec, CodecError};
 
-/// What a first output buffer holds at most for each byte of input.
+/// The initial output capacity per byte of input.
 const EXPANSION_GUESS: usize = 4;
 
-/// Decompresses into at most `budget` bytes.
+/// Decompresses to at most `budget` bytes.
 ///
 /// # Errors
-/// When the bytes are broken, or when there would be more than `budget`.
+/// The input is corrupt, or the output would exceed `budget`.
 pub fn decompress(codec: Codec, stored: &[u8], budget: usize) -> Result<Bytes, CodecError> {
     let guessed = match codec {
         Codec::Gzip | Codec::Zstd => stored.len().saturating_mul(EXPANSION_GUESS),
-        // Their blocks say how large they are.
+        // Their blocks declare their sizes.
         Codec::None | Codec::Snappy | Codec::Lz4 => 0,
     };
     let mut plain = Vec::with_capacity(guessed.min(budget));
@@ -42,11 +42,11 @@ pub fn decompress(codec: Codec, stored: &[u8], budget: usize) -> Result<Bytes, C
     }
 }
 
-/// Compresses in the framing that Kafka's own clients use. `level` is the codec's own scale; none is its default. Snappy has
-/// no levels, and LZ4 is written by an encoder with one.
+/// Compresses with the framing of Kafka's own clients. `level` is on the codec's own scale, and `None` is its default.
+/// Snappy has no levels, and the LZ4 encoder has only one.
 ///
 /// # Panics
-/// Never in practice: compressing into memory has no way to fail.
+/// Never in practice, because compressing into memory cannot fail.
 pub fn compress(codec: Codec, level: Option<i32>, plain: &[u8]) -> Vec<u8> {
     match codec {
         Codec::None => plain.to_vec(),

@@ -11,29 +11,29 @@ use super::snappy_large::LargeBlock;
 const MAGIC: [u8; 8] = *b"\x82SNAPPY\0";
 /// The magic and two versions.
 const HEADER_SIZE: usize = 16;
-/// What Java's encoder puts into a block, in bytes before compression.
+/// The uncompressed block size of Java's encoder, in bytes.
 const BLOCK_SIZE: usize = 32 * 1024;
-/// A copy takes three bytes for at most 64, so a block never says more than this for each of its bytes and tells the truth.
+/// A three-byte copy gives at most 64 bytes, so a valid block never expands by more than this factor.
 const EXPANSION_MAX: usize = 32;
-/// A block that gives more than this is decompressed piece by piece.
+/// A block with a larger decompressed size is decoded in chunks.
 const ONE_SHOT_MAX: usize = 4 << 20;
 
-/// The blocks of a text, one after another.
+/// A reader for the blocks of a snappy stream.
 #[derive(Debug)]
 pub(super) struct SnappyBlocks<'a> {
     framing: Framing,
     left: &'a [u8],
-    /// A block that is too large for memory, and not read to its end.
+    /// A partly decoded block that is too large to decompress at once.
     large: Option<LargeBlock<'a>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Framing {
-    /// Nothing was read.
+    /// Nothing has been read yet.
     Unknown,
-    /// Blocks, each behind its size.
+    /// Blocks, each prefixed with its size.
     Xerial,
-    /// The one block there is was begun.
+    /// A single raw block, which has been started.
     Raw,
 }
 
@@ -46,7 +46,7 @@ impl<'a> SnappyBlocks<'a> {
         }
     }
 
-    /// Appends the next block that holds anything, or a part of it when it is large.
+    /// Appends the next non-empty block, or a chunk of it if it is large.
     pub(super) fn append_next(&mut self, budget: &mut Budget, plain: &mut Vec<u8>) -> Result<(), CodecError> {
         let before = plain.len();
         while plain.len() == before {
@@ -87,7 +87,7 @@ impl<'a> SnappyBlocks<'a> {
         Ok(Some(block))
     }
 
-    /// Appends what a raw block holds, unless it is large.
+    /// Decompresses a raw block, or starts decoding it in chunks if it is large.
     fn begin(
         &mut self,
         stored: &'a [u8],
@@ -106,7 +106,7 @@ impl<'a> SnappyBlocks<'a> {
             return Err(budget.exceeded());
         }
         if ONE_SHOT_MAX < size {
-            // The size is a varint of as many bytes as it needs, or more.
+            // Skip the size varint, which may be longer than necessary.
             let behind = stored
                 .iter()
                 .position(|byte| *byte < 0x80)
@@ -128,10 +128,10 @@ fn truncated() -> CodecError {
     Codec::Snappy.corrupt("truncated block")
 }
 
-/// What a text begins with: the magic, the version and the oldest one that can read it, 1 both.
+/// The stream header: the magic, then the version and the oldest compatible version, both 1.
 pub(super) const HEADER: [u8; HEADER_SIZE] = *b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
 
-/// Calls `put` with every part of the blocks of a text.
+/// Compresses `plain` in blocks, and calls `put` with each size prefix and each block.
 pub(super) fn each_block(plain: &[u8], mut put: impl FnMut(&[u8])) {
     let mut encoder = snap::raw::Encoder::new();
     for block in plain.chunks(BLOCK_SIZE) {

@@ -1,27 +1,27 @@
-//! A raw snappy block of any size, piece by piece. The usual decoder wants room for all of a block at once, and a block
-//! may give twenty times its own size; this one is slower and keeps what later parts may repeat.
+//! A chunked decoder for a raw snappy block of any size. The usual decoder needs a buffer for the whole block, which
+//! may expand twentyfold. This decoder is slower, but keeps only the history that copies can refer to.
 //!
 //! ```text
-//! tag: two low bits say what follows
-//!   0  literal: length in the six high bits, or in the 1 to 4 bytes behind | the bytes
-//!   1  repeat 4 to 11 bytes, offset of 11 bits     2, 3  repeat 1 to 64 bytes, offset of 16 or 32 bits
+//! tag: the two low bits give the element type
+//!   0  literal: length in the six high bits, or in the next 1 to 4 bytes | the bytes
+//!   1  copy 4 to 11 bytes, offset of 11 bits     2, 3  copy 1 to 64 bytes, offset of 16 or 32 bits
 //! ```
 
 use super::budget::CHUNK_SIZE;
 use super::kind::{Codec, CodecError};
 
-/// How far back a repetition may point: encoders work in parts of this size.
+/// The maximum distance of a copy. Encoders work in fragments of this size.
 const HISTORY: usize = 64 * 1024;
 
-/// The parts of a block behind its length.
+/// A decoder for the elements that follow a block's length.
 #[derive(Debug)]
 pub(super) struct LargeBlock<'a> {
     stored: &'a [u8],
-    /// What is still to come out, as the block says.
+    /// The remaining output, by the block's declared size.
     left: usize,
-    /// What is left of a literal.
+    /// The remaining bytes of the current literal.
     literal: usize,
-    /// The newest output.
+    /// The most recent output.
     recent: Vec<u8>,
 }
 
@@ -35,7 +35,7 @@ impl<'a> LargeBlock<'a> {
         }
     }
 
-    /// Appends the next piece; nothing at the end.
+    /// Appends the next chunk, or nothing at the end of the block.
     pub(super) fn append_next(&mut self, plain: &mut Vec<u8>) -> Result<(), CodecError> {
         let old = self.recent.len().saturating_sub(HISTORY);
         self.recent.drain(..old);
@@ -61,7 +61,7 @@ impl<'a> LargeBlock<'a> {
         Ok(())
     }
 
-    /// Reads a tag, and repeats what it asks for.
+    /// Reads a tag, and starts its literal or performs its copy.
     fn decode_element(&mut self) -> Result<(), CodecError> {
         let tag = self.read_le(1)?;
         let high = tag >> 2;
@@ -77,7 +77,7 @@ impl<'a> LargeBlock<'a> {
         let from = self.recent.len().checked_sub(offset).filter(|_| 0 < offset);
         let from =
             from.ok_or_else(|| Codec::Snappy.corrupt("a copy refers to data outside the available history"))?;
-        // What is repeated may begin before its own end.
+        // The source of a copy may overlap its destination.
         for at in from..from + size {
             self.recent.push(self.recent[at]);
         }

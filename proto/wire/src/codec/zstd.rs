@@ -1,8 +1,8 @@
-//! Zstandard frames. A context is kept per thread: making one costs as much as a small batch.
+//! Zstandard frames. Each thread caches a context, because creating one costs as much as a small batch.
 //!
-//! A decoder keeps as much of its output as the window of the frame says, and so a few bytes could ask for a lot of
-//! memory. Windows up to [`WINDOW_UNRESTRICTED_MAX`] are what encoders choose by themselves; the highest levels choose larger ones
-//! whatever the size of the text, and those are taken as long as the text is short.
+//! A decoder keeps as much output as the frame's window size, so a few bytes of input could demand a lot of memory.
+//! Encoders normally choose windows up to [`WINDOW_UNRESTRICTED_MAX`]. The highest levels choose larger ones regardless
+//! of the input size, and those are accepted only for small content.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -15,32 +15,31 @@ use ::zstd::{DEFAULT_COMPRESSION_LEVEL, bulk};
 use super::budget::{Budget, CHUNK_SIZE};
 use super::kind::{Codec, CodecError};
 
-/// The largest window of a frame of any length, in bytes: levels up to 19 have no larger one.
+/// The largest window for a frame of any length, in bytes. Levels up to 19 never exceed it.
 const WINDOW_UNRESTRICTED_MAX: u64 = 8 << 20;
-/// The largest window at all: that of level 22.
+/// The largest accepted window, which is that of level 22.
 const WINDOW_MAX: u64 = 128 << 20;
-/// What a frame with a window above [`WINDOW_UNRESTRICTED_MAX`] may hold, in bytes.
+/// The maximum content of a frame with a window above [`WINDOW_UNRESTRICTED_MAX`], in bytes.
 const LARGE_WINDOW_CONTENT_MAX: u64 = 32 << 20;
-/// A decoder that filled a larger window than this is not kept.
+/// A decoder that filled a larger window is not cached.
 const CACHED_DECODER_WINDOW_MAX: u64 = 2 << 20;
 
 const MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
-/// In the byte behind the magic: the content is the window, and its size stands where that of the window would.
+/// The frame descriptor flag that means that the content size is the window size.
 const SINGLE_SEGMENT: u8 = 0x20;
 
 thread_local! {
     static DECODER: RefCell<Option<Decoder<'static>>> = const { RefCell::new(None) };
 }
 
-/// All frames, one after another.
+/// A decoder for a sequence of frames.
 pub(super) struct Frames<'a> {
-    /// Absent before the first piece, and after the last one.
+    /// `None` before the first chunk and after the last.
     decoder: Option<Decoder<'static>>,
     stored: &'a [u8],
-    /// The frame that is being read. Between two frames is an end, and so no bytes at all are an empty text, as they are
-    /// for Java.
+    /// The current frame. The input may end between frames, so empty input gives empty output, as in Java.
     frame: Option<Frame>,
-    /// The most that any frame so far had the decoder keep, in bytes.
+    /// The most window memory that any frame has used so far, in bytes.
     filled: u64,
 }
 
@@ -69,13 +68,13 @@ impl<'a> Frames<'a> {
             Some(decoder) => decoder,
             None => Decoder::new().map_err(|error| Codec::Zstd.corrupt(error))?,
         };
-        // A decoder that fails in the middle of a frame is thrown away.
+        // A decoder that fails in the middle of a frame is dropped.
         self.run(&mut decoder, budget, plain)?;
         self.decoder = Some(decoder);
         Ok(())
     }
 
-    /// Appends something, unless this is the end.
+    /// Appends at least one byte, unless the input has ended.
     fn run(
         &mut self,
         decoder: &mut Decoder<'static>,
@@ -114,7 +113,7 @@ impl<'a> Frames<'a> {
         Ok(())
     }
 
-    /// Keeps the decoder for the next one on this thread.
+    /// Returns the decoder to this thread's cache.
     fn release_decoder(&mut self) {
         let decoder = self.decoder.take();
         if self.filled <= CACHED_DECODER_WINDOW_MAX && decoder.is_some() {
@@ -131,7 +130,7 @@ impl fmt::Debug for Frames<'_> {
 
 impl Frame {
     fn begin(stored: &[u8]) -> Result<Frame, CodecError> {
-        // Where the header is broken or cut off, the decoder says so.
+        // The decoder reports a corrupt or truncated header itself.
         let window = window(stored).unwrap_or(0);
         if WINDOW_MAX < window {
             return Err(Codec::Zstd.corrupt(format!(
@@ -158,7 +157,7 @@ impl Frame {
     }
 }
 
-/// What a decoder must keep of its output, as the header of a frame says.
+/// Returns the window size from a frame header.
 fn window(frame: &[u8]) -> Option<u64> {
     let (descriptor, rest) = frame.strip_prefix(&MAGIC)?.split_first()?;
     if descriptor & SINGLE_SEGMENT == 0 {
@@ -171,11 +170,11 @@ fn window(frame: &[u8]) -> Option<u64> {
     let mut bytes = [0; 8];
     bytes[..size].copy_from_slice(rest.get(dictionary_id..dictionary_id + size)?);
     let content = u64::from_le_bytes(bytes);
-    // Two bytes count from 256 on.
+    // A two-byte content size has an offset of 256.
     Some(if size == 2 { content + 256 } else { content })
 }
 
-/// Writes one frame whose length is not known before.
+/// Creates an encoder for one frame of unknown length.
 pub(super) fn encoder<W: Write>(level: Option<i32>, out: W) -> Encoder<'static, W> {
     let level = level.unwrap_or(DEFAULT_COMPRESSION_LEVEL);
     Encoder::new(out, level).expect("creating a context without a dictionary cannot fail")

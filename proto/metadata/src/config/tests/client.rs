@@ -1,4 +1,4 @@
-//! What a client's properties come to.
+//! Tests for parsing `client.properties`.
 
 use crate::config::{ClientSettings, Secret, Store, StoreType, TlsVersion};
 

@@ -1,4 +1,4 @@
-//! The catalogue against the facts: every default is read, allowed, and written back as it stands.
+//! Tests of the catalogue against Kafka's key table: every default parses, is valid and formats back unchanged.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use crate::config::{
 
 const KAFKA_TABLE: &str = include_str!("../kafka.tsv");
 
-/// The rows of the table, split again by hand, so that a mistake of the reader shows.
+/// Splits the table independently of the catalogue's parser, so that a bug in that parser shows.
 fn kafka_rows() -> Vec<Vec<&'static str>> {
     let rows = KAFKA_TABLE
         .lines()
@@ -16,7 +16,7 @@ fn kafka_rows() -> Vec<Vec<&'static str>> {
     rows.map(|line| line.split('\t').collect()).collect()
 }
 
-/// Defaults of ours where Kafka's would break a promise.
+/// Defaults that differ from Kafka's, because Kafka's would break a guarantee of Millrace.
 const OVERRIDDEN_DEFAULTS: [(&str, &str); 3] = [
     ("controller.quorum.election.timeout.ms", "150"),
     ("controller.quorum.fetch.timeout.ms", "300"),

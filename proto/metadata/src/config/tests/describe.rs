@@ -1,5 +1,5 @@
-//! What DescribeConfigs and CreateTopics tell about values and where they come from.
-//! The expected values are those that Apache Kafka 4.4.0 was seen to answer.
+//! Tests for the values and sources that DescribeConfigs and CreateTopics return. The expected values were observed on
+//! Apache Kafka 4.4.0.
 
 use std::collections::BTreeMap;
 

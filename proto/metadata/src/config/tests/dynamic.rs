@@ -1,4 +1,4 @@
-//! What brokers can be told while they run.
+//! Tests for dynamic broker configuration.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Whom a cluster begins with.
+//! Tests for `initial.scram.credentials`.
 
 use bytes::Bytes;
 use proptest::prelude::*;

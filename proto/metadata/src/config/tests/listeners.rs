@@ -1,4 +1,4 @@
-//! Listeners and voters: what is refused, and which key the line names (BC-055).
+//! Tests for the validation of listeners and voters, and for the key that each error names (BC-055).
 
 use super::{broker, controller};
 use crate::config::{BrokerSettings, ConfigError, ConfigErrorKind, ControllerSettings};

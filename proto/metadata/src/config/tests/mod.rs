@@ -17,13 +17,13 @@ mod typo_hints;
 
 use super::{ConfigError, NodeConfig};
 
-/// The configuration of a broker that says no more than it must, and `extra`, given with `--set`.
+/// Resolves a minimal broker configuration, with `extra` as `--set` pairs.
 fn broker(extra: &[(&str, &str)]) -> Result<NodeConfig, Vec<ConfigError>> {
     let file = "process.roles=broker\nnode.id=7\ncontroller.quorum.voters=1@127.0.0.1:19091\n";
     NodeConfig::resolve(Some(file), &[], &pairs(extra))
 }
 
-/// The configuration of a controller that says no more than it must, and `extra`, given with `--set`.
+/// Resolves a minimal controller configuration, with `extra` as `--set` pairs.
 fn controller(extra: &[(&str, &str)]) -> Result<NodeConfig, Vec<ConfigError>> {
     let file = "process.roles=controller\nnode.id=1\ncontroller.quorum.voters=1@127.0.0.1:19091,2@127.0.0.1:19092\n\
                 controller.listener.names=CONTROLLER\nlisteners=CONTROLLER://127.0.0.1:19091\n";

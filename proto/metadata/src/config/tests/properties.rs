@@ -1,4 +1,4 @@
-//! Java's properties: what is read, and that what is written reads back.
+//! Tests for parsing and rendering Java properties and decimals.
 
 use proptest::prelude::*;
 

@@ -1,4 +1,4 @@
-//! Descriptions against those that Apache Kafka 4.4.0 gave for the same settings and overrides.
+//! Compares descriptions with those that Apache Kafka 4.4.0 returned for the same settings and overrides.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::config::{
 
 const RECORDED: &str = include_str!("described.tsv");
 
-/// What the node that was recorded had in its file; `log.flush.interval.ms` is left out, for it is refused here.
+/// The configuration file of the recorded node, without `log.flush.interval.ms`, which Millrace rejects there.
 const FILE: [(&str, &str); 20] = [
     ("node.id", "1"),
     ("controller.quorum.voters", "2@127.0.0.1:23092"),
@@ -64,7 +64,7 @@ fn recorded(resource: &str) -> BTreeMap<&'static str, String> {
         .collect()
 }
 
-/// A description in the notation of the recording.
+/// Formats a description as in the recording.
 fn row(entry: &ConfigDescription) -> String {
     let text = |value: &Option<String>| value.clone().unwrap_or_else(|| "-".to_owned());
     let yes = |flag| if flag { "y" } else { "n" };
@@ -79,7 +79,7 @@ fn row(entry: &ConfigDescription) -> String {
     )
 }
 
-/// Complaints about keys that are described otherwise than they were recorded, or on one side only.
+/// Lists the keys whose description differs from the recording or exists on one side only.
 fn differences(resource: &str, described: &[ConfigDescription], left_out: &[&str]) -> Vec<String> {
     let recorded = recorded(resource);
     let described: BTreeMap<&str, String> = described
@@ -146,7 +146,7 @@ fn topic_broker_and_cluster_descriptions_match_the_recording() {
         "initial.feature.levels",
         "initial.scram.credentials",
         "metrics.listener",
-        // Defaults of ours.
+        // Millrace has its own defaults for these.
         "controller.quorum.election.timeout.ms",
         "controller.quorum.fetch.timeout.ms",
         "queued.max.request.bytes",

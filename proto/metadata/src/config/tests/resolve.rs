@@ -1,4 +1,4 @@
-//! Files, variables and `--set` laid over each other, and each kind of error.
+//! Tests for merging the file, the environment and `--set`, and for each kind of error.
 
 use proptest::prelude::*;
 
@@ -118,7 +118,7 @@ fn conflict_is_reported_under_the_key_to_fix() {
     expect_lines(&cases);
 }
 
-/// Each key with its value is one error of this kind and this line.
+/// Asserts that each key and value gives exactly one error, of this kind and with this message.
 fn expect_lines(cases: &[(&str, &str, ConfigErrorKind, &str)]) {
     for &(key, value, problem, line) in cases {
         let errors = broker(&[(key, value)]).unwrap_err();
@@ -174,7 +174,7 @@ fn a_broken_escape_names_its_line() {
     );
 }
 
-/// A value of the key's type that is not its default, and allowed.
+/// Returns a valid value for the key that is not its default.
 fn another_value(key: &crate::config::Key) -> String {
     let candidates: &[&str] = match key.value_type {
         ValueType::Boolean => &["true", "false"],

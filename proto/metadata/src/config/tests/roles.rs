@@ -1,4 +1,4 @@
-//! Settings of the two roles beyond their listeners.
+//! Tests for broker and controller settings other than listeners.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -122,7 +122,7 @@ fn configuration_for_the_other_role_is_rejected() {
     );
 }
 
-/// Other values that a key might be given.
+/// Returns candidate values that differ from the key's default.
 fn other_values(key: &Key) -> Vec<String> {
     match key.default_value() {
         Value::Boolean(flag) => vec![(!flag).to_string()],
@@ -139,7 +139,7 @@ fn other_values(key: &Key) -> Vec<String> {
     }
 }
 
-/// Whether one of the values changes what a node does.
+/// Returns true if any candidate value changes the node's settings.
 fn changes<S: PartialEq>(key: &Key, read: impl Fn(Overrides<'_>) -> Option<S>) -> bool {
     let defaults = read(&[]);
     assert!(defaults.is_some(), "a node that is told nothing else starts");

@@ -1,4 +1,4 @@
-//! Logins: what `sasl.*` comes to at a listener, between nodes and for a client.
+//! Tests for the `sasl.*` keys of listeners, nodes and clients.
 
 use std::time::Duration;
 
@@ -255,7 +255,7 @@ fn controller_sasl_follows_the_controller_listener() {
     assert_eq!(settings.controller_sasl, Some(sasl_client));
     let listener = &settings.listeners[0];
     assert_eq!(listener.sasl.as_ref().unwrap().plain_users.len(), 2);
-    // A certificate says nothing about who logs in.
+    // With SASL, the certificate does not determine the principal.
     assert_eq!(listener.tls.as_ref().unwrap().client_auth, ClientAuth::None);
     controller_config.push(("listener.name.controller.ssl.client.auth", "required"));
     let settings = ControllerSettings::from_config(&controller(&controller_config).unwrap()).unwrap();

@@ -1,4 +1,4 @@
-//! Listeners by TLS: what `ssl.*` comes to, for all of them and for one.
+//! Tests for node-wide and per-listener `ssl.*` keys.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Which topic configurations are taken, and what they mean.
+//! Tests for the validation and the effective values of topic configuration.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -37,7 +37,7 @@ fn settings(topic: &[(&str, &str)], cluster: &[(&str, &str)], node: &NodeConfig)
     })
 }
 
-// The values that Apache Kafka 4.4.0 was seen to take and to refuse.
+// Apache Kafka 4.4.0 was observed to accept and to reject these values.
 #[test]
 fn values_are_accepted_and_rejected_as_in_kafka() {
     let taken = [

@@ -1,4 +1,4 @@
-//! What people write and do not mean.
+//! Tests for the hints about common formatting mistakes.
 
 use super::{broker, pairs};
 use crate::config::{ClientSettings, ConfigErrorKind, NodeConfig, Scope, catalogue};
@@ -70,7 +70,7 @@ fn empty_variable_is_unset_except_for_endpoint_identification() {
     assert_eq!(node.text("ssl.endpoint.identification.algorithm"), None);
 }
 
-/// It spoke plain text.
+/// If the key were ignored, the client would connect in plaintext.
 #[test]
 fn non_breaking_spaces_before_a_security_key_are_ignored() {
     assert!(
