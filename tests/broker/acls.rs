@@ -1,5 +1,5 @@
-//! What clients may do: each row of the table by somebody who has every right that it needs, by those who lack one of them, and by
-//! somebody who has none and must not learn what there is.
+//! Authorization. Each case of the table runs as a principal with every required ACL, as principals that each lack one,
+//! and as a principal with none, which must not learn whether a resource exists.
 
 use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
@@ -38,7 +38,7 @@ const MISSING: Target = Target {
     group: "spies",
 };
 
-/// Whoever shows no certificate may do everything.
+/// Clients without a certificate are super users.
 const SETTINGS: &[&str] = &[
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users=User:ANONYMOUS;User:CN=broker",
@@ -56,7 +56,7 @@ fn acl_for(user: &str, permission: &RequiredAcl) -> Acl {
     allow_acl(user, permission.operation, permission.resource_type, name)
 }
 
-/// Who has every right that a row needs, but perhaps one.
+/// Returns the name of the user that has all ACLs of a case except `missing_permission`.
 fn user(case: usize, missing_permission: Option<usize>) -> String {
     match missing_permission {
         None => format!("has-{case}"),
@@ -64,10 +64,10 @@ fn user(case: usize, missing_permission: Option<usize>) -> String {
     }
 }
 
-/// The rules hold, and the topic is there, when this returns.
+/// Adds the ACLs and the topic. Both are in effect on return.
 fn with_acls(broker: &Broker, acls: impl IntoIterator<Item = Acl>) -> Connection {
     let added: Vec<Record> = acls.into_iter().map(Record::AclAdded).collect();
-    // No controller commits a batch without records, and no broker takes one.
+    // The controller never commits an empty batch, and the broker rejects one.
     if !added.is_empty() {
         broker.controller().append(added);
     }
@@ -76,7 +76,7 @@ fn with_acls(broker: &Broker, acls: impl IntoIterator<Item = Acl>) -> Connection
     admin
 }
 
-/// The group exists when this returns.
+/// Creates the group and waits until it exists.
 fn with_group(admin: &mut Connection) {
     retry_until_ok("the group's coordinator", || {
         call_debug(admin, 4, &find_coordinator_request(0, EXISTING.group))
@@ -86,7 +86,7 @@ fn with_group(admin: &mut Connection) {
     });
 }
 
-/// The id is known to its coordinator when this returns.
+/// Registers the transactional ID with its coordinator.
 fn with_transactional_id(admin: &mut Connection) {
     retry_until_ok("the id's coordinator", || {
         call_debug(admin, 4, &find_coordinator_request(1, TRANSACTIONAL_ID))
@@ -99,7 +99,7 @@ fn with_transactional_id(admin: &mut Connection) {
     retry_until_ok("its producer", || call_debug(admin, 4, &request));
 }
 
-/// Asks again while there is no coordinator yet.
+/// Retries while the coordinator is unavailable.
 fn retry_until_ok(what: &str, mut send: impl FnMut() -> String) {
     let started = Instant::now();
     loop {
@@ -116,7 +116,7 @@ fn connect_as_user(broker: &Broker, config: &Arc<ClientConfig>) -> Connection {
     broker.connect_to(TLS_LISTENER).with_tls(config)
 }
 
-/// A controller that decides, in place of the one that stands in for it.
+/// A real controller process, used in place of the fake one.
 struct Controller {
     process: Child,
     port: u16,
@@ -155,7 +155,7 @@ impl Controller {
 
 impl Drop for Controller {
     fn drop(&mut self) {
-        // It may have ended already.
+        // The process may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
@@ -217,7 +217,7 @@ fn every_api_requires_its_acls_and_does_not_leak_resource_existence() {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-/// What does not hold of a row.
+/// Returns the failed expectations of a case.
 fn check_case(index: usize, case: &AclCase, send: impl Fn(&str, &Target) -> String) -> Vec<String> {
     let mut failures = Vec::new();
     let mut expect = |holds: bool, what: String| {
@@ -293,7 +293,7 @@ fn a_single_matching_acl_grants_access() {
     let none = ErrorCode::NONE;
     assert_eq!(codes, [none, none, none, none, denied, denied]);
 
-    // Whoever may write somewhere may do so idempotently.
+    // Write permission on any topic allows idempotent writes.
     let producer = |name: &str| {
         let mut peer = connect_as_user(&broker, &keys.client(Some(name)));
         let request = InitProducerIdRequest {
@@ -446,7 +446,7 @@ fn denials_are_logged_once_and_counted_every_time() {
         .lines()
         .filter(|line| line.contains("authorization denied"))
         .collect();
-    // Of the topic, and of the cluster, whose operations were asked for.
+    // The denials cover the topic and the cluster, whose authorized operations were requested.
     assert_eq!(is_visible.len(), 3, "{output_text}");
     let write = is_visible.iter().find(|line| line.contains("WRITE")).unwrap();
     for part in ["User:CN=nobody", "127.0.0.1", "TOPIC", EXISTING.topic, "times=1"] {

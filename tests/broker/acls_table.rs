@@ -1,5 +1,5 @@
-//! What each API needs, and what a client is told who lacks it: a row for each thing that an API asks for. Whoever serves
-//! another API adds its row.
+//! The ACLs that each API requires, and the response when one is missing. There is one case per check. Add a case for
+//! every new API.
 
 use std::fmt::Debug;
 
@@ -43,38 +43,38 @@ use wire::{ApiKey, ErrorCode, Request};
 use crate::frames::produce_request;
 use crate::harness::Connection;
 
-/// The only transactional id that rules name.
+/// The only transactional ID that the ACLs name.
 pub const TRANSACTIONAL_ID: &str = "payments";
 
-/// In a filter of rules, whatever it is.
+/// Matches any value in an ACL filter.
 const ANY: i8 = 1;
 
-/// What a request is about; the same request can be made about what does not exist.
+/// The resources that a request names. They need not exist.
 pub struct Target {
     pub topic: &'static str,
     pub group: &'static str,
 }
 
-/// A right that a request needs.
+/// A permission that a request needs.
 pub struct RequiredAcl {
     pub operation: Operation,
     pub resource_type: ResourceType,
     pub when_denied: WhenDenied,
 }
 
-/// What a client sees who lacks a right.
+/// The response to a client that lacks a permission.
 pub enum WhenDenied {
-    /// This code, and no more.
+    /// The response carries only this error code.
     Code(ErrorCode),
-    /// An answer that does not name the topic or the group.
+    /// The response omits the topic or group.
     Omitted,
 }
 
-/// One thing that an API asks for.
+/// One authorization check of an API.
 pub struct AclCase {
     pub api: ApiKey,
     pub required: &'static [RequiredAcl],
-    /// Asks for it, and gives the answer as text.
+    /// Sends the request and returns the response as text.
     pub send: fn(&mut Connection, &Target) -> String,
 }
 
@@ -124,7 +124,7 @@ pub const fn to_list(resource_type: ResourceType) -> RequiredAcl {
     }
 }
 
-/// In the order in which they can be asked for: what deletes comes last.
+/// All cases in execution order. Deletions come last.
 pub const CASES: &[AclCase] = &[
     case(ApiKey::ApiVersions, &[], |peer, _| {
         call_debug(peer, 0, &ApiVersionsRequest::default())
@@ -478,7 +478,7 @@ pub const CASES: &[AclCase] = &[
             call_debug(peer, 0, &request)
         },
     ),
-    // Refused to everybody: there are no tokens.
+    // Delegation tokens are not supported, so these fail for every principal.
     case(ApiKey::CreateDelegationToken, &[], |peer, _| {
         call_debug(peer, 2, &CreateDelegationTokenRequest::default())
     }),
@@ -540,7 +540,7 @@ pub const CASES: &[AclCase] = &[
     }),
 ];
 
-/// The answer to a request as text; error codes stand in it by their names.
+/// Sends a request and returns the response as debug text, with error codes by name.
 pub fn call_debug<R: Request>(peer: &mut Connection, version: i16, request: &R) -> String
 where
     R::Response: Debug,
@@ -548,7 +548,7 @@ where
     format!("{:?}", peer.call(version, request))
 }
 
-/// A right on the cluster in place of one on each topic.
+/// A cluster permission that substitutes for one on each topic.
 const fn on_cluster_or_topic(operation: Operation) -> RequiredAcl {
     RequiredAcl {
         when_denied: WhenDenied::Code(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
@@ -556,7 +556,7 @@ const fn on_cluster_or_topic(operation: Operation) -> RequiredAcl {
     }
 }
 
-/// A rule that lets somebody do something to one resource.
+/// Returns an ACL that allows a user one operation on one resource.
 pub fn allow_acl(user: &str, operation: Operation, resource_type: ResourceType, name: &str) -> Acl {
     Acl {
         resource_type,
@@ -569,7 +569,7 @@ pub fn allow_acl(user: &str, operation: Operation, resource_type: ResourceType, 
     }
 }
 
-/// A rule as a request has it.
+/// Converts an ACL to its CreateAcls form.
 pub fn acl_creation(acl: &Acl) -> AclCreation {
     AclCreation {
         resource_type: acl.resource_type.number(),
@@ -621,7 +621,7 @@ fn describe_partitions_request(
     }
 }
 
-/// Commits an offset, which makes the group.
+/// Builds an offset commit, which creates the group.
 pub fn offset_commit_request(target: &Target) -> OffsetCommitRequest {
     let topic = OffsetCommitRequestTopic {
         name: target.topic.into(),
@@ -650,7 +650,7 @@ fn offset_fetch_request(
     }
 }
 
-/// Looks for a coordinator.
+/// Builds a FindCoordinator request.
 pub fn find_coordinator_request(key_type: i8, key: &str) -> FindCoordinatorRequest {
     FindCoordinatorRequest {
         key_type,

@@ -1,4 +1,4 @@
-//! The rows of the APIs of transactions. Their producer is one that nobody knows, so that nothing is begun.
+//! ACL cases for the transaction APIs. They use an unknown producer ID, so no transaction starts.
 
 use metadata::security::Operation::{Alter, ClusterAction, Describe, Read, Write};
 use metadata::security::ResourceType::TransactionalId;

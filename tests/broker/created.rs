@@ -1,4 +1,4 @@
-//! What is told of a new topic, and to whom.
+//! The details that CreateTopics returns, depending on the caller's permissions.
 
 use metadata::record::Record;
 use metadata::security::{Acl, Operation, PatternType, Permission, ResourceType};
@@ -33,7 +33,7 @@ fn create_topics_omits_configs_without_describe_configs_permission() {
         allow_acl("owner", Operation::Create),
         allow_acl("owner", Operation::DescribeConfigs),
     ]);
-    // Once this is answered the broker has the rules, which came before it.
+    // Once this returns, the broker has also applied the ACLs committed before it.
     create_topic(&mut broker.connect(), "first");
     let created = |user: &str| {
         let topic = CreatableTopic {

@@ -1,5 +1,5 @@
-//! A controller of one node without a quorum: it takes registrations and topics, decides them at once, and streams the
-//! records. Enough of one for a broker to live with; nothing is checked.
+//! A fake single-node controller without a quorum. It commits registrations and topics at once, without validation, and
+//! streams the records. That is enough for a broker to run.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 const CLUSTER: &str = "shell-test";
 
-/// A topic that this controller never has room for.
+/// A topic that this controller always rejects as if its disk were full.
 pub const DISK_FULL_TOPIC: &str = "too-much";
 
 struct State {
@@ -36,23 +36,23 @@ struct State {
     batches: Vec<MetadataBatch>,
 }
 
-/// The controller.
+/// The fake controller. Clones share state.
 #[derive(Clone)]
 pub struct FakeController {
     state: Arc<Mutex<State>>,
     end: Arc<watch::Sender<i64>>,
-    /// What brokers asked to be registered with.
+    /// The registration requests received.
     registrations: Arc<watch::Sender<Vec<v1::Register>>>,
-    /// How often a broker asked to be let go.
+    /// The number of controlled shutdown requests received.
     shutdown_requests: Arc<watch::Sender<usize>>,
-    /// Brokers are heard and not answered.
+    /// If set, registrations and heartbeats get no response.
     is_unresponsive: Arc<AtomicBool>,
-    /// No broker is let go.
+    /// If set, no controlled shutdown is approved.
     denies_shutdown: Arc<AtomicBool>,
 }
 
 impl FakeController {
-    /// Serves on a free port of loopback until the test ends; gives the port.
+    /// Serves on a free loopback port until the test ends, and returns the port.
     pub async fn start() -> (FakeController, u16) {
         let controller = FakeController {
             state: Arc::new(Mutex::new(State {
@@ -81,17 +81,17 @@ impl FakeController {
         (controller, port)
     }
 
-    /// From now on no registration and no heartbeat is answered.
+    /// Stops responding to registrations and heartbeats.
     pub fn stop_responding(&self) {
         self.is_unresponsive.store(true, Ordering::SeqCst);
     }
 
-    /// From now on a broker that asks to be let go is told "not yet".
+    /// Stops approving controlled shutdowns.
     pub fn deny_shutdowns(&self) {
         self.denies_shutdown.store(true, Ordering::SeqCst);
     }
 
-    /// Fences every broker; whoever is answered asks to be trusted again.
+    /// Fences every broker. A broker is unfenced again by its next heartbeat, if that gets a response.
     pub fn fence_all(&self) {
         let brokers = self.state.lock().image.brokers.clone();
         let fenced = brokers.iter().map(|(id, broker)| {
@@ -106,25 +106,25 @@ impl FakeController {
         self.append(fenced.collect());
     }
 
-    /// Comes back when brokers have asked so often to be let go.
+    /// Waits for `count` controlled shutdown requests.
     pub async fn wait_for_shutdown_requests(&self, count: usize) {
         let mut requests = self.shutdown_requests.subscribe();
         requests.wait_for(|requests| count <= *requests).await.unwrap();
     }
 
-    /// What is asked for after so many registrations, as soon as it is.
+    /// Waits for the registration that follows the first `count`, and returns it.
     pub async fn registration_after(&self, count: usize) -> v1::Register {
         let mut requests = self.registrations.subscribe();
         let requests = requests.wait_for(|all| count < all.len()).await.unwrap();
         requests[count].clone()
     }
 
-    /// How often a broker asked to be registered.
+    /// Returns the number of registration requests.
     pub fn registration_count(&self) -> usize {
         self.registrations.borrow().len()
     }
 
-    /// Commits records; gives the offset behind them.
+    /// Commits records and returns the new end offset.
     pub fn append(&self, records: Vec<Record>) -> i64 {
         self.commit(records, |image, batch| {
             image.apply(batch, Term(1)).unwrap();

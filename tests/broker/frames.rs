@@ -1,4 +1,4 @@
-//! Frames that no client sends, and connections that behave badly.
+//! Malformed frames and misbehaving connections.
 
 use bytes::Bytes;
 use wire::messages::alter_configs::{AlterConfigsResource, AlterableConfig};
@@ -73,7 +73,7 @@ fn unsupported_api_versions_request_gets_the_supported_range() {
     let broker = Broker::start(&[]);
     let mut peer = broker.connect();
 
-    // No tagged fields, then a body that nobody could read.
+    // No tagged fields, then an undecodable body.
     peer.send(&frame(&header(18, 99, b"\0anything")));
     let response = peer.receive_frame();
 
@@ -174,8 +174,8 @@ pub fn create_topic(peer: &mut Connection, topic: &str) {
     assert_eq!(created.topics[0].error_code, ErrorCode::NONE);
 }
 
-/// A controller whose disk is almost full was asked again and again until the client's time was over, and the client was
-/// told nothing but that.
+/// Regression: the broker retried a controller with an almost full disk until the request timed out, and the client saw
+/// only the timeout.
 #[test]
 fn create_topics_reports_a_full_controller_disk() {
     let broker = Broker::start(&[]);
@@ -186,7 +186,7 @@ fn create_topics_reports_a_full_controller_disk() {
             replication_factor: 1,
             ..Default::default()
         }],
-        // The harness waits less long than that.
+        // Longer than the harness waits.
         timeout_ms: 600_000,
         ..Default::default()
     };
@@ -257,7 +257,7 @@ fn produced_batch_is_fetched_byte_for_byte() {
         panic!("no records")
     };
     let sent = batch(&value);
-    // Base offset and leader epoch are the broker's, everything behind the epoch is the client's.
+    // The broker sets the base offset and leader epoch. Everything after the epoch is unchanged.
     assert_eq!(stored[16..], sent[16..]);
     assert_eq!(stored[..8], 0_i64.to_be_bytes());
 }
@@ -294,7 +294,7 @@ fn idle_timeout_closes_a_connection_that_never_reads() {
     let mut unresponsive = broker.connect();
     unresponsive.fill_send_buffer(&frame(&header(18, 0, &[])));
 
-    // Its place becomes free.
+    // The connection slot must become free.
     let mut refused = 0;
     let mut next = broker.connect();
     next.send(&frame(&header(18, 0, &[])));
@@ -306,7 +306,7 @@ fn idle_timeout_closes_a_connection_that_never_reads() {
     }
 }
 
-/// 50 KB that named one broker ten thousand times stopped the broker for minutes and took 500 MB.
+/// Regression: a 50 KB request that named one broker ten thousand times stalled the broker for minutes and took 500 MB.
 #[test]
 fn describe_configs_limits_repeats_of_one_resource() {
     let broker = Broker::start(&[]);
@@ -360,7 +360,7 @@ fn oversized_error_message_is_truncated() {
     );
 }
 
-/// A fetch of what nobody has written yet: it is answered after a while.
+/// Builds a fetch that waits briefly for records that do not exist yet.
 pub fn long_poll_fetch(topic: &str) -> FetchRequest {
     FetchRequest {
         max_wait_ms: 300,

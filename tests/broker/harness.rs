@@ -1,4 +1,4 @@
-//! A broker process beside a stand-in controller, and a bare socket to speak to it.
+//! A broker process with a fake controller, and a raw socket client for it.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -18,18 +18,18 @@ use wire::{ApiVersion, CorrelationId, Request, frame};
 
 use crate::fake_controller::FakeController;
 
-/// Patience with a process that does not do what it must; far above what any step takes.
+/// Timeout for a stuck process, far above the duration of any step.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A running broker; it ends with the test.
+/// A running broker, killed on drop.
 pub struct Broker {
     process: Child,
     /// The ports of its listeners, in their order.
     pub ports: Vec<u16>,
-    /// Where it is watched, if it is.
+    /// The metrics port, if configured.
     pub metrics: Option<u16>,
     dir: TempDir,
-    /// What it says after it is ready.
+    /// Log lines written after the broker became ready.
     remaining_log: Option<JoinHandle<Vec<String>>>,
     overrides: Vec<String>,
     controller: FakeController,
@@ -37,17 +37,17 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// What the kernel says of its process.
+    /// Returns the contents of `/proc/PID/status`.
     pub fn proc_status(&self) -> String {
         std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap()
     }
 
-    /// Starts one and waits until it serves.
+    /// Starts a broker and waits until it is ready.
     pub fn start(overrides: &[&str]) -> Broker {
         Broker::start_with_shell("exec \"$0\" \"$@\"", overrides)
     }
 
-    /// Starts one by a line of the shell, which has its program and arguments as `$0` and `$@`.
+    /// Starts a broker through a shell command, which receives the program and arguments as `$0` and `$@`.
     pub fn start_with_shell(shell: &str, overrides: &[&str]) -> Broker {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
@@ -87,7 +87,7 @@ impl Broker {
             .iter()
             .find(|line| line.contains("serving metrics and health probes"));
         let (ports, metrics) = (ports_in(&ready), metrics_line.map(|line| ports_in(line)[0]));
-        // The rest of what it says is read, or the pipe would fill up.
+        // Drain the rest of the log, or the pipe would fill up.
         let rest = std::thread::spawn(move || lines.map_while(Result::ok).collect());
         Broker {
             process,
@@ -106,7 +106,7 @@ impl Broker {
         self.connect_as("test")
     }
 
-    /// One of somebody who calls himself so.
+    /// Opens a connection with the given client ID.
     pub fn connect_as(&self, name: &'static str) -> Connection {
         Connection {
             client_id: name,
@@ -114,7 +114,7 @@ impl Broker {
         }
     }
 
-    /// One to its n-th listener.
+    /// Opens a connection to the listener with this index.
     pub fn connect_to(&self, listener: usize) -> Connection {
         let stream = TcpStream::connect(("127.0.0.1", self.ports[listener])).unwrap();
         stream.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
@@ -126,46 +126,46 @@ impl Broker {
         }
     }
 
-    /// Its log directory.
+    /// Returns the log directory.
     pub fn data_dir(&self) -> PathBuf {
         self.dir.path().join("data")
     }
 
-    /// The controller beside it.
+    /// Returns the fake controller.
     pub fn controller(&self) -> &FakeController {
         &self.controller
     }
 
-    /// Its controller ends: the connections break, and nothing listens any more.
+    /// Stops the controller: its connections break and its port closes.
     pub fn stop_controller(&mut self) {
         let exited = std::mem::replace(&mut self.runtime, Runtime::new().unwrap());
         exited.shutdown_timeout(TEST_TIMEOUT);
     }
 
-    /// Asks it to stop.
+    /// Sends SIGTERM to the broker.
     pub fn send_sigterm(&self) {
         send_sigterm(&self.process);
     }
 
-    /// Sends it a signal.
+    /// Sends a signal to the broker.
     pub fn signal(&self, signal: Signal) {
         kill_process(Pid::from_child(&self.process), signal).unwrap();
     }
 
-    /// Waits until it has asked so often to be let go.
+    /// Waits until the broker has requested controlled shutdown `count` times.
     pub fn wait_for_shutdown_requests(&self, count: usize) {
         self.runtime
             .block_on(self.controller.wait_for_shutdown_requests(count));
     }
 
-    /// Waits until it ends by itself: how, and what it said.
+    /// Waits for the broker to exit and returns its status and log.
     pub fn wait_for_exit(&mut self) -> (ExitStatus, String) {
         let status = self.process.wait().unwrap();
         let log_lines = self.remaining_log.take().unwrap().join().unwrap();
         (status, log_lines.join("\n"))
     }
 
-    /// Asks it to stop and waits until it has; its directory stays while the result lives.
+    /// Sends SIGTERM and waits for the exit. The directory is kept until the result is dropped.
     pub fn terminate(mut self) -> ExitedBroker {
         let status = stop_and_wait(&mut self.process);
         ExitedBroker { status, broker: self }
@@ -181,21 +181,21 @@ impl Broker {
 
 impl Drop for Broker {
     fn drop(&mut self) {
-        // It may have ended already.
+        // The process may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
-/// A broker that has ended.
+/// A broker that has exited.
 pub struct ExitedBroker {
     pub status: ExitStatus,
     broker: Broker,
 }
 
 impl ExitedBroker {
-    /// The next process on the same directory asks to be registered, is not answered, and is asked to stop: what it asked
-    /// for, and how it ended.
+    /// Restarts on the same directory and sends SIGTERM while the registration is unanswered. Returns the registration
+    /// and the exit status.
     pub fn restart_without_controller_response(&self) -> (v1::Register, ExitStatus) {
         let Broker {
             controller, runtime, ..
@@ -232,7 +232,7 @@ fn send_sigterm(process: &Child) {
     kill_process(Pid::from_child(process), Signal::TERM).unwrap();
 }
 
-/// Asks a process to stop and waits until it has.
+/// Sends SIGTERM and waits for the exit.
 fn stop_and_wait(process: &mut Child) -> ExitStatus {
     send_sigterm(process);
     process.wait().unwrap()
@@ -243,25 +243,24 @@ pub struct Connection {
     stream: TcpStream,
     tls: Option<ClientConnection>,
     next_correlation_id: i32,
-    /// What it calls itself.
     client_id: &'static str,
 }
 
 impl Connection {
-    /// Speaks TLS from now on.
+    /// Switches the connection to TLS.
     pub fn with_tls(mut self, config: &Arc<ClientConfig>) -> Connection {
         let name = "localhost".try_into().unwrap();
         self.tls = Some(ClientConnection::new(Arc::clone(config), name).unwrap());
         self
     }
 
-    /// The certificate that the broker showed.
+    /// Returns the certificate that the broker presented.
     pub fn certificate(&self) -> Vec<u8> {
         let output = self.tls.as_ref().unwrap().peer_certificates().unwrap();
         output[0].to_vec()
     }
 
-    /// Under another name.
+    /// Changes the client ID.
     pub fn with_client_id(self, name: &'static str) -> Connection {
         Connection {
             client_id: name,
@@ -269,9 +268,9 @@ impl Connection {
         }
     }
 
-    /// Sends bytes as they are.
+    /// Sends raw bytes.
     pub fn send(&mut self, bytes: &[u8]) {
-        // A peer that has closed already is what many tests want to see.
+        // Many tests expect the broker to have closed the connection already.
         let _ = match &mut self.tls {
             Some(tls) => rustls::Stream::new(tls, &mut self.stream).write_all(bytes),
             None => self.stream.write_all(bytes),
@@ -293,7 +292,7 @@ impl Connection {
         .unwrap();
     }
 
-    /// All that comes until the broker closes the connection.
+    /// Reads until the broker closes the connection.
     pub fn receive_all(&mut self) -> Vec<u8> {
         let mut all = Vec::new();
         let mut chunk = [0; 1000];
@@ -303,7 +302,7 @@ impl Connection {
         all
     }
 
-    /// Sends the same again and again until the broker takes nothing more in.
+    /// Sends `bytes` repeatedly until the broker stops reading.
     pub fn fill_send_buffer(&mut self, bytes: &[u8]) {
         let short = Some(Duration::from_millis(100));
         self.stream.set_write_timeout(short).unwrap();
@@ -311,12 +310,12 @@ impl Connection {
         while self.stream.write_all(&many).is_ok() {}
     }
 
-    /// Says that nothing more will be sent.
+    /// Shuts down the write half.
     pub fn finish_sending(&self) {
         self.stream.shutdown(std::net::Shutdown::Write).unwrap();
     }
 
-    /// Whether the broker closes the connection without a word.
+    /// Returns true if the broker closes the connection without sending anything.
     pub fn is_closed(&mut self) -> bool {
         let mut one = [0];
         match self.read(&mut one) {
@@ -326,7 +325,7 @@ impl Connection {
         }
     }
 
-    /// Whether nothing has come that was not read.
+    /// Returns true if no unread bytes have arrived.
     pub fn has_nothing_to_read(&self) -> bool {
         self.stream.set_nonblocking(true).unwrap();
         let received = self.stream.peek(&mut [0]);
@@ -334,7 +333,7 @@ impl Connection {
         received.is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock)
     }
 
-    /// Whether something comes, and not the end of the connection.
+    /// Waits, and returns true if data arrives before the connection closes.
     pub fn has_response(&self) -> bool {
         self.stream.peek(&mut [0]).is_ok_and(|count| 0 < count)
     }
@@ -349,14 +348,14 @@ impl Connection {
         self.send(&bytes);
     }
 
-    /// The next answer.
+    /// Reads the next response.
     pub fn receive<R: Request>(&mut self, version: i16) -> (i32, R::Response) {
         let frame = self.receive_frame();
         let (id, response) = frame::parse_response::<R>(ApiVersion(version), frame).unwrap();
         (id.0, response)
     }
 
-    /// The next answer's bytes.
+    /// Reads the next response frame.
     pub fn receive_frame(&mut self) -> Bytes {
         let mut prefix = [0; 4];
         self.read_exact(&mut prefix);
@@ -365,13 +364,13 @@ impl Connection {
         frame.into()
     }
 
-    /// Sends a request and waits for its answer; none where the broker closes the connection instead.
+    /// Sends a request and returns its response, or `None` if the broker closes the connection.
     pub fn try_call<R: Request>(&mut self, version: i16, request: &R) -> Option<R::Response> {
         self.send_request(version, request);
         self.has_response().then(|| self.receive::<R>(version).1)
     }
 
-    /// Sends a request and waits for its answer.
+    /// Sends a request and returns its response.
     pub fn call<R: Request>(&mut self, version: i16, request: &R) -> R::Response {
         self.send_request(version, request);
         self.receive::<R>(version).1

@@ -1,4 +1,4 @@
-//! The broker as a process, with a controller that stands in for the quorum: what goes over its sockets.
+//! Socket-level tests of one broker process with a fake controller.
 
 mod acls;
 mod acls_table;

@@ -1,4 +1,4 @@
-//! What operators and probes see of a broker.
+//! A broker's metrics and health probes.
 
 use std::time::{Duration, Instant};
 
@@ -77,7 +77,7 @@ fn metrics_listener_serves_probes_and_metrics() {
     );
 }
 
-/// A scraper may refuse a text in which a name is explained twice, and then sees nothing of the broker.
+/// A scraper may reject the whole page if a metric has two TYPE or HELP lines.
 #[test]
 fn each_metric_has_one_type_and_help_line() {
     let disks = tempfile::tempdir().unwrap();
@@ -116,7 +116,7 @@ fn each_metric_has_one_type_and_help_line() {
     }
 }
 
-/// Looks until the numbers are these.
+/// Polls until the series have the expected values.
 pub fn wait_for_metrics(port: u16, expected: &[(&str, f64)]) {
     let started = Instant::now();
     loop {

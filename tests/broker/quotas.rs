@@ -1,5 +1,5 @@
-//! What clients see who take more than their quota gives. Windows of an hour keep a clock out of it: whoever owes something is not
-//! heard again in these tests.
+//! Clients that exceed their quotas. One-hour windows make the tests independent of timing: a throttled connection
+//! stays muted for the rest of the test.
 
 use std::time::{Duration, Instant};
 
@@ -15,14 +15,14 @@ use crate::metrics;
 
 const HOURLY_WINDOWS: [&str; 2] = ["quota.window.num=2", "quota.window.size.seconds=3600"];
 const TWO_HOURS_MS: i32 = 7_200_000;
-/// More than an hour gives at one byte a second.
+/// More than an hour's allowance at one byte per second.
 const OVER_QUOTA_BYTES: usize = 20_000;
 
 fn client(name: &str) -> QuotaEntity {
     QuotaEntity::Client(EntityName::Named(name.to_owned()))
 }
 
-/// Commits records, and comes back when the broker acts on them.
+/// Commits records and waits until the broker has applied them.
 fn commit(broker: &Broker, records: Vec<Record>) {
     let end = broker.controller().append(records);
     create_topic(&mut broker.connect_as("setup"), &format!("after-{end}"));
@@ -55,7 +55,7 @@ fn bytes_in(response: &FetchResponse) -> usize {
     partitions.map(|partition| partition.records.size()).sum()
 }
 
-/// Asks, and shows that this is not heard while others are served.
+/// Sends a request and checks that it gets no response while other clients are served.
 fn is_muted(broker: &Broker, peer: &mut Connection) -> bool {
     peer.send_request(0, &ApiVersionsRequest::default());
     let mut other = broker.connect_as("other");
@@ -64,7 +64,7 @@ fn is_muted(broker: &Broker, peer: &mut Connection) -> bool {
     is_served && peer.has_nothing_to_read()
 }
 
-/// BC-156: it was told to wait, and sends at once.
+/// BC-156: the producer ignores the throttle time and sends again at once.
 #[test]
 fn producer_over_quota_gets_an_immediate_response_and_is_muted() {
     let broker = Broker::start(&[
@@ -76,7 +76,7 @@ fn producer_over_quota_gets_an_immediate_response_and_is_muted() {
     set_quota(&broker, client("greedy"), QuotaKey::ProducerByteRate, 1.0);
     let mut greedy = broker.connect_as("greedy");
 
-    // The second is in the socket before the first is answered.
+    // The second request is in the socket before the first gets its response.
     greedy.send_request(9, &produce_request("orders", &[b'x'; OVER_QUOTA_BYTES]));
     greedy.send_request(9, &produce_request("orders", b"behind it"));
     let (_, response) = greedy.receive::<ProduceRequest>(9);
@@ -276,7 +276,8 @@ fn per_ip_connection_overrides_apply_and_can_change_at_run_time() {
     }
 }
 
-/// Clients take an answer without partitions for no beginning of a session, and an open one must count the request.
+/// Clients do not start a session from a response without partitions, and an open session must advance its epoch on a
+/// throttled request.
 #[test]
 fn fetch_session_survives_throttled_empty_responses() {
     let broker = Broker::start(&HOURLY_WINDOWS);

@@ -1,4 +1,5 @@
-//! What a broker lives on with: clients that take every connection, no broker to name, signals that people send out of habit.
+//! Conditions that a broker survives: connection floods, all brokers fenced, and signals that operators send out of
+//! habit.
 
 use rustix::process::Signal;
 use wire::messages::{
@@ -13,7 +14,7 @@ fn gets_response(mut peer: Connection) -> bool {
     peer.try_call(3, &ApiVersionsRequest::default()).is_some()
 }
 
-/// Clients took the answer of the last broker for the state of the cluster, and forgot every address that they knew.
+/// Regression: clients took the last broker's empty list for the cluster state and forgot every address that they knew.
 #[test]
 fn broker_closes_the_connection_when_all_brokers_are_fenced() {
     let broker = Broker::start(&[]);
@@ -56,7 +57,7 @@ fn broker_closes_the_connection_when_all_brokers_are_fenced() {
     assert_eq!(peer().call(2, &with_fenced).brokers.len(), 1);
 }
 
-/// Clients that open connections and never close them took the descriptors of the logs, and the broker ended.
+/// Regression: leaked client connections used up the file descriptors that logs need, and the broker exited.
 #[test]
 fn connection_flood_leaves_descriptors_for_brokers_and_probes() {
     let broker = Broker::start_with_shell(
@@ -64,7 +65,7 @@ fn connection_flood_leaves_descriptors_for_brokers_and_probes() {
         &["metrics.listener=127.0.0.1:0"],
     );
     let held: Vec<Connection> = (0..250).map(|_| broker.connect()).collect();
-    // Those that wait to say who they are go first.
+    // First use up the reserved slots for connections that have not yet sent a client ID.
     while gets_response(broker.connect()) {}
     for name in ["millrace", "millrace-replica"] {
         while !gets_response(broker.connect_as(name)) {}
@@ -77,7 +78,7 @@ fn connection_flood_leaves_descriptors_for_brokers_and_probes() {
     assert_eq!(exited.status.code(), Some(0));
 }
 
-/// It served no more clients than the soft limit allowed, though it may raise that.
+/// Regression: the broker served no more clients than the soft limit allowed, although it may raise that limit.
 #[test]
 fn broker_raises_its_soft_descriptor_limit() {
     let broker = Broker::start_with_shell("ulimit -S -n 100; exec \"$0\" \"$@\"", &[]);
@@ -86,10 +87,10 @@ fn broker_raises_its_soft_descriptor_limit() {
     drop(held);
 }
 
-/// `kill -3` for a thread dump, and SIGUSR1 after the log was moved away, ended a broker as a power cut does.
+/// Regression: `kill -3` for a thread dump, and SIGUSR1 after log rotation, killed the broker uncleanly.
 #[test]
 fn sigquit_and_sigusr_are_ignored_and_sighup_shuts_down_gracefully() {
-    // The tests may have been begun with `nohup`, which is inherited.
+    // The tests may run under `nohup`, which is inherited.
     let mut broker = Broker::start_with_shell("exec env --default-signal=HUP \"$0\" \"$@\"", &[]);
     for habit in [Signal::QUIT, Signal::USR1, Signal::USR2] {
         broker.signal(habit);
@@ -102,7 +103,7 @@ fn sigquit_and_sigusr_are_ignored_and_sighup_shuts_down_gracefully() {
     assert!(output_text.contains("ignoring this signal"), "{output_text}");
 }
 
-/// Whoever begins one with `nohup` means it to outlive the terminal.
+/// A broker started with `nohup` is meant to outlive the terminal.
 #[test]
 fn broker_started_with_nohup_ignores_sighup() {
     let broker = Broker::start_with_shell("trap '' HUP; exec \"$0\" \"$@\"", &[]);

@@ -1,4 +1,4 @@
-//! Clients that log in, and those that do not: BC-143, BC-144, BC-145.
+//! SASL authentication of clients: BC-143, BC-144, BC-145.
 
 use std::time::{Duration, Instant};
 
@@ -20,7 +20,7 @@ const PLAINTEXT_LISTENER: usize = 0;
 const SASL_LISTENER: usize = 1;
 const SCRAM: SaslMechanism = SaslMechanism::Scram(ScramMechanism::Sha256);
 
-/// A broker with a listener in plain text and one where alice, bob and whoever has a credential log in.
+/// Starts a broker with a plaintext listener, and a SASL listener for alice, bob and SCRAM users.
 fn broker(more: &[&str]) -> Broker {
     let mut overrides = vec![
         "listeners=PLAINTEXT://127.0.0.1:0,LOGIN://127.0.0.1:0",
@@ -50,7 +50,7 @@ fn authenticate(peer: &mut Connection, user: &str, secret: &str) -> SaslAuthenti
     peer.call(2, &plain_request(user, secret))
 }
 
-/// Somebody who is in.
+/// Returns a connection authenticated as alice.
 fn alice(broker: &Broker) -> Connection {
     let mut peer = broker.connect_to(SASL_LISTENER);
     let response = authenticate(&mut peer, "alice", "wonder");
@@ -152,7 +152,7 @@ fn failed_authentication_is_delayed_and_does_not_reveal_the_user() {
     assert_eq!(stderr_text[0], stderr_text[1]);
 }
 
-/// aiokafka takes the reason why its token is refused for a welcome, and goes on.
+/// aiokafka mistakes the error for a rejected token for success and keeps sending requests.
 #[test]
 fn rejected_token_is_logged_even_if_the_client_ignores_the_error() {
     let mut broker = broker(&[
@@ -270,7 +270,7 @@ fn first_request_after_session_expiry_closes_the_connection() {
     let broker = broker(&["connections.max.reauth.ms=300", "metrics.listener=127.0.0.1:0"]);
     let mut idle = alice(&broker);
     let mut new = alice(&broker);
-    // Clients of old begin with version 0, and send their tokens as they are.
+    // Old clients use handshake version 0 and send raw tokens.
     let mut old = broker.connect_to(SASL_LISTENER);
     assert_eq!(old.call(0, &handshake("PLAIN")).error_code, ErrorCode::NONE);
     old.send(&frame(b"\0alice\0wonder"));
@@ -281,7 +281,7 @@ fn first_request_after_session_expiry_closes_the_connection() {
         assert!(peer.is_closed());
     }
 
-    // Its time is over too; nobody has closed it meanwhile, and another login brings it back.
+    // The idle session has expired too, but its connection is still open and can re-authenticate.
     assert_eq!(
         authenticate(&mut idle, "alice", "wonder").error_code,
         ErrorCode::NONE
@@ -297,7 +297,7 @@ fn first_request_after_session_expiry_closes_the_connection() {
     assert_eq!(value("failed_authentication"), "0");
 }
 
-/// Logs in by SCRAM as a node does.
+/// Authenticates with SCRAM as a node does.
 fn authenticate_scram(peer: &mut Connection, user: &str, secret: &str) -> ErrorCode {
     let fetch: sasl::FetchFn = std::sync::Arc::new(|_| panic!("a password needs nothing from elsewhere"));
     let sasl_client = sasl::SaslClient::open(
@@ -349,7 +349,7 @@ fn deleted_scram_user_cannot_authenticate() {
         (None, ErrorCode::SASL_AUTHENTICATION_FAILED),
     ] {
         set(credential);
-        // The broker follows its controller within moments.
+        // The broker applies the record shortly after it is committed.
         while result != expected {
             result = authenticate_scram(&mut broker.connect_to(SASL_LISTENER), "carol", "pw");
         }

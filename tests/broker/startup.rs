@@ -1,4 +1,4 @@
-//! How a broker begins, or does not, and how it ends in order.
+//! Broker startup, startup failures and graceful shutdown.
 
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use crate::harness::Broker;
 
-/// Exit code and what was printed.
+/// Runs a broker to its exit and returns the exit code and stderr.
 pub fn run(overrides: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(tests::binaries::binary("millrace-broker").unwrap());
     for set in overrides {
@@ -49,7 +49,7 @@ fn invalid_config_prints_one_line_per_error_and_creates_nothing() {
     assert!(!dir.exists());
 }
 
-/// Thousands of idle replicas took four times the memory that was in use.
+/// Regression: with huge pages, thousands of idle replicas took four times the memory in use.
 #[test]
 fn no_memory_is_backed_by_huge_pages() {
     let broker = Broker::start(&[]);
@@ -106,8 +106,8 @@ fn log_dir_of_another_node_is_rejected_and_left_untouched() {
     );
 }
 
-/// A broker that reached no controller said nothing at all: neither one on an empty disk, which does not know its cluster,
-/// nor one that does.
+/// Regression: a broker that reached no controller logged nothing, whether its disk was empty or already had a cluster
+/// ID.
 #[test]
 fn unreachable_controllers_are_logged_with_address_and_cause() {
     let home = tempfile::tempdir().unwrap();
@@ -158,21 +158,21 @@ fn graceful_shutdown_writes_the_clean_shutdown_marker() {
     assert!(mark.contains("\"brokerEpoch\":5"), "{mark}");
 }
 
-/// A figure of the line that a broker ends with.
+/// Returns a numeric field of the broker's final `stopped` log line.
 fn stop_line_value(log_text: &str, key: &str) -> u64 {
     let last = log_text.lines().rfind(|line| line.contains(" stopped ")).unwrap();
     let value = last.split(&format!(" {key}=")).nth(1).unwrap();
     value.split(' ').next().unwrap().parse().unwrap()
 }
 
-/// R1.16: it waits to be let go, minutes if it must, and whoever asks again does not want to wait. What its last line gave
-/// for the time that this took was the closing of its logs alone, and it said that the time was up.
+/// R1.16: the broker waits for shutdown approval, for minutes if needed, and a second SIGTERM ends the wait.
+/// Regression: the last log line counted only the time to close the logs and reported a timeout.
 #[test]
 fn second_sigterm_stops_waiting_and_still_shuts_down_cleanly() {
     let mut broker = Broker::start(&[]);
     broker.controller().deny_shutdowns();
     broker.send_sigterm();
-    // The pauses before the fifth question are 50, 100, 200 and 400 ms.
+    // The backoffs before the fifth request are 50, 100, 200 and 400 ms.
     broker.wait_for_shutdown_requests(5);
 
     broker.send_sigterm();
@@ -190,7 +190,7 @@ fn second_sigterm_stops_waiting_and_still_shuts_down_cleanly() {
     assert!(mark.contains("\"brokerEpoch\":5"), "{mark}");
 }
 
-/// R1.27, R1.16: brokers whose controllers were gone waited for them five minutes.
+/// R1.27, R1.16. Regression: brokers waited five minutes for controllers that were down.
 #[test]
 fn shutdown_with_unresponsive_controllers_completes_after_a_session_timeout() {
     let mut broker = Broker::start(&[
@@ -210,8 +210,8 @@ fn shutdown_with_unresponsive_controllers_completes_after_a_session_timeout() {
     assert!(mark.contains("\"brokerEpoch\":5"), "{mark}");
 }
 
-/// Everything is stopped at once, as when a machine shuts down. Brokers waited a session timeout for controllers that were
-/// gone, and were killed before they had closed their logs.
+/// All nodes stop at once, as in a host shutdown. Regression: brokers waited a session timeout for stopped controllers
+/// and were killed before closing their logs.
 #[test]
 fn shutdown_with_all_controllers_down_is_prompt_and_clean() {
     let mut broker = Broker::start(&["broker.session.timeout.ms=3600000"]);
@@ -225,8 +225,8 @@ fn shutdown_with_all_controllers_down_is_prompt_and_clean() {
     assert!(broker.data_dir().join(".kafka_cleanshutdown").exists());
 }
 
-/// R1.15: its registration may be decided when it is gone, and would count as one after a kill. It served nothing, so it leaves
-/// the mark that it found, and its name; whoever comes next says so.
+/// R1.15: the registration may commit after the broker has exited, which would look like an unclean shutdown. The
+/// broker served nothing, so it keeps the marker and adds its incarnation ID for the next process to report.
 #[test]
 fn shutdown_before_registration_keeps_the_marker_and_records_the_incarnation() {
     let exited = Broker::start(&[]).terminate();
@@ -244,7 +244,7 @@ fn shutdown_before_registration_keeps_the_marker_and_records_the_incarnation() {
     assert_eq!(third.unserved, [first.incarnation, second.incarnation]);
 }
 
-/// L-55: a broker without a disk serves nobody. It stayed unfenced and said that it was ready.
+/// L-55: a broker without a disk cannot serve. Regression: it stayed unfenced and reported ready.
 #[test]
 fn broker_exits_when_its_only_log_directory_fails() {
     let mut broker = Broker::start(&["replica.high.watermark.checkpoint.interval.ms=100"]);
@@ -266,7 +266,7 @@ fn broker_exits_when_its_only_log_directory_fails() {
     assert!(errors.len() <= 4, "{log_text}");
 }
 
-/// Several directories that failed in one moment were told of one by one, and that they were all of them as often.
+/// Regression: when several directories failed together, the broker logged once per directory that all were offline.
 #[test]
 fn failure_of_all_log_directories_is_logged_once() {
     let home = tempfile::tempdir().unwrap();

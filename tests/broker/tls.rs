@@ -1,4 +1,4 @@
-//! Listeners by TLS, beside one in plain text.
+//! TLS listeners alongside a plaintext one.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -18,11 +18,11 @@ use crate::harness::{Broker, Connection};
 use crate::startup;
 
 const PLAINTEXT_LISTENER: usize = 0;
-/// The listener where clients show who they are.
+/// Index of the TLS listener.
 pub const TLS_LISTENER: usize = 1;
 const SECRET: &str = "opens-the-store";
 
-/// A CA, and the keys of those whom it knows, in files.
+/// A test CA, with its certificate and the broker's key in files.
 pub struct TestCa {
     dir: TempDir,
     issuer: CertifiedIssuer<'static, KeyPair>,
@@ -57,7 +57,7 @@ impl TestCa {
         format!("{}{}", key.serialize_pem(), certificate.pem())
     }
 
-    /// What a client needs; a name for one that shows who it is.
+    /// Returns a client configuration, with a client certificate if `name` is given.
     pub fn client(&self, name: Option<&str>) -> Arc<ClientConfig> {
         let mut roots = RootCertStore::empty();
         roots.add(self.issuer.der().clone()).unwrap();
@@ -75,7 +75,7 @@ impl TestCa {
         Arc::new(config.with_client_auth_cert(chain.collect(), key).unwrap())
     }
 
-    /// A plain and a safe listener; brokers use the safe one.
+    /// Returns settings for a plaintext listener and a TLS listener, which is the inter-broker one.
     fn settings(&self) -> Vec<String> {
         let mut overrides = vec![
             "listeners=PLAINTEXT://127.0.0.1:0,SAFE://127.0.0.1:0".to_owned(),
@@ -212,7 +212,7 @@ fn plaintext_client_on_a_tls_listener_sees_only_api_versions() {
     let response = client.call(3, &ApiVersionsRequest::default());
     let served: Vec<i16> = response.api_keys.iter().map(|api| api.api_key).collect();
     assert_eq!((response.error_code, served), (ErrorCode::NONE, vec![18]));
-    // Of a version that is not known here, and then as he was told.
+    // An unknown version first, then a retry with a supported one.
     let mut newer = broker.connect_to(TLS_LISTENER);
     newer.send(&frame(&header(18, 99, b"\0anything")));
     assert_eq!(newer.receive_frame()[4..6], [0, 35]);
@@ -229,12 +229,12 @@ fn tls_client_on_a_plaintext_listener_gets_an_alert() {
     let ca = TestCa::new();
     let broker = ca.broker(&[]);
     let mut client = broker.connect_to(PLAINTEXT_LISTENER);
-    // The beginning of a client's first record.
+    // The start of a TLS ClientHello record.
     client.send(&[22, 3, 1, 2, 0, 1, 0, 1, 252, 3, 3]);
     assert_eq!(client.receive_all(), [21, 3, 3, 0, 2, 2, 70]);
 }
 
-/// Connections that say nothing took the places of clients.
+/// Regression: connections that sent nothing used up the connection limit.
 #[test]
 fn connections_without_a_handshake_do_not_lock_clients_out() {
     let ca = TestCa::new();
@@ -263,7 +263,7 @@ fn cli_connects_over_tls_when_clients_exhaust_connections() {
         peer.send_request(0, &ApiVersionsRequest::default());
         !peer.is_closed()
     };
-    // Those that wait to say who they are go first.
+    // First use up the reserved slots for connections that have not yet sent a client ID.
     while is_served("orders") {}
     while !is_served("millrace") {}
 }
@@ -298,7 +298,7 @@ fn secrets_are_neither_described_nor_logged() {
     let (_, output_text) = broker.wait_for_exit();
     assert!(!output_text.contains(SECRET), "{output_text}");
 
-    // A key without its certificate is wrong, and still nobody's business.
+    // A key without its certificate is invalid, and the error must not print the key.
     let overrides = [ca.settings(), vec![inline]].concat();
     let (code, stderr_text) = startup_failure(&ca, &overrides);
     assert_eq!(code, Some(2));
@@ -334,7 +334,7 @@ fn replaced_certificate_serves_new_connections_and_keeps_existing_ones() {
     assert_eq!(first.call(0, &request).error_code, ErrorCode::NONE);
 }
 
-/// How a broker ends that must not begin, and what it says.
+/// Runs a broker that must fail to start, and returns its exit code and stderr.
 fn startup_failure(ca: &TestCa, overrides: &[String]) -> (Option<i32>, String) {
     let data = ca.path("data");
     let mut all = startup::minimal_config(&data, 0);

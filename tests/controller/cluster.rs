@@ -1,4 +1,4 @@
-//! Three controllers as processes: election, commit, hand-over, restart, and a controller that lost its disk.
+//! Three controller processes: election, commit, leadership transfer, restart, and disk loss.
 
 use std::time::Instant;
 
@@ -8,7 +8,7 @@ use millrace_proto::v1::admin_client::AdminClient;
 use millrace_proto::v1::controller_says::Says;
 use millrace_proto::v1::follow_event::Event;
 
-/// The batches of what was followed.
+/// Extracts the batches from follow events.
 fn batches(events: &[v1::FollowEvent]) -> Vec<bytes::Bytes> {
     let batch = |event: &v1::FollowEvent| match &event.event {
         Some(Event::Batch(bytes)) => Some(bytes.clone()),
@@ -17,7 +17,7 @@ fn batches(events: &[v1::FollowEvent]) -> Vec<bytes::Bytes> {
     events.iter().filter_map(batch).collect()
 }
 
-/// Follows everything below `end`.
+/// Follows the log until `end` is committed.
 async fn log_below(controllers: &Controllers, index: usize, end: i64) -> Vec<bytes::Bytes> {
     let events = follow(controllers.channel(index), 0, 0, |event| match &event.event {
         Some(Event::Progress(progress)) => end <= progress.committed_end,
@@ -112,7 +112,7 @@ async fn leader_transfers_leadership_on_sigterm() {
     }
 }
 
-/// Nobody is left to take the lead over then, and that was told as if something were wrong.
+/// Regression: with no controller left to take over, the failed leadership transfer was logged as a problem.
 #[tokio::test]
 async fn stopping_all_controllers_together_logs_no_warning() {
     let mut controllers = Controllers::start(3);
@@ -234,7 +234,7 @@ async fn a_controller_that_lost_its_disk_comes_back_as_a_new_incarnation() {
     })
     .await;
 
-    // Now it counts: with it and one more there is a majority.
+    // The rejoined voter counts: with one more it forms a majority.
     controllers.kill((active + 2) % 3);
     controllers.register(2).await;
 }
@@ -293,7 +293,7 @@ async fn a_follower_resumes_where_it_was_and_another_lineage_gets_a_snapshot() {
     assert!(matches!(&other[1].event, Some(Event::Snapshot(chunk)) if end <= chunk.next_offset));
 }
 
-/// Registers broker 1 and brings it into service, with this incarnation; returns its session and where it stands.
+/// Registers and unfences broker 1 with this incarnation. Returns its session and applied end offset.
 async fn register_unfenced(controllers: &Controllers, index: usize, incarnation: u128) -> (Session, i64) {
     eventually("the broker is in service", async || {
         let mut session = Session::open(controllers.channel(index)).await?;

@@ -1,4 +1,4 @@
-//! Who a controller is once its directory lost something, and whom it belongs to.
+//! A controller's identity after data loss, and the cluster lineage that it belongs to.
 
 use std::fs::File;
 use std::path::Path;
@@ -10,7 +10,7 @@ use millrace_proto::v1::follow_event::Event;
 
 use crate::support::{Controllers, Session, eventually, follow, registration};
 
-/// Waits until every controller has a vote, and this one under another directory than before.
+/// Waits until all controllers are voters and this one has a new directory ID.
 async fn wait_for_new_voter(controllers: &Controllers, index: usize, before: &str) {
     let id = 101 + i32::try_from(index).unwrap();
     eventually("it has its vote again", async || {
@@ -51,7 +51,7 @@ async fn controller_with_truncated_meta_properties_rejoins_as_a_voter() {
     controllers.register(1).await;
 }
 
-/// All were restarted together, and the damaged one was there first.
+/// All controllers restart together, and the damaged one starts first.
 #[tokio::test]
 async fn controller_with_a_corrupt_store_waits_for_the_others_to_elect_a_leader() {
     let mut controllers = Controllers::start(3);
@@ -73,7 +73,7 @@ async fn controller_with_a_corrupt_store_waits_for_the_others_to_elect_a_leader(
     wait_for_new_voter(&controllers, 2, &before).await;
 }
 
-/// What the controller answers to a broker that followed this.
+/// Returns the controller's response to a broker that registers with this metadata history.
 async fn register_response(controllers: &Controllers, broker: i32, followed: v1::Followed) -> Says {
     let mut session = Session::open(controllers.channel(0)).await.unwrap();
     let mut registration = registration(broker);
@@ -84,8 +84,7 @@ async fn register_response(controllers: &Controllers, broker: i32, followed: v1:
     session.receive().await.unwrap()
 }
 
-/// The only controller of a cluster may lose its disk, and found another one under the same id; or it may be put back to an
-/// older state.
+/// A sole controller may lose its disk and bootstrap a new cluster with the same ID, or be restored from an older copy.
 #[tokio::test]
 async fn broker_from_another_lineage_is_rejected_with_the_next_step() {
     let controllers = Controllers::start(1);

@@ -1,4 +1,4 @@
-//! A controller whose log nobody takes goes on with its work, and stops in order.
+//! A controller keeps working and shuts down gracefully when its log output cannot be written.
 
 use std::fs::File;
 use std::io::{Read as _, Write as _, pipe};
@@ -8,7 +8,7 @@ use rustix::pipe::fcntl_getpipe_size;
 
 use crate::support::Controllers;
 
-/// It leads, decides and stops; `lose` is what happens to its log meanwhile.
+/// Runs a controller through election, commits and shutdown. `break_log` disrupts its log output on the way.
 async fn run_with_log(log: impl Into<Stdio>, break_log: impl FnOnce()) {
     let mut controllers = Controllers::configured(1);
     controllers.run_logging_to(0, log);
@@ -32,7 +32,7 @@ async fn controller_survives_a_full_log_disk() {
     run_with_log(full, || ()).await;
 }
 
-/// It waited for the reader, and nobody was served meanwhile.
+/// Regression: the controller blocked on the pipe and served no requests.
 #[tokio::test]
 async fn controller_survives_a_blocked_log_pipe() {
     let (mut reader, mut writer) = pipe().unwrap();

@@ -1,4 +1,4 @@
-//! Controllers as processes: how they begin, lead, hand over and are watched.
+//! Tests of controller processes: startup, election, leadership transfer and monitoring.
 #![allow(
     clippy::print_stdout,
     clippy::print_stderr,

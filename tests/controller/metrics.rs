@@ -1,8 +1,8 @@
-//! What operators and probes see of controllers.
+//! Controller metrics and health probes.
 
 use crate::support::{Controllers, eventually};
 
-/// The body of the answer, once it has this status.
+/// Returns the response body if the response has this status.
 async fn http_get(port: u16, path: &str, status: u16) -> Option<String> {
     let response = net::http::get(("127.0.0.1", port), path, std::time::Duration::from_mins(1)).await;
     let (found, body) = response.ok()?;
@@ -42,7 +42,7 @@ async fn one_controller_is_active_and_all_are_ready_while_there_is_a_quorum() {
     }
     assert!((0.9..1.1).contains(&sum), "one is active, not {sum}");
 
-    // Without a majority nothing is committed, and the one that is left says so.
+    // Without a majority nothing commits, and the remaining controller reports not ready.
     let left = (0..3).find(|index| *index != active).unwrap();
     (0..3)
         .filter(|index| *index != left)

@@ -1,4 +1,4 @@
-//! Controllers at which nodes log in: SASL_SSL, by PLAIN and by SCRAM.
+//! Controller listeners that authenticate nodes over SASL_SSL, with PLAIN and SCRAM.
 
 use std::fs::File;
 use std::path::Path;
@@ -16,11 +16,11 @@ use tls::Tls;
 
 use crate::support::{Controllers, eventually};
 
-/// What one way to log in takes.
+/// The settings for one SASL mechanism.
 struct SaslSetup {
     mechanism: &'static str,
     module: &'static str,
-    /// What controllers know of users, beside what they log in with themselves.
+    /// JAAS entries for the users that controllers accept, in addition to their own credentials.
     users: &'static str,
     extra_settings: &'static [&'static str],
 }
@@ -43,7 +43,7 @@ const SCRAM: SaslSetup = SaslSetup {
 };
 
 impl SaslSetup {
-    /// What a node is told that logs in so.
+    /// Returns the settings of a node that authenticates with this mechanism.
     fn settings(&self, dir: &Path, user: &str, password: &str, users: &str) -> Vec<String> {
         let SaslSetup {
             mechanism, module, ..
@@ -80,7 +80,7 @@ impl SaslSetup {
         controllers
     }
 
-    /// Somebody who calls controllers as a broker would.
+    /// Returns the security settings for calling controllers as a broker would.
     fn caller(&self, dir: &Path, user: &str, password: &str) -> NodeSecurity {
         let mut file = "process.roles=broker\nnode.id=9\ncontroller.quorum.voters=101@127.0.0.1:1\n\
                         controller.listener.names=CONTROLLER\n"
@@ -132,13 +132,13 @@ struct Broker(Child);
 
 impl Drop for Broker {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
-/// An authority, and the controllers' certificate, which says nothing of who they are.
+/// Writes a CA and a controller certificate that carries no node identity.
 fn certificates(dir: &Path) {
     let mut params = CertificateParams::new(Vec::new()).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -159,7 +159,7 @@ fn log(controllers: &Controllers, name: &str) -> String {
     std::fs::read_to_string(controllers.dir.path().join(name)).unwrap_or_default()
 }
 
-/// Why somebody does not come in, as he hears it.
+/// Returns the error that a rejected caller receives.
 async fn rejection_reason(controllers: &mut Controllers, caller: NodeSecurity) -> String {
     let usual = controllers.security.replace(caller);
     let mut client = MetadataClient::new(controllers.channel(0));

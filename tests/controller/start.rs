@@ -1,10 +1,10 @@
-//! What a controller says when it must not start: one clear line, 2, and nothing changed on disk.
+//! Controller startup failures: one clear line, exit code 2, and no change on disk.
 
 use std::process::Command;
 
 use crate::support::{Controllers, eventually, truncate};
 
-/// Runs a controller that must refuse to start, and returns what it said.
+/// Runs a controller that must fail to start, and returns its stderr.
 fn startup_failure(command: &mut Command) -> String {
     let output = command.env("RUST_LOG", "off").output().unwrap();
     let output_text = String::from_utf8(output.stderr).unwrap();
@@ -58,7 +58,7 @@ fn exposed_plaintext_listener_is_rejected_with_the_next_step() {
     assert!(!controllers.data_dir(0).exists());
 }
 
-/// A password in plain text protects nothing from whoever listens on the way.
+/// A password sent in plaintext gives no protection against an eavesdropper.
 #[test]
 fn exposed_sasl_plaintext_listener_is_rejected() {
     let controllers = Controllers::configured(1);

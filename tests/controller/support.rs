@@ -14,17 +14,17 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 use tonic::transport::{Channel, Endpoint};
 
-/// Far longer than anything takes, so that only a fault is ever cut off.
+/// Far longer than any step takes, so only a real failure times out.
 const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A quorum of processes below one folder.
+/// A quorum of controller processes under one directory.
 pub struct Controllers {
     pub dir: tempfile::TempDir,
     pub ports: Vec<u16>,
-    /// What holds for those that are started from now on, beside what every controller has.
+    /// Extra settings for controllers started from now on.
     settings: Vec<String>,
     processes: Vec<Option<Child>>,
-    /// How they are called, where not in plain text.
+    /// Security settings for calling the controllers, or `None` for plaintext.
     pub security: Option<NodeSecurity>,
 }
 
@@ -36,7 +36,7 @@ impl Controllers {
         controllers
     }
 
-    /// Free ports and a folder for `count` controllers, none of which runs.
+    /// Allocates ports and a directory for `count` controllers without starting them.
     pub fn configured(count: usize) -> Controllers {
         let holders: Vec<_> = (0..count)
             .map(|_| TcpListener::bind("127.0.0.1:0").unwrap())
@@ -55,12 +55,12 @@ impl Controllers {
         }
     }
 
-    /// Configures those that are started from now on.
+    /// Adds settings for controllers started from now on.
     pub fn set(&mut self, pairs: &[&str]) {
         self.settings.extend(pairs.iter().map(|pair| (*pair).to_owned()));
     }
 
-    /// Starts one that does not run.
+    /// Starts a stopped controller.
     pub fn run(&mut self, index: usize) {
         let log = std::fs::File::options()
             .create(true)
@@ -70,13 +70,13 @@ impl Controllers {
         self.run_logging_to(index, log);
     }
 
-    /// Starts one whose log goes elsewhere.
+    /// Starts a controller with its stderr sent to `log`.
     pub fn run_logging_to(&mut self, index: usize, log: impl Into<Stdio>) {
         let mut command = self.command(index);
         self.processes[index] = Some(command.stderr(log).spawn().unwrap());
     }
 
-    /// The command that starts one.
+    /// Returns the command that starts a controller.
     pub fn command(&self, index: usize) -> Command {
         let voters: Vec<String> = (self.ports.iter().enumerate())
             .map(|(index, port)| format!("{}@127.0.0.1:{port}", 101 + index))
@@ -97,7 +97,7 @@ impl Controllers {
         command
     }
 
-    /// Where one is watched, as it says itself.
+    /// Returns a controller's metrics port, read from its log.
     pub async fn metrics_port(&self, index: usize) -> u16 {
         let log = self.dir.path().join(format!("{index}.log"));
         eventually("it serves metrics", async || {
@@ -111,19 +111,19 @@ impl Controllers {
         .await
     }
 
-    /// The data directory of one.
+    /// Returns a controller's data directory.
     pub fn data_dir(&self, index: usize) -> PathBuf {
         self.dir.path().join(format!("data-{index}"))
     }
 
-    /// SIGKILL.
+    /// Sends SIGKILL and waits for the exit.
     pub fn kill(&mut self, index: usize) {
         let mut process = self.processes[index].take().expect("it runs");
         process.kill().unwrap();
         process.wait().unwrap();
     }
 
-    /// SIGTERM, and waits for the end.
+    /// Sends SIGTERM and waits for a successful exit.
     pub fn terminate(&mut self, index: usize) {
         let mut process = self.processes[index].take().expect("it runs");
         let sent = Command::new("kill")
@@ -146,7 +146,7 @@ impl Controllers {
         );
     }
 
-    /// Which of them run.
+    /// Returns the indexes of the running controllers.
     pub fn running(&self) -> Vec<usize> {
         (0..self.processes.len())
             .filter(|index| self.processes[*index].is_some())
@@ -172,14 +172,14 @@ impl Controllers {
         }
     }
 
-    /// What one says of itself, if it answers.
+    /// Returns a controller's status, if it responds.
     pub async fn status(&self, index: usize) -> Option<v1::StatusReply> {
         let mut client = MetadataClient::new(self.channel(index));
         let request = tokio::time::timeout(Duration::from_secs(1), client.status(v1::StatusRequest {}));
         Some(request.await.ok()?.ok()?.into_inner())
     }
 
-    /// The active controller, as soon as there is one.
+    /// Waits for an active controller and returns its index.
     pub async fn active(&self) -> usize {
         eventually("a controller is active", async || {
             for index in self.running() {
@@ -192,7 +192,7 @@ impl Controllers {
         .await
     }
 
-    /// Registers a broker with the active controller, whoever that becomes meanwhile: one metadata commit.
+    /// Registers a broker with whichever controller becomes active. This is one metadata commit.
     pub async fn register(&self, broker: i32) -> i64 {
         eventually("a broker is registered", async || {
             for index in self.running() {
@@ -222,7 +222,7 @@ impl Controllers {
         }
     }
 
-    /// The end of the committed metadata as one knows it.
+    /// Returns a controller's committed end offset.
     pub async fn committed_end(&self, index: usize) -> i64 {
         eventually("it answers", async || {
             Some(self.status(index).await?.committed_end)
@@ -234,7 +234,7 @@ impl Controllers {
 impl Drop for Controllers {
     fn drop(&mut self) {
         for process in self.processes.iter_mut().flatten() {
-            // It may have ended by itself.
+            // The process may have exited already.
             let _ = process.kill();
             let _ = process.wait();
         }
@@ -247,7 +247,7 @@ impl Drop for Controllers {
     }
 }
 
-/// Asks until there is an answer.
+/// Polls until `poll` returns a value.
 pub async fn eventually<T>(what: &str, mut poll: impl AsyncFnMut() -> Option<T>) -> T {
     let polling = async {
         let mut ticks = tokio::time::interval(Duration::from_millis(10));
@@ -281,7 +281,7 @@ impl Session {
     }
 
     pub async fn send(&mut self, message: v1::broker_says::Says) {
-        // A controller that has gone shows when it is heard.
+        // A stopped controller is detected by the next receive.
         let _ = self.outbound.send(v1::BrokerSays { says: Some(message) }).await;
     }
 
@@ -290,7 +290,7 @@ impl Session {
     }
 }
 
-/// What a broker that was just started says.
+/// Builds the registration of a newly started broker.
 pub fn registration(broker: i32) -> v1::broker_says::Says {
     let id = |low: u128| ids::Uuid::from_random_bits((1 << 100) + low).to_string();
     let number = u128::try_from(broker).unwrap();
@@ -319,7 +319,7 @@ fn features() -> Vec<v1::FeatureRange> {
     served.map(range).collect()
 }
 
-/// Follows one from a position until `enough` says so, and returns the batches.
+/// Follows the metadata log from a position until `is_done` returns true, and returns the events.
 pub async fn follow(
     channel: Channel,
     next_offset: i64,
@@ -352,7 +352,7 @@ pub async fn follow(
         .expect("the stream goes on")
 }
 
-/// Cuts a file to a part of its length.
+/// Truncates a file to `len` bytes.
 pub fn truncate(path: &Path, len: u64) {
     let file = std::fs::File::options().write(true).open(path).unwrap();
     file.set_len(len).unwrap();

@@ -1,4 +1,4 @@
-//! Rules from the first moment on (BC-141), and the same ones at every broker (BC-148).
+//! ACLs apply from startup (BC-141) and are the same on every broker (BC-148).
 
 use std::process::Command;
 use std::time::Duration;
@@ -17,7 +17,7 @@ const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorize
 const NONE: i16 = 0;
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
-/// What becomes of a topic that somebody without a name wants to create.
+/// Creates a topic as the anonymous principal and returns the error code.
 fn try_create_topic(address: &str, topic: &str) -> Result<i16> {
     let mut connection = Connection::open(address)?;
     let responses = connection.create_topics(&[NewTopic::new(topic, 1, 1)])?;
@@ -25,8 +25,8 @@ fn try_create_topic(address: &str, topic: &str) -> Result<i16> {
     Ok(*code)
 }
 
-/// All nodes end and begin together, as when a rack gets its power back. They need each other before anybody has read a rule, and no
-/// client may slip in meanwhile.
+/// All nodes restart together, as after a rack power failure. They must reach each other before any has loaded the
+/// ACLs, and no client may gain access meanwhile.
 #[test]
 fn acls_are_enforced_from_the_start_after_a_full_restart() {
     let mut cluster = Cluster::builder()
@@ -55,7 +55,7 @@ fn acls_are_enforced_from_the_start_after_a_full_restart() {
     });
     assert_eq!(rejected.unwrap(), TOPIC_AUTHORIZATION_FAILED);
 
-    // Whoever is one of `super.users` may.
+    // A principal in `super.users` is authorized.
     let own = cluster.dir().join("keystore.pem");
     let client_config = cluster.tls_config().with_keystore(&own);
     let properties = cluster.dir().join("client.properties");
@@ -76,8 +76,8 @@ fn acls_are_enforced_from_the_start_after_a_full_restart() {
     assert!(output.status.success(), "{output:?}");
 }
 
-/// Brokers that speak plain text to each other are nobody in particular. Without a right for nobody they do not replicate, and whoever
-/// looks at one of them learns there what is missing.
+/// Brokers that use plaintext between them are anonymous. They cannot replicate unless that principal is authorized,
+/// and each broker logs what is missing.
 #[test]
 fn brokers_log_the_missing_permission_for_replication() {
     let mut cluster = Cluster::builder()
@@ -114,7 +114,7 @@ fn brokers_log_the_missing_permission_for_replication() {
     .unwrap();
 }
 
-/// `User:bob` may read the topic `orders`, as CreateAcls v1 says it.
+/// Allows `User:bob` to read the topic `orders`, using CreateAcls v1.
 fn create_acl(address: &str) -> Result<i16> {
     let mut body = Writer::new();
     body.count(1).i8(2).string("orders").i8(3);
@@ -126,7 +126,7 @@ fn create_acl(address: &str) -> Result<i16> {
     Ok(codes.first().context("an answer for the rule")?.0)
 }
 
-/// How many rules a broker knows, by DescribeAcls v1.
+/// Counts a broker's ACLs, using DescribeAcls v1.
 fn count_acls(connection: &mut Connection) -> Result<usize> {
     let mut body = Writer::new();
     body.i8(1).null_string().i8(1);
@@ -149,7 +149,7 @@ fn count_acls(connection: &mut Connection) -> Result<usize> {
     Ok(resources.iter().map(Vec::len).sum())
 }
 
-/// How often a broker that has shown a rule is asked for it again.
+/// Number of repeat queries after a broker first returns the ACL.
 const REPEAT_QUERIES: usize = 100;
 
 #[test]

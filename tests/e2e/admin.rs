@@ -1,4 +1,4 @@
-//! What an administrator asks for acts while the cluster runs.
+//! Admin operations take effect while the cluster runs.
 
 use tests::cluster::Cluster;
 use tests::raw::Connection;

@@ -1,4 +1,4 @@
-//! A connection appends on its own thread, and must leave it to others all the same.
+//! A connection appends on its own thread, but must still yield that thread to other connections.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -16,7 +16,7 @@ fn a_reader_is_served_beside_a_writer_that_never_pauses() {
     queries::create_topic(&at, NewTopic::new("flood", 1, 1)).unwrap();
     let (mut writer, mut reader) = (Connection::open(&at).unwrap(), Connection::open(&at).unwrap());
     reader.set_timeout(Duration::from_secs(30)).unwrap();
-    // Many small records cost the broker more than whoever sends them: its socket is never empty.
+    // Many small records cost the broker more than the sender, so its socket is never empty.
     let records = Batch::new(&[&b"v"[..]; 2000]).bytes();
     let limits = FetchLimits {
         wait_ms: 20_000,

@@ -1,4 +1,4 @@
-//! What `millrace certificates` and `millrace up --secure` make, in the hands of Apache Kafka's own TLS and tools.
+//! Tests the output of `millrace certificates` and `millrace up --secure` with Apache Kafka's TLS code and tools.
 
 use std::path::Path;
 use std::process::Command;
@@ -12,7 +12,7 @@ use tests::{kafka, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Both ends by the files as they were made; gives whom each sees, or why they do not agree.
+/// Runs a handshake with the generated files. Returns the peer that each side sees, or the error.
 fn handshake(dir: &Path, server: &str, client: &str, host: &str) -> Result<String, String> {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("e2e/Handshake.java");
     let mut java = Command::new("java");
@@ -42,7 +42,7 @@ fn kafka_accepts_generated_node_and_client_properties() {
     assert!(rejected.contains("broker-2.example"), "{rejected}");
 }
 
-/// A cluster from `port` on, and what it says when it serves.
+/// Starts a cluster on ports from `port` up, and returns its JSON output once it is ready.
 fn up(dir: &Path, port: u16, more: &[&str]) -> (Process, serde_json::Value) {
     let mut command = Command::new(binary("millrace").unwrap());
     command

@@ -1,10 +1,10 @@
-//! The chart and the plain manifests, as far as they can be judged without Kubernetes; `cargo show kubernetes` runs them.
+//! Checks of the chart and the plain manifests that need no Kubernetes. `cargo show kubernetes` runs them on a cluster.
 
 use metadata::config::{BrokerSettings, ControllerSettings, NodeConfig, Role};
 use serde_json::{Value, json};
 use tests::chart::{helm, kustomize, objects, path, render, run_checker, values};
 
-/// Between them they take every branch of the templates.
+/// Returns value sets that together cover every template branch.
 fn variants() -> Vec<Value> {
     let given = json!({ "secret": "nodes", "subject": "CN=nodes,O=Shop" });
     vec![
@@ -67,7 +67,8 @@ fn every_variant_passes_the_lints_and_fits_the_schemas() {
     assert!(rejected.to_string().contains("maxUnavailible"), "{rejected}");
 }
 
-/// What the first pod of each StatefulSet is told, as the kubelet fills it in: the broker, then the controller.
+/// Returns the configuration of each StatefulSet's first pod, as the kubelet expands it: the broker, then the
+/// controller.
 fn configurations(values: &Value) -> Vec<NodeConfig> {
     let pair = |argument: &Value| {
         let mut text = argument.as_str()?.strip_prefix("--set=")?.replace("$$", "\0");
@@ -86,7 +87,7 @@ fn configurations(values: &Value) -> Vec<NodeConfig> {
     let config_of = |set: &Value| {
         let arguments = set["spec"]["template"]["spec"]["containers"][0]["args"].as_array();
         let sets: Vec<_> = arguments.unwrap().iter().filter_map(pair).collect();
-        // What `locate` writes.
+        // Reproduce the file that the `locate` container writes.
         let init_containers = set["spec"]["template"]["spec"]["initContainers"]
             .as_array()
             .into_iter()
@@ -183,7 +184,7 @@ fn invalid_values_are_rejected_by_name() {
     }
 }
 
-/// Every value that has none inside of it, with the keys that lead there.
+/// Returns every leaf value with its key path.
 fn leaves(value: &Value, keys: &[String]) -> Vec<(Vec<String>, Value)> {
     match value.as_object().filter(|inner| !inner.is_empty()) {
         None => vec![(keys.to_vec(), value.clone())],

@@ -1,4 +1,4 @@
-//! The operator's command against a running cluster: records in and out, and what stands on disk.
+//! The CLI against a running cluster: producing, consuming and dumping logs.
 
 use std::io::Write as _;
 use std::process::{Command, Output, Stdio};
@@ -107,8 +107,8 @@ fn records_round_trip_with_each_codec_and_appear_in_log_dump() {
     assert_eq!(dumped, 100_000);
 }
 
-/// `millrace consume --group g | head -1`: what was fetched and could not be printed was committed all the same, and
-/// nobody in the group ever saw it.
+/// Regression: `millrace consume --group g | head -1` committed records that it fetched but could not print, so the
+/// group never saw them.
 #[test]
 fn consume_does_not_commit_records_it_could_not_print() {
     let builder = Cluster::builder().set("offsets.topic.replication.factor", 1);
@@ -144,7 +144,7 @@ fn consume_does_not_commit_records_it_could_not_print() {
         ],
         b"",
     ));
-    // A pipe holds 64 KiB: so much may have been taken for read.
+    // A pipe holds 64 KiB, so that much may count as consumed.
     assert!(
         19_000 < rest.lines().count(),
         "{} lines were left",
@@ -152,7 +152,7 @@ fn consume_does_not_commit_records_it_could_not_print() {
     );
 }
 
-/// Who leads, as the command says it.
+/// Returns the partition leader as the CLI reports it.
 fn leader(cluster: &Cluster, topic: &str, partition: usize) -> (NodeId, serde_json::Value) {
     let described = expect_success(millrace(
         &cluster.bootstrap(),
@@ -358,7 +358,7 @@ fn bench_floor_runs_and_leaves_no_files() {
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
 }
 
-/// Histograms of openraft and sled that nobody reads took 27 and 21 MB.
+/// Regression: unused histograms in openraft and sled took 27 and 21 MB.
 #[test]
 fn idle_controller_uses_little_anonymous_memory() {
     let cluster = Cluster::builder().start().unwrap();

@@ -15,7 +15,7 @@ fn kcat_reads_what_kcat_wrote() {
     assert_eq!(String::from_utf8_lossy(&read), "one\ntwo\nthree\n");
 }
 
-/// Three stock clients of three libraries of TLS: OpenSSL beneath kcat, Java's own, and the nodes'.
+/// Covers three TLS libraries: OpenSSL in kcat, Java's, and the nodes' own.
 #[test]
 fn kcat_and_java_exchange_records_over_tls() {
     let builder = Cluster::builder().set("offsets.topic.replication.factor", 1);

@@ -1,4 +1,4 @@
-//! Compacted topics, and the cleaner that makes them so.
+//! Compacted topics and the log cleaner.
 
 use tests::scenarios::compaction::{cleaner, topics};
 

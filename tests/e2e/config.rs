@@ -1,4 +1,4 @@
-//! A configuration that cannot be right ends the process with status 2 and one line: key, value, what is allowed.
+//! An invalid configuration exits with status 2 and one line that gives the key, the value and what is allowed.
 
 use std::process::{Command, Output};
 
@@ -33,12 +33,12 @@ fn run_broker_with(pairs: &[&str]) -> Output {
     output
 }
 
-/// The line that says why, which has to name every one of `parts`.
+/// Asserts that the broker rejects the settings with a line that contains all of `parts`.
 fn assert_rejected(pairs: &[&str], parts: &[&str]) {
     let output = run_broker_with(pairs);
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(2), "{pairs:?}: {text}");
-    // One line for each key; what another line complains of may follow from the first.
+    // There is one line per key. Other lines may report consequences of the first error.
     let mut lines = text.lines().filter(|line| !line.contains(" WARN "));
     let named = lines
         .clone()
@@ -94,7 +94,7 @@ fn log_dir_of_another_node_is_rejected() {
 fn port_in_use_exits_with_a_clear_error() {
     let cluster = Cluster::builder().start().unwrap();
     let listener = format!("listeners=PLAINTEXT://{}", cluster.bootstrap());
-    // With a line of the log in front: a key that has no effect.
+    // A key that has no effect puts a warning before the error.
     let output = run_broker_with(&[&listener, "num.replica.alter.log.dirs.threads=3"]);
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(2), "{text}");

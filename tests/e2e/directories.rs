@@ -1,4 +1,4 @@
-//! Brokers with several log directories: what happens to one of them is nothing that one directory could not survive.
+//! Brokers with several log directories: a failure of one affects only the replicas stored in it.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -16,7 +16,7 @@ use tests::raw::requests::{FetchLimits, NewTopic};
 use tests::{http_probe, kafka, queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Long before a session lapses or a shutdown is given up: the controller must know what to do.
+/// Well below the session and shutdown timeouts, so the controller must react without them.
 const PROMPT_TIMEOUT: Duration = Duration::from_secs(5);
 const PARTITIONS: i32 = 6;
 /// Records that are acknowledged in each partition.
@@ -30,7 +30,7 @@ fn orders() -> NewTopic {
         .with("min.insync.replicas", "1")
 }
 
-/// One more record in a partition, acknowledged by all replicas in sync.
+/// Produces one record to a partition with acks=all.
 fn produce(bootstrap: &str, index: i32) {
     let batch = Batch::new(&[b"one record"]).bytes();
     wait::until("it is acknowledged", TIMEOUT, || {
@@ -41,9 +41,9 @@ fn produce(bootstrap: &str, index: i32) {
     .unwrap();
 }
 
-/// The leader of a partition gives a consumer everything that was acknowledged.
+/// Asserts that the leader serves all acknowledged records.
 fn assert_readable(bootstrap: &str, index: i32, records: usize) {
-    // A new leader may learn a moment later how far its records are committed.
+    // A new leader may need a moment to advance its high watermark.
     wait::until_equal("everything is readable", TIMEOUT, records, || {
         let mut leader = queries::leader(bootstrap, "orders", index)?;
         let fetched = leader.fetch("orders", index, 0, FetchLimits::default())?;
@@ -53,7 +53,7 @@ fn assert_readable(bootstrap: &str, index: i32, records: usize) {
     .unwrap();
 }
 
-/// The partitions of `orders` that lie in a directory.
+/// Returns the partitions of `orders` stored in a directory.
 fn partitions_in(directory: &Path) -> BTreeSet<i32> {
     let names = fs::read_dir(directory)
         .unwrap()
@@ -62,7 +62,7 @@ fn partitions_in(directory: &Path) -> BTreeSet<i32> {
     indexes.collect()
 }
 
-/// `orders` on a cluster of three brokers, with records in every partition.
+/// Creates `orders` on three brokers and produces to every partition.
 fn create_and_fill(bootstrap: &str) {
     queries::create_topic(bootstrap, orders()).unwrap();
     for _ in 0..RECORDS {
@@ -76,7 +76,7 @@ fn log_dir_failure_affects_only_its_own_replicas() {
         .controllers(3)
         .brokers(3)
         .directories(3)
-        // Written often, so the failure is seen soon.
+        // Frequent checkpoints detect the failure quickly.
         .set("replica.high.watermark.checkpoint.interval.ms", 200)
         .start()
         .unwrap();
@@ -117,7 +117,7 @@ fn log_dir_failure_affects_only_its_own_replicas() {
     let offline = format!("{} is offline", directories[1].display());
     assert!(output.contains(&offline), "{output}");
 
-    // What is new goes where it can be kept.
+    // New replicas go to the online directories.
     queries::create_topic(&bootstrap, NewTopic::new("later", 4, 3)).unwrap();
     let scrape = http_probe::scrape(&cluster.metrics_address(broker(1)).unwrap())
         .unwrap()
@@ -160,7 +160,8 @@ fn broker_exits_and_leadership_moves_when_all_log_dirs_fail() {
     }
 }
 
-/// Only broker 1 was in sync when it stopped, so it is the last known leader: of what it still has, and of nothing else.
+/// Only broker 1 was in the ISR when it stopped, so it is the last known leader, but only for the logs that it still
+/// has.
 #[test]
 fn broker_with_a_replaced_log_dir_does_not_lead_its_lost_partitions() {
     let mut cluster = Cluster::builder()
@@ -199,7 +200,7 @@ fn broker_with_a_replaced_log_dir_does_not_lead_its_lost_partitions() {
     cluster.wait_until_serving().unwrap();
     assert_eq!(leaders(&bootstrap).unwrap(), expected);
 
-    // Nobody but an operator knows that the others have everything.
+    // Only an operator can know that the other replicas have every record.
     cluster.terminate(broker(1)).unwrap();
     let left = cluster.address(broker(2)).unwrap();
     for index in &lost {
@@ -219,8 +220,8 @@ fn broker_with_a_replaced_log_dir_does_not_lead_its_lost_partitions() {
     assert_eq!(partitions_in(&exchanged), lost, "the empty one held the fewest");
 }
 
-/// Where a directory fails, others take over what the controller knows to lie there: it learns of a log that an operator
-/// has moved.
+/// The controller must learn of a log that an operator moved, because it fails over by its record of each replica's
+/// directory.
 #[test]
 fn manually_moved_log_is_served_and_reported_to_the_controller() {
     let mut cluster = Cluster::builder().directories(2).start().unwrap();
@@ -261,7 +262,7 @@ fn manually_moved_log_is_served_and_reported_to_the_controller() {
     .unwrap();
 }
 
-/// What is there of `orders`: logs, copies and what waits for its deletion.
+/// Lists the directories of `orders`: logs, future logs and those pending deletion.
 fn logs_in(directory: &Path) -> anyhow::Result<Vec<String>> {
     let names = fs::read_dir(directory)?
         .flatten()
@@ -269,7 +270,7 @@ fn logs_in(directory: &Path) -> anyhow::Result<Vec<String>> {
     Ok(names.filter(|name| name.starts_with("orders")).collect())
 }
 
-/// Kafka's tool, with a plan that has `orders-0` of broker 1 in that directory.
+/// Runs `kafka-reassign-partitions` with a plan that puts broker 1's `orders-0` in `to`.
 fn reassign(cluster: &Cluster, to: &Path, verb: &str) -> String {
     let (bootstrap, plan) = (cluster.bootstrap(), cluster.dir().join("plan.json"));
     let partition = json!({ "topic": "orders", "partition": 0, "replicas": [1, 2], "log_dirs": [to, "any"] });
@@ -289,7 +290,8 @@ fn reassign(cluster: &Cluster, to: &Path, verb: &str) -> String {
     kafka::run("kafka-reassign-partitions", &args).unwrap()
 }
 
-/// `kafka-reassign-partitions` with `log_dirs`: throttled, shown, begun again after a kill, and known to the controller.
+/// A move by `kafka-reassign-partitions` with `log_dirs` is throttled, listed, resumed after a kill, and reported to
+/// the controller.
 #[test]
 fn a_log_is_moved_to_another_directory_while_it_is_written() {
     let mut cluster = Cluster::builder()

@@ -1,4 +1,4 @@
-//! `millrace drill`, and hosts that are lost or only seem so. How long it takes is for `cargo show drills`.
+//! `millrace drill`, and real or apparent host loss. `cargo show drills` measures the timings.
 
 use tests::scenarios::drills;
 

@@ -1,4 +1,4 @@
-//! The configuration files that an operator starts from: right as they are, but for the ports.
+//! The example configuration files work unchanged, apart from the ports.
 
 use std::path::Path;
 use std::process::Command;
@@ -12,7 +12,7 @@ use tests::wait;
 
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Starts the node of a role from its example, below `dir`, with a broker at `port` and a controller behind it.
+/// Starts a node from its example file under `dir`. The broker uses `port` and the controller `port + 1`.
 fn start(role: &str, dir: &Path, port: u16) -> Process {
     let example = workspace().join(format!("deploy/examples/{role}.properties"));
     let text = std::fs::read_to_string(example).unwrap();

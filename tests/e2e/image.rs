@@ -14,7 +14,7 @@ fn output(dir: &Path, line: &str) -> String {
     String::from_utf8(run(command, &[]).unwrap()).unwrap()
 }
 
-/// The path of what a descriptor names, once its size and digest are found right.
+/// Verifies the size and digest of a descriptor's blob and returns its path.
 fn blob(dir: &Path, descriptor: &Value) -> String {
     let digest = descriptor["digest"]
         .as_str()

@@ -1,4 +1,4 @@
-//! Processes are killed under an idempotent load, and the oracle judges what is left.
+//! Kills processes under idempotent load and checks the result with the oracle.
 
 use std::time::Duration;
 
@@ -52,8 +52,8 @@ fn killing_every_node_loses_nothing() {
         NewTopic::new("orders", 6, 3).with("min.insync.replicas", "2"),
     )
     .unwrap();
-    // With several batches in flight, librdkafka begins a new producer epoch when a batch is refused only because the one
-    // before it was (a broker that does not lead yet), and sends again what may be in the log already.
+    // With several batches in flight, librdkafka bumps its epoch when a batch fails only because the previous one did
+    // (on a broker that does not lead yet), and resends records that may be in the log already.
     let load = Load::start(LoadConfig {
         settings: vec![("max.in.flight".into(), "1".into())],
         ..LoadConfig::new(&bootstrap, "orders", 6)

@@ -1,4 +1,4 @@
-//! Short claims about running clusters, each a test that starts what it needs. Long ones are `cargo show path`.
+//! Short end-to-end tests, each of which starts its own cluster. The long ones are in `cargo show path`.
 
 mod acls;
 mod admin;

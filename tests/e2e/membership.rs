@@ -1,4 +1,4 @@
-//! Nodes come and go; `cargo show membership` plays the same at full size.
+//! Adding and removing nodes. `cargo show membership` runs the same scenarios at full size.
 
 use tests::conformance;
 use tests::scenarios::{reassignment, voters};

@@ -1,4 +1,4 @@
-//! Metrics of a whole cluster: they are right, and what dashboards and alerts ask for is there.
+//! Cluster metrics are correct and include everything that dashboards and alerts use.
 
 use std::process::Command;
 use std::time::Duration;
@@ -32,7 +32,7 @@ fn sum(scrape: &str, name: &str) -> f64 {
     values(scrape, name).iter().sum()
 }
 
-/// With more partitions than are shown by name.
+/// Uses more partitions than get per-partition series.
 #[test]
 fn under_replicated_counts_follow_the_isr() {
     let mut cluster = Cluster::builder()
@@ -66,7 +66,7 @@ fn under_replicated_counts_follow_the_isr() {
     wait::until_equal("it is back", TIMEOUT, [0, 0, 0, 230, 230], || counted(&cluster)).unwrap();
 }
 
-/// What Strimzi's dashboards chart and a cluster at work has some of, behind `kafka_server_`.
+/// Metrics on Strimzi's dashboards that are above zero in a working cluster, without the `kafka_server_` prefix.
 const ABOVE_ZERO: &[&str] = &[
     "raftmetrics_append_records_rate",
     "raftmetrics_fetch_records_rate",

@@ -1,4 +1,4 @@
-//! Offsets that clients go by, asked for at every wrong moment.
+//! Offset lookups, including at awkward moments such as leader changes.
 
 use tests::cluster::Cluster;
 use tests::scenarios::offsets;

@@ -1,4 +1,4 @@
-//! What happens to pods, played on processes: they come back at once, at other addresses, and before their names.
+//! Pod behavior simulated with processes: immediate restarts, new addresses, and late DNS records.
 
 use std::time::Duration;
 

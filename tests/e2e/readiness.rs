@@ -1,4 +1,4 @@
-//! Ready means that the next one may go, with its disk; and the way back where more went than that.
+//! A node is ready only when the next one can safely be lost with its disk. Also covers recovery from a lost majority.
 
 use std::process::Command;
 use std::time::Duration;
@@ -132,7 +132,7 @@ fn recover(cluster: &Cluster, options: &[&str]) -> Result<String> {
     Ok(String::from_utf8(clients::run(command, &[])?)?)
 }
 
-/// Waits until controller `n` has all that any had.
+/// Waits until controller `n` has applied as much as any other.
 fn wait_until_caught_up(cluster: &Cluster, n: u32) {
     let end = |n| anyhow::Ok(quorum::status(&cluster.address(controller(n))?)?.applied_end);
     wait::until("it has everything", TIMEOUT, || {
@@ -153,7 +153,7 @@ fn wait_until_rejected(cluster: &Cluster, reason: &str) {
 
 #[test]
 fn controller_recover_restores_a_quorum_from_one_surviving_disk() {
-    // Without entries that only mark time, what the broker has seen is at the survivor too.
+    // Without idle no-op records, the survivor has everything that the broker has seen.
     let quiet = Cluster::builder().set("metadata.max.idle.interval.ms", 0);
     let mut cluster = quiet.controllers(3).start().unwrap();
     let (bootstrap, lost) = (cluster.bootstrap(), [controller(1), controller(3)]);
@@ -211,7 +211,7 @@ fn broker_ahead_of_the_recovered_quorum_is_not_ready_until_its_lineage_is_remove
     .unwrap();
     cluster.terminate(broker(1)).unwrap();
     std::fs::remove_file(cluster.data_dir(broker(1)).unwrap().join("metadata.lineage")).unwrap();
-    // The second time it has a past again, and the controllers have not been started anew.
+    // On the second restart the broker has a lineage again, and the controllers were not restarted.
     for _ in 0..2 {
         cluster.restart(broker(1)).unwrap();
         wait_until_ready(&cluster, broker(1));

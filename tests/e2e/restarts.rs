@@ -1,4 +1,4 @@
-//! Brokers that leave and come back: in order, killed, with a topic that is another one by now.
+//! Broker restarts: graceful, after a kill, and after a topic was recreated.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -11,8 +11,8 @@ use tests::{clients, http_probe, queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// BC-001: with heartbeats every ten seconds, a broker that is asked to stop must not wait for the next one of its own,
-/// nor for those of the others that tell what they have applied.
+/// BC-001: with heartbeats every ten seconds, a controlled shutdown must wait neither for the broker's own next
+/// heartbeat nor for those in which other brokers report their metadata offset.
 #[test]
 fn a_shutdown_waits_for_no_periodic_heartbeat() {
     let mut cluster = Cluster::builder()
@@ -52,7 +52,7 @@ fn a_shutdown_waits_for_no_periodic_heartbeat() {
     assert!(log.contains("closing the logs"), "{log}");
 }
 
-/// BC-006: what asks whether a process lives must hear so from its start on, also while it is far from serving.
+/// BC-006: the liveness probe must pass from process start, long before the broker serves.
 #[test]
 fn a_broker_that_comes_back_is_alive_before_it_is_ready() {
     let mut cluster = Cluster::builder().start().unwrap();
@@ -94,7 +94,7 @@ fn a_broker_that_comes_back_is_alive_before_it_is_ready() {
     assert_eq!(String::from_utf8(read).unwrap(), "one\ntwo\n");
 }
 
-/// BC-087: the directory of a deleted topic must not stand in the way of the next topic of its name.
+/// BC-087: the directory of a deleted topic must not block a new topic of the same name.
 #[test]
 fn topic_recreated_while_a_broker_was_down_gets_its_replica_there() {
     let mut cluster = Cluster::builder().brokers(3).start().unwrap();

@@ -1,4 +1,4 @@
-//! Clients that log in at a running cluster, whose brokers log in at each other.
+//! SASL authentication of clients and between brokers in a running cluster.
 
 use std::process::Command;
 use std::time::Duration;
@@ -9,11 +9,11 @@ use tests::raw::requests::NewTopic;
 use tests::{clients, http_probe, queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// Of brokers, of a client, and what a login is called there.
+/// The brokers' own credentials, and the users that they accept.
 const JAAS_CONFIG: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"broker\" \
                      password=\"among-us\" user_broker=\"among-us\" user_alice=\"wonder\";";
 
-/// kcat as it logs in.
+/// Returns a kcat command that authenticates with SASL.
 fn kcat(cluster: &Cluster, mechanism: &str, user: &str, password: &str) -> Command {
     let mut command = clients::kcat(&cluster.tls_config());
     for setting in [
@@ -27,7 +27,7 @@ fn kcat(cluster: &Cluster, mechanism: &str, user: &str, password: &str) -> Comma
     command
 }
 
-/// Logins at both brokers.
+/// Returns the number of successful authentications on both brokers.
 fn authentication_count(cluster: &Cluster) -> Result<f64> {
     let count_on = |id| {
         let scrape = http_probe::scrape(&cluster.metrics_address(broker(id))?)?;
@@ -58,7 +58,7 @@ fn clients_and_brokers_authenticate_and_replication_survives_session_expiry() {
         .unwrap();
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 2)).unwrap();
 
-    // Nobody but brokers logs in yet.
+    // Only brokers authenticate so far.
     let before = authentication_count(&cluster).unwrap();
     wait::until("brokers have logged in anew", TIMEOUT, || {
         let now = authentication_count(&cluster)?;

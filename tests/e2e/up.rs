@@ -1,4 +1,4 @@
-//! `millrace up` with real nodes, where its stand-ins cannot tell what becomes of them.
+//! `millrace up` with real nodes, for behavior that stub nodes cannot show.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -12,7 +12,7 @@ use tests::wait;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// One controller and two brokers from `port` on, in `dir`, with a log called `name`.
+/// Starts one controller and two brokers in `dir`, on ports from `port` up, logging to `name`.
 fn up(dir: &Path, port: u16, name: &str) -> Process {
     up_with(dir, port, name, "--controllers 1 --brokers 2")
 }
@@ -54,7 +54,8 @@ fn shell(port: u16, line: &str) -> Output {
         .unwrap()
 }
 
-/// Its controllers ended at once, and its brokers waited five minutes to be let go by them, with their ports and directories.
+/// Regression: the controllers exited at once, and the brokers held their ports and directories for five minutes while
+/// waiting for shutdown approval.
 #[test]
 fn brokers_shut_down_gracefully_soon_after_millrace_up_is_killed() {
     let dir = tempfile::tempdir().unwrap();
@@ -78,7 +79,7 @@ fn brokers_shut_down_gracefully_soon_after_millrace_up_is_killed() {
     for broker in ["broker-1", "broker-2"] {
         let node = dir.path().join("cluster").join(broker);
         let log = std::fs::read_to_string(node.join("node.log")).unwrap();
-        // The controller is told at the same moment, and may still let one go.
+        // The controller is signaled at the same time and may still approve a shutdown.
         let causes = ["NoControllerAnswers", "Released"];
         let output = causes
             .iter()

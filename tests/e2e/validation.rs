@@ -1,4 +1,4 @@
-//! What one broker must refuse, and how: the bug cases that need nothing but a plain listener.
+//! Requests that a single broker must reject: the bug cases that need only a plaintext listener.
 
 use std::time::Duration;
 

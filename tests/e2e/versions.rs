@@ -1,4 +1,5 @@
-//! Feature levels, careful elections, the history and explanations. The drill from an older release is `cargo show versions`.
+//! Feature levels, safe elections, metadata history and `explain`. The upgrade from an older release is in `cargo show
+//! versions`.
 
 use tests::scenarios::versions::{dry_runs, explained, history, leaders, levels, store};
 

@@ -15,11 +15,11 @@ use tests::raw::requests::NewTopic;
 use tests::{clients, queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// Where a batch holds its length, and where its format.
+/// Byte positions of a batch's length and magic.
 const LENGTH_AT: usize = 8;
 const MAGIC_AT: usize = 16;
 
-/// BC-046: what a file system puts into the root of a volume, and what people leave there, is nobody's business.
+/// BC-046: files that a file system or an operator leaves in the root of a volume are ignored.
 #[test]
 fn foreign_files_in_a_log_dir_are_ignored() {
     let mut cluster = Cluster::builder().start().unwrap();
@@ -28,7 +28,7 @@ fn foreign_files_in_a_log_dir_are_ignored() {
     clients::kcat_produce(&bootstrap, "orders", "none", b"one\n").unwrap();
     cluster.terminate(broker(1)).unwrap();
     let data = cluster.data_dir(broker(1)).unwrap();
-    // The last one was once taken for `orders-0`, which then lay in one directory twice.
+    // Regression: the last name was parsed as `orders-0`, which then existed twice in one directory.
     for name in ["lost+found", "foo", ".snapshot", "orders-000"] {
         fs::create_dir(data.join(name)).unwrap();
     }
@@ -47,7 +47,7 @@ fn foreign_files_in_a_log_dir_are_ignored() {
     mode(0o700);
 }
 
-/// BC-047: a volume of another node or another cluster ends the start, and is left as it is.
+/// BC-047: a volume of another node or cluster fails startup and is left untouched.
 #[test]
 fn volume_of_another_node_or_cluster_is_rejected_and_left_untouched() {
     let mut cluster = Cluster::builder().brokers(2).start().unwrap();
@@ -86,7 +86,7 @@ fn volume_of_another_node_or_cluster_is_rejected_and_left_untouched() {
     );
 }
 
-/// Tries to start a broker, whose end it waits for.
+/// Runs a broker and waits for it to exit.
 fn run_broker(cluster: &Cluster, id: NodeId) -> Output {
     let mut command = Command::new("timeout");
     command.arg("20").arg(binary("millrace-broker").unwrap());
@@ -102,7 +102,7 @@ fn run_broker(cluster: &Cluster, id: NodeId) -> Output {
 fn assert_start_fails(output: &Output, reason: &str) {
     let text = String::from_utf8_lossy(&output.stderr);
     let code = output.status.code();
-    // 124 is a broker that went on.
+    // Exit code 124 means that the broker kept running until the timeout.
     assert!(![Some(0), Some(124), None].contains(&code), "{code:?}: {text}");
     assert!(text.contains(reason), "{text}");
 }
@@ -120,16 +120,17 @@ fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     found
 }
 
-/// Without the mark of a clean end, which is taken before the cluster is asked.
+/// Drops the clean shutdown marker, which the broker removes before it contacts the cluster.
 fn without_shutdown_marker(files: BTreeMap<PathBuf, Vec<u8>>) -> BTreeMap<PathBuf, Vec<u8>> {
     let is_marker = |path: &Path| path.ends_with(".kafka_cleanshutdown");
     files.into_iter().filter(|(path, _)| !is_marker(path)).collect()
 }
 
-/// What is torn: where in a batch, and what stands there then.
+/// A corruption: its name, its position in a batch, and the bytes written there.
 type Damage = (&'static str, usize, &'static [u8]);
 
-/// BC-084, BC-085: a tail that a power cut left torn goes, and no more than that; where others have it, it comes back.
+/// BC-084, BC-085: a tail torn by a power failure is truncated, and no more. If other replicas have it, it is fetched
+/// again.
 #[test]
 fn torn_tail_is_truncated_and_refetched_from_other_replicas() {
     let mut cluster = Cluster::builder().brokers(3).start().unwrap();

@@ -1,21 +1,21 @@
-//! `cargo show NAME`: what an issue must show, one row per line, with an exit status that says whether all held.
+//! `cargo show NAME`: runs an acceptance suite, prints one line per check, and exits with success only if all pass.
 //!
 //! ```text
-//! cargo show path                      every row
-//! cargo show path --only kill          rows whose name begins so
-//! cargo show path --mutant NAME        the tests that must catch a planted fault
-//! cargo show whole                     the same for what a user's first application needs, its mutants included
-//! cargo show access                    clients log in by every mechanism, and tools print what they print against Apache Kafka
-//! cargo show hosts                     three replicas under load while disks, descriptors and brokers end; needs root
-//! cargo show network                   six machines by TLS, certificates exchanged, clients served and refused; needs root
-//! cargo show kubernetes                StatefulSets under load while pods, volumes and machines go; needs a cluster to spare
-//! cargo show membership                controllers and brokers come and go under load; its last rows need such a cluster too
-//! cargo show compaction                topics that keep the newest value, by Apache Kafka's tools and beside it
-//! cargo show versions                  Kafka's tools on both, an upgrade and its way back, explanations, and a million partitions
-//! cargo show exactly-once              Streams, Connect and copiers while nodes are killed; tools, cases, and speed beside Apache Kafka
-//! cargo show drills                    what a lost host costs beside Apache Kafka, and that trouble fences nobody; one row needs root
-//! cargo show mutants                   every planted fault, with its judge
-//! cargo show sim --minutes N           the hunt lasts so long; under ten minutes it does not hold
+//! cargo show path                      every check
+//! cargo show path --only kill          checks whose name has this prefix
+//! cargo show path --mutant NAME        the tests that must catch a mutant
+//! cargo show whole                     what a user's first application needs, including its mutants
+//! cargo show access                    every SASL mechanism, and tool output compared with Apache Kafka
+//! cargo show hosts                     three replicas under load while disks, descriptors and brokers fail; needs root
+//! cargo show network                   six hosts over TLS, certificate rotation, clients accepted and rejected; needs root
+//! cargo show kubernetes                StatefulSets under load while pods, volumes and nodes fail; needs a spare cluster
+//! cargo show membership                adds and removes nodes under load; the last checks also need a spare cluster
+//! cargo show compaction                compacted topics, with Apache Kafka's tools and compared with Apache Kafka
+//! cargo show versions                  Kafka's tools on both, upgrade and rollback, explanations, and a million partitions
+//! cargo show exactly-once              Streams, Connect and copiers while nodes are killed; tools, scenarios, and speed against Apache Kafka
+//! cargo show drills                    the cost of a lost host against Apache Kafka, and no fencing on benign faults; one check needs root
+//! cargo show mutants                   every mutant, with the check that catches it
+//! cargo show sim --minutes N           the duration of the seed search; the check fails under ten minutes
 //! ```
 #![allow(clippy::print_stderr, reason = "a command that talks to a terminal")]
 
@@ -75,7 +75,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs the same command where what it mounts ends with it.
+/// Reruns this command in a namespace, so that its mounts disappear when it exits.
 fn run_in_namespace(name: &str) -> ExitCode {
     match namespace::run() {
         Ok(Some(status)) if status.success() => ExitCode::SUCCESS,

@@ -1,4 +1,4 @@
-//! Laws that a planted fault must break. With the cargo feature `mutants`, `MILLRACE_MUTANT` names the fault.
+//! Properties that a mutant must break. With the cargo feature `mutants`, `MILLRACE_MUTANT` selects the mutant.
 
 use ids::{MetadataOffset, Term};
 use metadata::batch::{MetadataBatch, Provenance};
@@ -6,7 +6,7 @@ use metadata::image::Image;
 use metadata::record::Record;
 use metadata::replay::ReplayOutcome;
 
-/// Plants the fault that the environment names, if any.
+/// Enables the mutant that the environment names, if any.
 fn select_mutant() {
     #[cfg(feature = "mutants")]
     if let Ok(name) = std::env::var("MILLRACE_MUTANT") {
@@ -23,8 +23,8 @@ fn batch(term: u64, base_offset: i64) -> MetadataBatch {
     }
 }
 
-/// A leader of term 1 decided two batches, one on the other, and lost its term when only the second was accepted by
-/// its successor's log. Applied all the same, it would stand on a state that never was.
+/// A leader of term 1 proposed two dependent batches and was deposed, and only the second reached its successor's log.
+/// Applying it would build on a state that never existed.
 #[test]
 fn batch_is_skipped_without_the_batch_it_depends_on() {
     select_mutant();

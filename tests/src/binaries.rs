@@ -1,6 +1,6 @@
-//! Where the binaries under test are. They are built once per test process, from this workspace and in the
-//! profile of the test itself, so that a test can never run against yesterday's code. `MILLRACE_TEST_BINARIES`
-//! names a folder of others, built by hand, instead.
+//! Locates the binaries under test. They are built once per test process, from this workspace and in the test's own
+//! profile, so a test never runs against stale code. `MILLRACE_TEST_BINARIES` names a directory of prebuilt binaries to
+//! use instead.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,14 +8,14 @@ use std::sync::OnceLock;
 
 use anyhow::{Context, Result, ensure};
 
-/// The folder of this workspace.
+/// Returns the workspace root.
 pub fn workspace() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .parent()
         .expect("the tests folder has a parent")
 }
 
-/// The binary called `name`, built if it was not yet.
+/// Returns the path of the binary `name`, building it if needed.
 pub fn binary(name: &str) -> Result<PathBuf> {
     static DIR: OnceLock<Result<PathBuf, String>> = OnceLock::new();
     let dir = DIR.get_or_init(|| build().map_err(|error| format!("{error:#}")));
@@ -25,7 +25,7 @@ pub fn binary(name: &str) -> Result<PathBuf> {
     Ok(path)
 }
 
-/// What is built with planted faults: the processes, the simulator, and the test programs that judge.
+/// The targets built with mutants: the nodes, the simulator, and the test binaries that catch them.
 const MUTANT_TARGETS: &[&str] = &[
     "--bin=millrace-controller",
     "--bin=millrace-broker",
@@ -36,9 +36,9 @@ const MUTANT_TARGETS: &[&str] = &[
     "--test=turmoil",
 ];
 
-/// A folder with the programs of a build with planted faults, each chosen at run time with `MILLRACE_MUTANT`. They are
-/// built where the others are, so that only our own packages are built anew, and moved aside. `MILLRACE_TEST_MUTANTS`
-/// names a folder of others, built by hand, instead.
+/// Returns a directory of programs built with mutants, which `MILLRACE_MUTANT` selects at run time. They are built in
+/// the normal target directory, so only workspace packages are rebuilt, and then copied aside. `MILLRACE_TEST_MUTANTS`
+/// names a directory of prebuilt programs to use instead.
 pub fn mutants() -> Result<PathBuf> {
     static DIR: OnceLock<Result<PathBuf, String>> = OnceLock::new();
     let dir = DIR.get_or_init(|| build_mutants().map_err(|error| format!("{error:#}")));
@@ -71,12 +71,12 @@ fn build_mutants() -> Result<PathBuf> {
         };
         std::fs::copy(program, mutants_dir.join(name))?;
     }
-    // What ships stands where it is looked for again.
+    // Restore the normal binaries in the target directory.
     cargo_build(&target)?;
     Ok(mutants_dir)
 }
 
-/// The package of an artifact: the last word of its identity, which is the folder's name where both are the same.
+/// Returns an artifact's package name. The package ID omits the name if it equals the directory name.
 fn package(message: &serde_json::Value) -> &str {
     let identity = message["package_id"].as_str().unwrap_or_default();
     let (dir, version) = identity.rsplit_once('#').unwrap_or((identity, ""));
@@ -120,7 +120,7 @@ fn cargo_build(target: &Path) -> Result<()> {
     Ok(())
 }
 
-/// A build of the whole workspace: chosen packages alone would be built anew with other features of what they share.
+/// Builds the whole workspace, because selecting packages would rebuild shared dependencies with other features.
 fn cargo(target: &Path) -> Command {
     let mut command = Command::new(env!("CARGO"));
     command

@@ -1,5 +1,5 @@
-//! Authorities and certificates that no operator would make: of the past, for other machines, of somebody unknown. What
-//! operators make is made by `millrace certificates` instead.
+//! CAs and certificates that no operator would create: expired, for other hosts, or from an unknown issuer. `millrace
+//! certificates` creates the regular ones.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -9,15 +9,15 @@ use rcgen::{
     KeyUsagePurpose, date_time_ymd,
 };
 
-/// Who signs certificates.
+/// A certificate authority.
 pub struct CertificateAuthority {
     issuer: Issuer<'static, KeyPair>,
-    /// Its own certificate, PEM: who has it trusts the authority.
+    /// The CA certificate in PEM, for truststores.
     pub certificate: String,
 }
 
 impl CertificateAuthority {
-    /// A new one.
+    /// Creates a self-signed CA.
     pub fn new(name: &str) -> Result<CertificateAuthority> {
         let mut params = params_for(name, &[])?;
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -30,19 +30,19 @@ impl CertificateAuthority {
         })
     }
 
-    /// The one whose key and certificate these are, PEM.
+    /// Loads a CA from its key and certificate in PEM.
     pub fn from_pem(text: &str) -> Result<CertificateAuthority> {
         let certificate = text[text.find("-----BEGIN CERTIFICATE").unwrap_or_default()..].to_owned();
         let issuer = Issuer::from_ca_cert_pem(&certificate, KeyPair::from_pem(text)?)?;
         Ok(CertificateAuthority { issuer, certificate })
     }
 
-    /// A key and its certificate for `name`, which is reached at `hosts`, PEM.
+    /// Issues a key and certificate in PEM for `name`, valid for `hosts`.
     pub fn issue(&self, name: &str, hosts: &[&str]) -> Result<String> {
         self.sign(params_for(name, hosts)?)
     }
 
-    /// The same, and it ended long ago.
+    /// Issues a certificate that expired long ago.
     pub fn issue_expired(&self, name: &str, hosts: &[&str]) -> Result<String> {
         let mut params = params_for(name, hosts)?;
         params.not_before = date_time_ymd(2020, 1, 1);
@@ -50,7 +50,7 @@ impl CertificateAuthority {
         self.sign(params)
     }
 
-    /// The same, and it ends so soon.
+    /// Issues a certificate that expires after `time`.
     pub fn issue_valid_for(&self, name: &str, hosts: &[&str], time: Duration) -> Result<String> {
         let mut params = params_for(name, hosts)?;
         let expiry = SystemTime::now().duration_since(UNIX_EPOCH)? + time;

@@ -1,4 +1,4 @@
-//! The chart and the plain manifests as their users' tools read them. Nothing here speaks to a cluster.
+//! Renders the chart and the plain manifests with their users' tools. Nothing here contacts a cluster.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,10 +10,10 @@ use serde_json::Value;
 use crate::binaries::workspace;
 use crate::{clients, conformance, kafka};
 
-/// Tests that run side by side must not install side by side.
+/// Keeps parallel tests from installing tools at the same time.
 static INSTALLING: Mutex<()> = Mutex::new(());
 
-/// Something below `deploy/kubernetes`.
+/// Returns a path under `deploy/kubernetes`.
 pub fn path(name: &str) -> PathBuf {
     workspace().join("deploy/kubernetes").join(name)
 }
@@ -57,7 +57,7 @@ pub fn objects(yaml: &[u8]) -> Result<Vec<Value>> {
     Ok(objects)
 }
 
-/// Runs Helm on the chart, with these values over its own.
+/// Runs Helm on the chart with these values over the defaults.
 pub fn helm(args: &str, values: &Value) -> Result<Vec<u8>> {
     let mut command = tool("helm")?;
     command
@@ -67,19 +67,19 @@ pub fn helm(args: &str, values: &Value) -> Result<Vec<u8>> {
     clients::run(command, values.to_string().as_bytes())
 }
 
-/// What the release `millrace` in the namespace `millrace` would be.
+/// Renders the release `millrace` in the namespace `millrace`.
 pub fn render(values: &Value) -> Result<Vec<u8>> {
     helm("template --namespace millrace millrace", values)
 }
 
-/// What `kubectl apply -k` would apply.
+/// Returns the manifests that `kubectl apply -k` would apply.
 pub fn kustomize(dir: &Path) -> Result<Vec<u8>> {
     let mut command = tool("kubectl")?;
     command.arg("kustomize").arg(dir);
     clients::run(command, &[])
 }
 
-/// A file of values in the chart.
+/// Reads a values file of the chart.
 pub fn values(name: &str) -> Result<Value> {
     Ok(objects(&std::fs::read(path("chart").join(name))?)?.remove(0))
 }

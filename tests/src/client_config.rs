@@ -1,12 +1,11 @@
-//! How a client comes in: where the cluster is and, where TLS is spoken, whom the client trusts and who it is. Each client is
-//! told in its own words.
+//! Client connection settings: bootstrap servers, TLS files and SASL credentials, rendered in each client's own format.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use rdkafka::config::ClientConfig;
 
-/// The way in.
+/// A client's connection settings.
 #[derive(Clone, Debug)]
 pub struct ConnectionConfig {
     /// Brokers, for `bootstrap.servers`.
@@ -15,25 +14,24 @@ pub struct ConnectionConfig {
     credentials: Option<SaslCredentials>,
 }
 
-/// How a client logs in.
+/// A client's SASL credentials.
 #[derive(Clone, Debug)]
 pub enum SaslCredentials {
     /// With a password.
     Password {
         /// `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`.
         mechanism: &'static str,
-        /// Who he is.
         user: String,
-        /// Without quotes and backslashes, which each client writes in another way.
+        /// Must not contain quotes or backslashes, which each client escapes differently.
         password: String,
     },
     /// With a token.
     Token {
-        /// Who gives tokens: an address.
+        /// The URL of the token endpoint.
         endpoint: String,
-        /// As whom it is asked for, which is the secret as well.
+        /// The client ID, which is also the client secret.
         client: String,
-        /// One of them, for clients that are given it.
+        /// A token, for clients that do not fetch their own.
         token: String,
     },
 }
@@ -104,10 +102,9 @@ impl SaslCredentials {
     }
 }
 
-/// Files that a client is given, all PEM.
+/// A client's TLS files, all PEM.
 #[derive(Clone, Debug)]
 struct TlsFiles {
-    /// Whom it trusts.
     truststore: PathBuf,
     /// Its own key and certificate.
     keystore: Option<PathBuf>,
@@ -130,7 +127,7 @@ impl From<&String> for ConnectionConfig {
 }
 
 impl ConnectionConfig {
-    /// By TLS, without a certificate.
+    /// Creates a TLS configuration without a client certificate.
     pub fn tls(bootstrap: &str, truststore: &Path) -> ConnectionConfig {
         ConnectionConfig {
             bootstrap: bootstrap.to_owned(),
@@ -142,13 +139,13 @@ impl ConnectionConfig {
         }
     }
 
-    /// The same, logging in.
+    /// Adds SASL credentials.
     pub fn with_sasl(mut self, credentials: &SaslCredentials) -> ConnectionConfig {
         self.credentials = Some(credentials.clone());
         self
     }
 
-    /// The same with a certificate, where TLS is spoken.
+    /// Adds a client certificate, if TLS is enabled.
     pub fn with_keystore(mut self, keystore: &Path) -> ConnectionConfig {
         if let Some(files) = &mut self.tls {
             files.keystore = Some(keystore.to_owned());
@@ -156,7 +153,7 @@ impl ConnectionConfig {
         self
     }
 
-    /// The same client, trusting somebody else.
+    /// Returns a copy with another truststore.
     pub fn with_truststore(&self, truststore: &Path) -> ConnectionConfig {
         let mut config = self.clone();
         if let Some(files) = &mut config.tls {
@@ -165,7 +162,7 @@ impl ConnectionConfig {
         config
     }
 
-    /// The same client at other brokers, or at another of their listeners.
+    /// Returns a copy with other bootstrap servers.
     pub fn with_bootstrap(&self, bootstrap: &str) -> ConnectionConfig {
         ConnectionConfig {
             bootstrap: bootstrap.to_owned(),
@@ -229,7 +226,8 @@ impl ConnectionConfig {
         format!("{header}{truststore}{}", keystore.unwrap_or_default())
     }
 
-    /// What a Java program must be allowed to fetch from, if anything: Kafka's clients ask nobody else.
+    /// Returns the JVM option that allows the token endpoint, if there is one. Kafka's clients contact only allowed
+    /// URLs.
     pub fn java_options(&self) -> Option<String> {
         let Some(SaslCredentials::Token { endpoint, .. }) = &self.credentials else {
             return None;

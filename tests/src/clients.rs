@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::client_config::ConnectionConfig;
 
-/// Runs a client with `input`, and gives what it printed; an unsuccessful end is an error that shows its complaints.
+/// Runs a client with `input` and returns its stdout. On failure the error includes its stderr.
 pub fn run(mut command: Command, input: &[u8]) -> Result<Vec<u8>> {
     command
         .stdin(Stdio::piped())
@@ -30,19 +30,19 @@ pub fn run(mut command: Command, input: &[u8]) -> Result<Vec<u8>> {
     Ok(output.stdout)
 }
 
-/// The operator's command with the words of a line.
+/// Builds a `millrace` command from a line of arguments.
 pub fn millrace_command(bootstrap: &str, line: &str) -> Result<Command> {
     let mut command = Command::new(crate::binaries::binary("millrace")?);
     command.args(line.split(' ')).env("MILLRACE_BOOTSTRAP", bootstrap);
     Ok(command)
 }
 
-/// What that prints.
+/// Runs `millrace` and returns its stdout.
 pub fn millrace(bootstrap: &str, line: &str) -> Result<String> {
     Ok(String::from_utf8(run(millrace_command(bootstrap, line)?, &[])?)?)
 }
 
-/// kcat as it comes in by `access`, at most for a minute.
+/// Builds a kcat command with these connection settings and a one-minute timeout.
 pub fn kcat(client_config: &ConnectionConfig) -> Command {
     let mut command = Command::new("timeout");
     command.args(["60", "kcat"]);

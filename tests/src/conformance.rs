@@ -1,5 +1,5 @@
-//! Runs the wire probes of `tests/conformance` and counts their answers. The probes are Python; nothing here
-//! looks at an answer, so nothing here can soften one.
+//! Runs the wire probes of `tests/conformance` and counts their results. The probes are Python; this module never
+//! inspects a response, so it cannot weaken a check.
 
 use std::path::PathBuf;
 use std::process::{Command, Output};
@@ -9,14 +9,14 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::binaries::workspace;
 use crate::cluster::{Cluster, ClusterBuilder};
 
-/// How the cases ended.
+/// The number of cases with each result.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Answered as Apache Kafka did.
+    /// The response matches Apache Kafka's.
     pub same: usize,
-    /// Differs, as the accepted file says, with a reason.
+    /// The response differs, and the accepted file gives a reason.
     pub accepted: usize,
-    /// Differs, and nobody said so.
+    /// The response differs, and the difference is not accepted.
     pub differs: usize,
     /// Needs an API or version that is not advertised.
     pub not_served: usize,
@@ -65,7 +65,7 @@ pub fn python_with(package: &str, module: &str) -> Result<PathBuf> {
     Ok(own)
 }
 
-/// A cluster with the settings that the recorded answers assume.
+/// A cluster with the settings that the recorded responses assume.
 pub fn cluster() -> Result<ClusterBuilder> {
     let settings = std::fs::read_to_string(dir().join("probe/settings.properties"))?;
     let pairs = settings
@@ -83,7 +83,7 @@ fn script(name: &str, arguments: &[&str]) -> Result<Output> {
     Ok(command.output()?)
 }
 
-/// Asks the cases whose names begin with one of `only`; all of them where there is none.
+/// Runs the cases whose names start with one of `only`, or all cases if it is empty.
 pub fn check(bootstrap: &str, only: &[&str]) -> Result<Counts> {
     let accepted = dir().join("accepted.txt");
     let accepted = accepted.to_str().context("a path in UTF-8")?;
@@ -129,7 +129,7 @@ fn parse_counts(text: &str) -> Result<Counts> {
                 totals = Some(line.to_owned());
                 continue;
             }
-            // A path of the case above.
+            // A detail line of the previous case.
             line => {
                 counts.lines.push(line.to_owned());
                 continue;
@@ -142,7 +142,8 @@ fn parse_counts(text: &str) -> Result<Counts> {
     Ok(counts)
 }
 
-/// Asks every API at every version that `address` advertises; what was printed, and whether all was exact.
+/// Calls every API at every version that `address` advertises. Returns whether all responses decoded exactly, and the
+/// output.
 pub fn versions(address: &str) -> Result<(bool, String)> {
     let output = script("versions.py", &[address])?;
     let text = [output.stdout, output.stderr].concat();

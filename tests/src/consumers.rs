@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 use crate::process::Process;
 use crate::{conformance, kafka};
 
-/// How long a member may be silent; the least that Kafka allows.
+/// The session timeout, which is the minimum that Kafka allows.
 const SESSION_TIMEOUT_MS: &str = "6000";
 
 /// A client that can be a member.
@@ -29,20 +29,18 @@ pub enum ConsumerKind {
     AioKafka,
 }
 
-/// Where to read, as whom.
+/// The cluster, topic and group to consume from.
 #[derive(Clone, Copy, Debug)]
 pub struct Subscription<'a> {
     /// `bootstrap.servers`.
     pub bootstrap: &'a str,
-    /// The topic.
     pub topic: &'a str,
-    /// The group.
     pub group: &'a str,
-    /// For what members print.
+    /// The directory for the members' output.
     pub output_dir: &'a Path,
 }
 
-/// A member at work. It is killed when this is dropped.
+/// A running group member, killed on drop.
 pub struct ConsumerProcess {
     process: Process,
     output: PathBuf,
@@ -129,7 +127,7 @@ impl ConsumerKind {
 }
 
 impl ConsumerProcess {
-    /// Joins; `number` tells members of one group apart.
+    /// Starts a member. `number` distinguishes the members of one group.
     pub fn start(
         kind: ConsumerKind,
         subscription: Subscription<'_>,
@@ -142,12 +140,12 @@ impl ConsumerProcess {
         Ok(ConsumerProcess { process, output })
     }
 
-    /// `kill -9`.
+    /// Kills the member with SIGKILL.
     pub fn kill(&mut self) -> Result<()> {
         self.process.kill()
     }
 
-    /// Whether it still runs; an error with the end of what it printed if it does not.
+    /// Fails with the tail of the member's output if it has exited.
     pub fn ensure_running(&mut self) -> Result<()> {
         let ended = self.process.exit_status();
         let text = std::fs::read(&self.output)?;
@@ -156,14 +154,14 @@ impl ConsumerProcess {
         Ok(())
     }
 
-    /// The records of the load that it has printed, by their numbers.
+    /// Returns the numbers of the load's records that the member has printed.
     pub fn read(&self) -> Result<BTreeSet<usize>> {
         let text = std::fs::read(&self.output).context("what a member printed")?;
         Ok(numbers(&String::from_utf8_lossy(&text)))
     }
 }
 
-/// The numbers in values such as `1:42:abc`, wherever they stand.
+/// Extracts the numbers from values such as `1:42:abc`, anywhere in the text.
 fn numbers(text: &str) -> BTreeSet<usize> {
     let begins = |at: usize| !text[..at].ends_with(|before: char| before.is_ascii_alphanumeric());
     let values = text
@@ -173,7 +171,7 @@ fn numbers(text: &str) -> BTreeSet<usize> {
     values.filter_map(|(number, _)| number.parse().ok()).collect()
 }
 
-/// A member that commits as its users mostly do: by itself.
+/// A kafka-python member with auto-commit, as most users run it.
 const KAFKA_PYTHON: &str = r#"
 import sys
 from kafka import KafkaConsumer
@@ -184,7 +182,7 @@ for record in consumer:
     print(record.value.decode(), flush=True)
 "#;
 
-/// The same with the other client.
+/// An aiokafka member with auto-commit.
 const AIOKAFKA: &str = r#"
 import asyncio, sys
 from aiokafka import AIOKafkaConsumer

@@ -1,8 +1,8 @@
-//! A disk that can run full, fail writes and lose its power: a file system of its own on a loop device, in memory. Needs
-//! root. It must know nothing of what is stored there.
+//! A disk that can fill up, fail writes and lose power: a file system on an in-memory loop device. Needs root. It must
+//! know nothing of what is stored there.
 //!
-//! The image of the disk lies in a tmpfs. When the room there is taken away, blocks that the file system thinks to have
-//! cannot be written: the kernel reports it to one sync, as it does with a broken or thinly provisioned volume.
+//! The disk image is stored in a tmpfs. When that runs out of space, blocks that the file system considers available
+//! cannot be written. The kernel reports this to one sync, as it does for a broken or thinly provisioned volume.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
@@ -14,7 +14,7 @@ use anyhow::{Context, Result, ensure};
 
 const MIB: usize = 1 << 20;
 
-/// A mounted disk. Dropping it unmounts everything, whoever still uses it.
+/// A mounted disk. Dropping it unmounts it, even while in use.
 pub struct Disk {
     mount_point: PathBuf,
     backing_dir: PathBuf,
@@ -22,7 +22,7 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// An empty disk of so many MiB, mounted over the folder `at`.
+    /// Creates an empty disk of `mib` MiB and mounts it at `mount_point`.
     pub fn mount_at(mount_point: &Path, mib: usize) -> Result<Disk> {
         let dir = tempfile::Builder::new().prefix("millrace-disk-").tempdir()?;
         let disk = Disk {
@@ -30,7 +30,7 @@ impl Disk {
             backing_dir: dir.path().to_owned(),
             _temp_dir: dir,
         };
-        // Room for the image and for the copy that a loss of power makes.
+        // Space for the image, and for the copy that a power loss makes.
         let options = format!("size={}m", 2 * mib + 16);
         run(
             "mount",
@@ -42,7 +42,7 @@ impl Disk {
         let extended = "nodiscard,lazy_itable_init=0,lazy_journal_init=0";
         let options = ["-q", "-F", "-b", "4096", "-m", "0", "-E", extended];
         run("mkfs.ext4", options, &[&disk.image()])?;
-        // Whatever mkfs left out has its room too.
+        // Reallocate any blocks that mkfs left sparse.
         run("fallocate", ["-l", &size], &[&disk.image()])?;
         disk.mount()?;
         Ok(disk)
@@ -64,23 +64,23 @@ impl Disk {
         run("mount", ["-o", "loop"], &[&self.image(), &self.mount_point])
     }
 
-    /// Something else takes all the room that is left.
+    /// Fills all remaining space with another file.
     pub fn fill(&self) -> Result<()> {
         fill_up(&self.hog_file())
     }
 
-    /// What took the room is gone.
+    /// Removes the file that filled the disk.
     pub fn free_space(&self) -> Result<()> {
         fs::remove_file(self.hog_file()).context("make room")
     }
 
-    /// From now on a write to a block that is not in use yet fails when it reaches the disk.
+    /// Makes writes to unused blocks fail when they reach the disk.
     pub fn fail(&self) -> Result<()> {
         run("fstrim", [], &[&self.mount_point])?;
         fill_up(&self.filler())
     }
 
-    /// How many writes have failed so far, as the kernel counts them: one sync may speak for several.
+    /// Returns the kernel's count of failed writes. One sync error may cover several.
     pub fn failed_writes(&self) -> Result<u64> {
         let number = fs::metadata(&self.mount_point)?.dev();
         let block = format!(
@@ -94,22 +94,22 @@ impl Disk {
         Ok(fs::read_to_string(count)?.trim().parse()?)
     }
 
-    /// Writes reach the disk again.
+    /// Makes writes succeed again.
     pub fn heal(&self) -> Result<()> {
         fs::remove_file(self.filler()).context("heal the disk")
     }
 
-    /// Whoever writes waits from now on.
+    /// Blocks all writers.
     pub fn freeze(&self) -> Result<()> {
         run("fsfreeze", ["--freeze"], &[&self.mount_point])
     }
 
-    /// Writes go on.
+    /// Unblocks the writers.
     pub fn thaw(&self) -> Result<()> {
         run("fsfreeze", ["--unfreeze"], &[&self.mount_point])
     }
 
-    /// What had reached the disk is what is left. Nothing may hold a file open on it.
+    /// Discards everything that has not reached the disk. No file on it may be open.
     pub fn lose_power(&self) -> Result<()> {
         let copy = self.backing_dir.join("copy");
         run("cp", ["--sparse=always"], &[&self.image(), &copy])?;
@@ -121,7 +121,7 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        // It is rarely frozen, and whoever waits for it could not even be killed.
+        // Thaw in case it is frozen, because a blocked writer cannot even be killed.
         let _ = self.thaw();
         for path in [&self.mount_point, &self.backing_dir] {
             // It may not have been mounted yet.
@@ -130,7 +130,7 @@ impl Drop for Disk {
     }
 }
 
-/// Appends to a file until there is no room.
+/// Appends to a file until the disk is full.
 fn fill_up(path: &Path) -> Result<()> {
     let mut file = File::options().create(true).append(true).open(path)?;
     for chunk in [MIB, 4096] {

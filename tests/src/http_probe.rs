@@ -1,4 +1,4 @@
-//! What a probe and a scraper see of a node.
+//! HTTP client for a node's probes and metrics.
 
 use std::time::{Duration, Instant};
 
@@ -6,21 +6,19 @@ use anyhow::{Context, Result, ensure};
 use metadata::config::split_host_port;
 use net::http;
 
-/// How long an answer may take.
+/// Timeout for a response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// An answer of the endpoint.
+/// An HTTP response.
 #[derive(Clone, Debug)]
 pub struct HttpResponse {
-    /// The status code.
     pub status: u16,
-    /// The body.
     pub body: String,
-    /// From the question to the last byte.
+    /// Time from the request to the last byte.
     pub elapsed: Duration,
 }
 
-/// Asks for `path` at `address`.
+/// Sends a GET for `path` to `address`.
 pub fn get(address: &str, path: &str) -> Result<HttpResponse> {
     let started = Instant::now();
     let address = split_host_port(address).with_context(|| format!("{address} is not HOST:PORT"))?;
@@ -41,20 +39,20 @@ pub fn value(scrape: &str, series: &str) -> Result<f64> {
     Ok(found.with_context(|| format!("no {series}"))?.parse()?)
 }
 
-/// How many series a scrape has.
+/// Returns the number of series in a scrape.
 pub fn series_count(scrape: &str) -> usize {
     let lines = scrape.lines().filter(|line| !line.is_empty());
     lines.filter(|line| !line.starts_with('#')).count()
 }
 
-/// Everything that is counted, from a node that is scraped as Prometheus does it.
+/// Scrapes a node's metrics, as Prometheus does.
 pub fn scrape(address: &str) -> Result<HttpResponse> {
     let response = get(address, "/metrics")?;
     ensure!(response.status == 200, "{}: {}", response.status, response.body);
     Ok(response)
 }
 
-/// Whether a node says that it serves; what it says if not.
+/// Fails with the node's reason unless it reports ready.
 pub fn ready(address: &str) -> Result<()> {
     let response = get(address, "/readyz")?;
     ensure!(

@@ -1,7 +1,7 @@
-//! Apache Kafka itself: its jars, its tools and its nodes, as the reference that we are compared with.
+//! Apache Kafka's jars, tools and nodes, as the reference for comparisons.
 //!
-//! `tests/kafka/pom.xml` names the release. The jars are fetched once, by Maven, into a cache outside the
-//! workspace. Nothing of ours is ever put on its class path.
+//! `tests/kafka/pom.xml` names the release. Maven downloads the jars once, into a cache outside the workspace. No
+//! Millrace code is ever put on its class path.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use crate::client_config::ConnectionConfig;
 /// The release that `tests/kafka/pom.xml` names.
 pub const RELEASE: &str = "4.4.0";
 
-/// What `kafka-server-start` gives a broker; the harness starts it for a quick start instead.
+/// The JVM options of `kafka-server-start`. By default the harness uses options for a fast start instead.
 pub const PRODUCTION_JVM_OPTIONS: &str =
     "-Xms1g -Xmx1g -XX:TieredStopAtLevel=4 -XX:-UseSerialGC -XX:+UseG1GC -XX:MaxGCPauseMillis=20";
 
@@ -86,7 +86,7 @@ const TOOLS: &[(&str, &str)] = &[
     ),
 ];
 
-/// Where what is fetched once is kept, outside the workspace.
+/// Returns the download cache, outside the workspace.
 pub fn cache() -> Result<PathBuf> {
     let cache = match std::env::var_os("XDG_CACHE_HOME") {
         Some(cache) => PathBuf::from(cache),
@@ -95,7 +95,7 @@ pub fn cache() -> Result<PathBuf> {
     Ok(cache.join("millrace"))
 }
 
-/// The folder with the jars, fetched if they are not there.
+/// Returns the directory of the jars, downloading them if needed.
 pub fn jars() -> Result<PathBuf> {
     let dir = match std::env::var_os("KAFKA_LIB") {
         Some(dir) => PathBuf::from(dir),
@@ -108,7 +108,8 @@ pub fn jars() -> Result<PathBuf> {
     Ok(dir)
 }
 
-/// The folder with what Kafka Streams needs beyond those. It stands apart because it is large, and no test needs it.
+/// Returns the directory of the extra jars for Kafka Streams. They are separate because they are large and no test
+/// needs them.
 pub fn streams_jars() -> Result<PathBuf> {
     let dir = cache()?.join(format!("kafka-streams-{RELEASE}"));
     if !dir.exists() {
@@ -137,7 +138,8 @@ fn fetch(dir: &Path, choice: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// The command that runs an application of one file, which is named from `tests/`, with the jars of these further folders.
+/// Returns the command that runs a single-file Java application. `source` is relative to `tests/`, and `more` lists
+/// extra jar directories.
 pub fn application(source: &str, more: &[PathBuf]) -> Result<Command> {
     let jars = jars()?;
     let dirs: Vec<String> = more
@@ -180,7 +182,7 @@ pub fn tool(name: &str) -> Result<Command> {
     Ok(java(&jars()?, class, "512m"))
 }
 
-/// Runs a tool to its end and gives what it printed; an unsuccessful end is an error that shows everything.
+/// Runs a tool and returns its stdout. On failure the error includes all output.
 pub fn run(name: &str, arguments: &[&str]) -> Result<String> {
     let mut command = tool(name)?;
     let output = command.args(arguments).output()?;
@@ -194,7 +196,7 @@ pub fn run(name: &str, arguments: &[&str]) -> Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// A tool that comes in like `access`, without further arguments. The file with its settings must outlive it.
+/// Builds a tool's command with these connection settings. The returned settings file must outlive the command.
 pub fn tool_with(client_config: &ConnectionConfig, name: &str) -> Result<(Command, tempfile::NamedTempFile)> {
     let settings = tempfile::NamedTempFile::new()?;
     fs::write(settings.path(), client_config.properties())?;
@@ -207,7 +209,7 @@ pub fn tool_with(client_config: &ConnectionConfig, name: &str) -> Result<(Comman
     Ok((command, settings))
 }
 
-/// Runs a tool that comes in like `access` to its end, and gives what it printed.
+/// Runs a tool with these connection settings and returns its stdout.
 pub fn run_with(client_config: &ConnectionConfig, name: &str, arguments: &[&str]) -> Result<String> {
     let (mut command, _settings) = tool_with(client_config, name)?;
     let output = command.args(arguments).output()?;
@@ -220,7 +222,7 @@ pub fn run_with(client_config: &ConnectionConfig, name: &str, arguments: &[&str]
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Runs a tool to its end: whether it succeeded, and what it printed.
+/// Runs a tool and returns whether it succeeded, and its stdout.
 pub fn try_run(name: &str, arguments: &[&str]) -> Result<(bool, String)> {
     let output = tool(name)?.args(arguments).output()?;
     let printed = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -232,7 +234,7 @@ fn combined_output(output: &Output) -> String {
     String::from_utf8_lossy(&both).into_owned()
 }
 
-/// What Apache Kafka wants to be told on loopback and we do not.
+/// Returns the settings that Apache Kafka needs on loopback and Millrace does not.
 pub fn extra_settings(brokers: u32) -> Vec<(String, String)> {
     let replicas = brokers.min(3);
     let pairs = [
@@ -258,7 +260,7 @@ pub fn extra_settings(brokers: u32) -> Vec<(String, String)> {
 /// The id that every cluster of a test is formatted with.
 const CLUSTER_ID: &str = "bWlsbHJhY2UtdGVzdC1pZA";
 
-/// Formats a data directory, unless it is.
+/// Formats a data directory, unless it is formatted already.
 pub fn format(jars: &Path, properties: &Path, data: &Path) -> Result<()> {
     if data.join("meta.properties").exists() {
         return Ok(());

@@ -1,7 +1,7 @@
-//! The harness: real processes, real clients, cuts, load, and the oracle that judges what they did.
+//! The test harness: real processes, real clients, network partitions, load, and the oracle that checks the results.
 //!
-//! Shared by the end-to-end tests and by `cargo show`. It starts, breaks, asks and compares; it must never
-//! contain logic of the cluster, and nothing that ships may depend on it.
+//! Shared by the end-to-end tests and `cargo show`. It starts, breaks, queries and compares; it must never contain
+//! logic of the cluster, and nothing that ships may depend on it.
 #![deny(clippy::unwrap_used)]
 
 pub mod acceptance;

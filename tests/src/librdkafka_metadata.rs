@@ -1,4 +1,4 @@
-//! What a cluster tells librdkafka about itself: where only clients of TLS are heard, nobody else can ask.
+//! Cluster metadata through librdkafka, for TLS-only clusters that the raw client cannot query.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const CREATE_TIMEOUT: Duration = Duration::from_secs(30);
 
 fn metadata(client_config: &ConnectionConfig, topic: Option<&str>) -> Result<Metadata> {
     let mut config = client_config.rdkafka_config();
-    // What goes wrong is in the answer, or there is none.
+    // Errors are reported through the result.
     config.set("log_level", "0");
     let client: BaseConsumer = config.create()?;
     Ok(client.fetch_metadata(topic, METADATA_TIMEOUT)?)

@@ -1,5 +1,5 @@
-//! Runs this program once more where everything that it mounts and starts ends with it, however it ends: in namespaces of
-//! its own for mounts and processes. Needs root. It must know nothing of what is done inside.
+//! Reruns this program in its own mount and PID namespaces, so that all its mounts and children disappear however it
+//! exits. Needs root. It must know nothing of what is done inside.
 
 use std::process::ExitStatus;
 
@@ -10,23 +10,24 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::wait;
 
-/// How long the kernel may take to end everything inside.
+/// Timeout for the kernel to kill everything in the namespace.
 const CLEANUP_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(20);
 
-/// Whether this process is the one inside.
+/// Returns true if this process runs in the namespace.
 pub fn is_inside() -> bool {
-    // The first process of a namespace; as that of a container it is enclosed as well.
+    // PID 1 is the first process of a namespace. That of a container is isolated too.
     std::process::id() == 1
 }
 
-/// Runs this program with the same arguments inside, and waits for its end. `None` when a signal asked for the end.
+/// Runs this program with the same arguments in the namespace and waits for it. Returns `None` if a signal interrupted
+/// it.
 pub fn run() -> Result<Option<ExitStatus>> {
     ensure!(
         geteuid().is_root(),
         "this needs root, for disks of its own (mount, loop devices): run it with `sudo -E`"
     );
     let mut dir = tempfile::Builder::new().prefix("millrace-show-").tempdir()?;
-    // `setpriv` and `unshare` pass the end of this process on, SIGKILL included.
+    // `setpriv` and `unshare` propagate the death of this process, even by SIGKILL.
     let mut inside = Command::new("setpriv");
     inside.args(["--pdeathsig", "KILL"]);
     inside.args([
@@ -60,7 +61,7 @@ pub fn run() -> Result<Option<ExitStatus>> {
         dir.disable_cleanup(true);
         return Ok(exit_status);
     }
-    // What was killed with the namespace may write for another moment.
+    // Processes killed with the namespace may write for another moment.
     wait::until("everything inside has ended", CLEANUP_TIMEOUT, || {
         Ok(std::fs::remove_dir_all(dir.path())?)
     })?;

@@ -1,6 +1,7 @@
-//! Somebody who signs tokens, as an identity provider does: `/token` gives them to whoever asks by HTTP, `/keys` has his keys.
+//! A fake OAuth identity provider: `/token` issues tokens over HTTP, and `/keys` serves the JWKS.
 //!
-//! What a token is good for depends on who asks: [`OAuthServer::EXPIRED`] and [`OAuthServer::WRONG_AUDIENCE`] get tokens that must be refused.
+//! The token depends on the client ID: [`OAuthServer::EXPIRED`] and [`OAuthServer::WRONG_AUDIENCE`] get tokens that
+//! must be rejected.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -15,10 +16,10 @@ use rcgen::{KeyPair, PKCS_ED25519};
 use serde_json::{Value, json};
 
 const KEY_ID: &str = "first";
-/// How long somebody may take to ask, or to hear.
+/// Timeout for reading a request.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Who signs tokens.
+/// A server that issues signed tokens.
 #[derive(Clone)]
 pub struct OAuthServer {
     address: SocketAddr,
@@ -26,19 +27,19 @@ pub struct OAuthServer {
 }
 
 impl OAuthServer {
-    /// How he calls himself.
+    /// The issuer of every token.
     pub const ISSUER: &str = "https://issuer.example";
-    /// For whom his tokens are.
+    /// The audience of valid tokens.
     pub const AUDIENCE: &str = "kafka";
-    /// He gets a token that has ended an hour ago.
+    /// A client ID whose token expired an hour ago.
     pub const EXPIRED: &str = "expired";
-    /// He gets a token for somebody else.
+    /// A client ID whose token has another audience.
     pub const WRONG_AUDIENCE: &str = "stranger";
 
-    /// Serves until the process ends.
+    /// Starts a server that runs until the process exits.
     ///
     /// # Errors
-    /// When there is no port left.
+    /// No port is free.
     pub fn start() -> Result<OAuthServer> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let server = OAuthServer {
@@ -54,7 +55,7 @@ impl OAuthServer {
                         Ok(response) => ("200 OK", response),
                         Err(error) => ("400 Bad Request", json!({ "error": format!("{error:#}") })),
                     };
-                    // Whoever is gone needs no answer.
+                    // The client may have disconnected.
                     let _ = write_response(&stream, status, &response.to_string());
                 });
             }
@@ -62,20 +63,20 @@ impl OAuthServer {
         Ok(server)
     }
 
-    /// Where his keys are.
+    /// Returns the URL of the JWKS.
     pub fn jwks_url(&self) -> String {
         format!("http://{}/keys", self.address)
     }
 
-    /// Where he gives tokens.
+    /// Returns the URL of the token endpoint.
     pub fn token_url(&self) -> String {
         format!("http://{}/token", self.address)
     }
 
-    /// A token for somebody.
+    /// Issues a token for `client`.
     ///
     /// # Errors
-    /// When it cannot be signed.
+    /// The token cannot be signed.
     pub fn token(&self, client: &str) -> Result<String> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
         let issued_at = if client == Self::EXPIRED { now - 7_200 } else { now };
@@ -113,7 +114,7 @@ impl OAuthServer {
             }
             head.push(line);
         }
-        // What is asked for is read to its end: whoever is cut off while he speaks hears nothing.
+        // Read the whole request, because a client that is reset while sending gets no response.
         let mut form = String::new();
         reader.take(length).read_to_string(&mut form)?;
         let first = head.first().context("nothing is asked")?;
@@ -138,7 +139,7 @@ fn write_response(mut stream: &TcpStream, status: &str, response: &str) -> std::
     )
 }
 
-/// Who asks: his secret is his name.
+/// Returns the client ID from basic authentication. The secret must equal the ID.
 fn authenticate_client(head: &[String]) -> Result<String> {
     let basic = head.iter().find_map(|line| {
         let (name, value) = line.split_once(':')?;

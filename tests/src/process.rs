@@ -1,4 +1,4 @@
-//! A child process and what the kernel says about it. It must know nothing of what the process is for.
+//! A child process and its kernel statistics. It must know nothing of what the process is for.
 
 use std::fs;
 use std::path::Path;
@@ -10,18 +10,17 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::wait;
 
-/// What `/proc` tells about one process.
+/// A process's statistics from `/proc`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ProcessStats {
     /// Resident memory, bytes.
     pub resident_bytes: u64,
-    /// Those of them that are no pages of a file, such as its program.
+    /// Resident memory that is not backed by a file, in bytes.
     pub anonymous_bytes: u64,
     /// Open descriptors.
     pub descriptors: usize,
     /// CPU time spent so far, user and system.
     pub cpu: Duration,
-    /// Threads.
     pub threads: usize,
 }
 
@@ -50,7 +49,7 @@ impl Process {
         self.child.id()
     }
 
-    /// Since when it runs.
+    /// Returns the start time.
     pub fn started(&self) -> Instant {
         self.started
     }
@@ -68,14 +67,14 @@ impl Process {
         kill_process(pid, signal).context("signal")
     }
 
-    /// SIGKILL, and wait until it is gone.
+    /// Sends SIGKILL and waits for the exit.
     pub fn kill(&mut self) -> Result<()> {
         self.child.kill()?;
         self.child.wait()?;
         Ok(())
     }
 
-    /// SIGTERM, and wait until it has ended by itself.
+    /// Sends SIGTERM and waits for the exit.
     pub fn terminate(&mut self, timeout: Duration) -> Result<ExitStatus> {
         self.signal(Signal::TERM)?;
         wait::until("the end after SIGTERM", timeout, || {
@@ -83,7 +82,7 @@ impl Process {
         })
     }
 
-    /// SIGINT, as from Ctrl-C, and wait until it has ended by itself.
+    /// Sends SIGINT, as Ctrl-C does, and waits for the exit.
     pub fn interrupt(&mut self, timeout: Duration) -> Result<ExitStatus> {
         self.signal(Signal::INT)?;
         wait::until("the end after SIGINT", timeout, || {
@@ -96,8 +95,8 @@ impl Process {
         self.signal(Signal::TERM)
     }
 
-    /// SIGSTOP: alive, and silent. The signal stops a process only when one of its threads takes it in; until then the
-    /// others go on, and answer.
+    /// Sends SIGSTOP and waits until every thread has stopped. Until one thread handles the signal, the others keep
+    /// running and responding.
     pub fn pause(&mut self) -> Result<()> {
         self.paused = true;
         self.signal(Signal::STOP)?;
@@ -115,7 +114,7 @@ impl Process {
         self.signal(Signal::CONT)
     }
 
-    /// What the kernel says about it now.
+    /// Returns the current statistics.
     pub fn stats(&self) -> Result<ProcessStats> {
         stats(self.child.id())
     }
@@ -134,7 +133,7 @@ fn threads(pid: u32) -> Result<Vec<char>> {
     let mut states = Vec::new();
     for thread in fs::read_dir(Path::new("/proc").join(pid.to_string()).join("task"))? {
         let stat = fs::read_to_string(thread?.path().join("stat"))?;
-        // The name before it stands in brackets and may hold anything.
+        // The name before the state is in parentheses and may contain anything.
         let state = stat.rsplit_once(") ").and_then(|(_, rest)| rest.chars().next());
         states.extend(state);
     }
@@ -142,7 +141,7 @@ fn threads(pid: u32) -> Result<Vec<char>> {
     Ok(states)
 }
 
-/// What the kernel says about process `pid` now.
+/// Returns the current statistics of process `pid`.
 pub fn stats(pid: u32) -> Result<ProcessStats> {
     let dir = Path::new("/proc").join(pid.to_string());
     let status = fs::read_to_string(dir.join("status"))?;
@@ -205,7 +204,8 @@ mod tests {
         assert!(own.threads >= 1);
     }
 
-    /// A broker that was told to stop still answered one more fetch, and a test took what it acknowledged for a fault.
+    /// Regression: a broker answered one more fetch after SIGSTOP, and a test took the resulting acknowledgement for a
+    /// bug.
     #[test]
     fn pause_returns_only_after_every_thread_has_stopped() {
         let dir = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! Questions to a cluster, each a fresh connection: who is there, who leads, who is in sync.
+//! Cluster queries, each on a new connection: brokers, leaders and ISRs.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ pub fn brokers(address: &str) -> Result<Vec<i32>> {
         .collect())
 }
 
-/// Metadata of one topic from the first of `bootstrap` that answers.
+/// Returns one topic's metadata from the first bootstrap broker that responds.
 pub fn metadata(bootstrap: &str, topic: &str) -> Result<Metadata> {
     let mut last = anyhow::anyhow!("no address in {bootstrap}");
     for address in bootstrap.split(',') {
@@ -66,8 +66,7 @@ pub fn leader_address(bootstrap: &str, topic: &str, index: i32) -> Result<String
     Ok(found.with_context(|| format!("leader {leader} is not listed"))?.1)
 }
 
-/// A connection to the leader of a partition, once there is one that answers as such: a broker can be named
-/// leader a little before it is one.
+/// Connects to a partition's leader once it responds as the leader. Metadata can name a leader slightly earlier.
 pub fn leader(bootstrap: &str, topic: &str, index: i32) -> Result<Connection> {
     wait::until(
         &format!("a leader of {topic}-{index}"),
@@ -113,7 +112,7 @@ pub fn wait_for_full_isr(bootstrap: &str, topic: &str, timeout: Duration) -> Res
     Ok(())
 }
 
-/// The node that coordinates a group, as any broker that answers says.
+/// Finds a group's coordinator through any broker that responds.
 pub fn coordinator(bootstrap: &str, group: &str) -> Result<(i32, String)> {
     let mut last = anyhow::anyhow!("no address in {bootstrap:?}");
     for address in bootstrap.split(',') {

@@ -1,4 +1,4 @@
-//! Questions to controllers over the contract that brokers and tools use.
+//! Controller queries over the gRPC API that brokers and tools use.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use tonic::transport::Endpoint;
 use crate::cluster::{Cluster, NodeId};
 use crate::wait;
 
-/// What the controller at `address` knows of the quorum and of itself.
+/// Returns the status of the controller at `address`.
 pub fn status(address: &str) -> Result<StatusReply> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -30,7 +30,7 @@ pub fn status(address: &str) -> Result<StatusReply> {
     })
 }
 
-/// The controller that is active now; an error while there is none, or two.
+/// Returns the active controller with the highest term, or an error if there is none.
 pub fn active_now(cluster: &Cluster) -> Result<NodeId> {
     let mut found: Vec<(u64, NodeId)> = Vec::new();
     for id in cluster.controllers() {
@@ -40,7 +40,7 @@ pub fn active_now(cluster: &Cluster) -> Result<NodeId> {
             found.push((reply.term, id));
         }
     }
-    // An isolated one may believe in itself until its lease lapses: the newest term leads.
+    // An isolated controller may report active until its lease expires, so take the highest term.
     found
         .into_iter()
         .max()

@@ -1,4 +1,4 @@
-//! A cluster under an idempotent load with a reader beside it, and the oracle's verdict when it is over.
+//! A cluster under load from an idempotent producer and a tail reader. The checker verifies the history at the end.
 
 use std::time::{Duration, Instant};
 
@@ -14,46 +14,45 @@ use crate::{queries, wait};
 /// The topic under load: replication factor 3, min.insync.replicas 2.
 pub const TOPIC: &str = "siege";
 
-/// Its partitions.
+/// The partition count of `TOPIC`.
 pub const PARTITIONS: i32 = 12;
 
-/// How long the cluster may take to be whole again after anything.
+/// The time limit for the cluster to recover from any fault.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A cluster under load.
 pub struct VerifiedLoad {
-    /// The cluster.
     pub cluster: Cluster,
-    /// The longest gap between acknowledgements of a partition while nothing was done.
+    /// The longest gap between a partition's acknowledgements while no fault was injected.
     pub baseline_gap: Duration,
     load: Load,
     tail: TailReader,
     probe_count: u32,
 }
 
-/// What one blow did.
+/// The impact of one fault.
 #[derive(Clone, Copy, Debug)]
 pub struct FaultTiming {
-    /// Records acknowledged meanwhile.
+    /// The number of records acknowledged during the fault and recovery.
     pub acknowledged: usize,
-    /// The longest gap between acknowledgements of a partition.
+    /// The longest gap between a partition's acknowledgements.
     pub gap: Duration,
 }
 
 impl VerifiedLoad {
-    /// Creates the topic, starts the load, and measures `quiet` time without a disturbance.
+    /// Creates the topic, starts the load, and measures the baseline gap for the `baseline` duration.
     pub fn start(cluster: Cluster, baseline: Duration) -> Result<VerifiedLoad> {
         let mut this = VerifiedLoad::start_with(cluster, |plan| plan)?;
         this.measure_baseline(baseline);
         Ok(this)
     }
 
-    /// The same with a client that was told nothing but what its load is, and no quiet time yet.
+    /// Like `start`, but with default client settings and without measuring the baseline.
     pub fn start_with_defaults(cluster: Cluster) -> Result<VerifiedLoad> {
         VerifiedLoad::start_with(cluster, LoadConfig::with_defaults)
     }
 
-    /// Measures so much time without a disturbance.
+    /// Measures the baseline gap for the `baseline` duration.
     pub fn measure_baseline(&mut self, baseline: Duration) {
         let from = Instant::now();
         wait::sleep(baseline);
@@ -76,7 +75,7 @@ impl VerifiedLoad {
         })
     }
 
-    /// Does something to the cluster, waits until it is whole again and acknowledges, and measures.
+    /// Injects a fault, waits until the cluster is healthy and acknowledges writes again, and returns the impact.
     pub fn inject(&mut self, fault: impl FnOnce(&mut VerifiedLoad) -> Result<()>) -> Result<FaultTiming> {
         let from = Instant::now();
         fault(self)?;
@@ -91,8 +90,8 @@ impl VerifiedLoad {
         })
     }
 
-    /// Waits until every partition has acknowledged something after `since`: what one blow costs must not be
-    /// counted for the next.
+    /// Waits until every partition has acknowledged a record after `since`, so that one fault's cost is not attributed
+    /// to the next.
     fn wait_for_all_partitions(&self, since: Instant) -> Result<()> {
         wait::until_equal(
             "every partition acknowledges",
@@ -102,20 +101,20 @@ impl VerifiedLoad {
         )
     }
 
-    /// Waits for so many further acknowledgements.
+    /// Waits for `records` more acknowledgements.
     pub fn wait_for_acks(&self, records: usize) -> Result<()> {
         self.load.wait_for_more(records, RECOVERY_TIMEOUT)
     }
 
-    /// Waits until every broker shows every replica in sync.
+    /// Waits until every broker reports a full ISR.
     pub fn wait_until_healthy(&mut self) -> Result<()> {
         self.cluster.wait_until_serving()?;
         queries::wait_for_full_isr(&self.cluster.bootstrap(), TOPIC, RECOVERY_TIMEOUT)
     }
 
-    /// How long after `since` the cluster first commits a change of metadata: topics are created through any
-    /// broker until one is acknowledged. Three replicas each, since a broker that holds the only one is not fenced
-    /// before its session timeout, which would tell in the rows that follow.
+    /// Returns the time from `since` to the next metadata commit, by creating topics through any broker until one
+    /// succeeds. Each topic has three replicas: a broker that holds the only replica is not fenced before its session
+    /// timeout, which would skew later measurements.
     pub fn time_to_next_commit(&mut self, since: Instant) -> Result<Duration> {
         let brokers = self.cluster.brokers();
         let addresses = brokers
@@ -140,7 +139,7 @@ impl VerifiedLoad {
         Ok(since.elapsed())
     }
 
-    /// Stops the load, reads everything, and asks the oracle. An alarm in any log is an error.
+    /// Stops the load, reads all records, and runs the checker. An unexpected line in any node's log is an error.
     pub fn finish(self) -> Result<Verdict> {
         let bootstrap = self.cluster.bootstrap();
         let written = self.load.finish()?;

@@ -1,13 +1,12 @@
-//! Waiting by asking: the only place in the tests where time may pass. It must never be used to hope that
-//! something has happened; every wait names what it waits for and fails with the last answer.
+//! Polling helpers: the only place where tests may sleep. Never sleep in the hope that something has happened. Every
+//! wait names its condition and fails with the last error.
 
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
-/// How long between two questions.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Asks until `question` gives an answer, at most for `limit`; then fails with the last complaint.
+/// Calls `poll` until it succeeds. Fails with the last error after `timeout`.
 pub fn until<T>(
     what: &str,
     timeout: Duration,
@@ -25,7 +24,7 @@ pub fn until<T>(
     }
 }
 
-/// Asks until `question` is answered with `wanted`.
+/// Calls `poll` until it returns `expected`.
 pub fn until_equal<T: PartialEq + Debug>(
     what: &str,
     timeout: Duration,
@@ -39,7 +38,7 @@ pub fn until_equal<T: PartialEq + Debug>(
     })
 }
 
-/// Lets time pass because time is what is asked for: the pace of a load, the length of a quiet phase.
+/// Sleeps. Use only where elapsed time is the point, such as pacing a load or a quiet phase.
 pub fn sleep(time: Duration) {
     std::thread::sleep(time);
 }

@@ -1,22 +1,21 @@
-//! Files of one crate that import each other in a circle. Who reads one of them has to read them all, and none can be
-//! moved, tested or understood by itself.
+//! Detects import cycles between the files of a crate. Files in a cycle cannot be read, moved or tested separately.
 //!
-//! What counts is where a name is defined: an import by way of a file that only hands the name on leads to the file that
-//! defines it, and whoever only hands names on imports nothing.
+//! An import counts against the file that defines the name: re-exports are followed, and a re-export is not itself an
+//! import.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::modules::{Import, Module, Path, joined, tokens};
 use crate::source::{File, Tree};
 
-/// Arrows from file to file, each with the names that the first takes from the second.
+/// Edges from file to file, each with the names that the first imports from the second.
 type ImportGraph = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
 
-/// Crates whose rooms still import each other in a circle. Nothing is added.
+/// Crates whose top-level modules still form a cycle. Do not add entries.
 const KNOWN_CYCLIC: &[&str] = &["broker/src/lib.rs", "tests/sim/src/lib.rs"];
 
-/// Complaints about circles, one for each: its files, and what ties each to the next. Where files make none, the rooms at the
-/// root of a crate, its folders and files, are to make none either.
+/// Returns one violation per cycle, listing its files and the imports between them. If the files form no cycle, the
+/// crate's top-level modules must not form one either.
 pub fn import_cycles(tree: &Tree) -> Vec<String> {
     let mut violations = Vec::new();
     for root in tree.files.iter().filter(|file| is_root(&file.path)) {
@@ -35,7 +34,7 @@ pub fn import_cycles(tree: &Tree) -> Vec<String> {
     violations
 }
 
-/// The arrows between what lies side by side at the root of a crate, files and folders.
+/// Collapses the graph to the crate's top-level modules.
 fn top_level_graph(graph: &ImportGraph, root: &File) -> ImportGraph {
     let dir = root.path.rsplit_once('/').map_or("", |(dir, _)| dir);
     let top_level = |file: &str| {
@@ -59,13 +58,13 @@ fn top_level_graph(graph: &ImportGraph, root: &File) -> ImportGraph {
     modules
 }
 
-/// Where a package's library or one of its programs begins.
+/// Returns true for the root file of a library or binary.
 fn is_root(path: &str) -> bool {
     let name = path.rsplit('/').next().unwrap_or_default();
     ["lib.rs", "main.rs"].contains(&name) && path.contains("src/") || path.contains("/src/bin/")
 }
 
-/// The modules of one crate by their paths.
+/// The modules of one crate, by path.
 struct Crate<'a> {
     modules: BTreeMap<Path, Module<'a>>,
 }
@@ -80,9 +79,9 @@ impl<'a> Crate<'a> {
         found
     }
 
-    /// Takes in a file and the modules that it declares, whose files lie in `folder`.
+    /// Adds a file and the modules that it declares, whose files are in `dir`.
     fn add_module(&mut self, tree: &'a Tree, file: &'a File, path: Path, dir: &str) {
-        // A harness is all test code, and a house like any other.
+        // A harness is all test code, but the rule applies to it too.
         let only_tests = file.shipped.trim().is_empty();
         let words = tokens(if only_tests { &file.code } else { &file.shipped });
         let (module, declared) = Module::parse(file, &words);
@@ -117,8 +116,8 @@ impl<'a> Crate<'a> {
         graph
     }
 
-    /// The file that defines what `path` names in the module at `place`; nothing where that is another crate's, or a module
-    /// itself, of which only what is taken from it counts.
+    /// Returns the file that defines `path` as seen from the module `scope`. Returns `None` for items of other crates
+    /// and for modules, since only the items imported from a module count.
     fn defining_file(&self, scope: &[String], path: &[String], depth: usize) -> Option<&'a File> {
         let (mut at, rest) = self.resolve_prefix(scope, path, depth)?;
         let mut rest = rest.iter();
@@ -146,7 +145,7 @@ impl<'a> Crate<'a> {
         None
     }
 
-    /// The module where `path`, as named at `place`, begins, and what of the path is left there.
+    /// Resolves the start of `path` as seen from `scope`. Returns that module and the rest of the path.
     fn resolve_prefix<'p>(
         &self,
         scope: &[String],
@@ -178,7 +177,7 @@ impl<'a> Crate<'a> {
     }
 }
 
-/// Groups of files that all reach each other.
+/// Returns the strongly connected components that contain a cycle.
 fn cycles(graph: &ImportGraph) -> Vec<BTreeSet<String>> {
     let reached = |from: &String| {
         let mut reached = BTreeSet::new();

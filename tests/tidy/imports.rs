@@ -1,8 +1,8 @@
-//! Which package may import which, as the design's table says. It must follow the design, never the code.
+//! The allowed dependencies between packages. The table must follow the design, never the code.
 
 use crate::source::{Tree, lines_with};
 
-/// Folder, package, and the packages of ours that it may import in what it ships.
+/// Directory, package, and the workspace packages that its shipped code may depend on.
 const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     ("proto/ids", "ids", &[]),
     ("proto/metadata", "metadata", &[]),
@@ -49,8 +49,8 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "coordinator-records",
         ],
     ),
-    // `millrace log dump` reads segments where no broker runs; one reader of the format is enough. The nodes' own crates are
-    // for their programs, which are installed with `millrace`: see `nodes_outside_their_programs`.
+    // `millrace log dump` reads segments without a broker and reuses its reader. The node crates are only for the node
+    // binaries, which are installed with `millrace`: see `node_imports_in_cli`.
     (
         "deploy/cli",
         "millrace",
@@ -83,7 +83,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     ),
 ];
 
-/// What a pure crate may take from others: data structures, bytes and error derivation.
+/// The external crates that a pure crate may use: data structures, bytes and error derivation.
 const PURE_DEPENDENCIES: &[&str] = &[
     "base64",
     "bytes",
@@ -95,7 +95,7 @@ const PURE_DEPENDENCIES: &[&str] = &[
 ];
 const PURE: &[&str] = &["proto/ids", "proto/metadata", "controller/core", "broker/core"];
 
-/// Complaints about imports that the table does not have.
+/// Returns violations for dependencies that are not in the table.
 pub fn forbidden_dependencies(tree: &Tree) -> Vec<String> {
     let mut violations = Vec::new();
     for file in tree
@@ -130,7 +130,7 @@ pub fn forbidden_dependencies(tree: &Tree) -> Vec<String> {
     violations
 }
 
-/// Complaints about the operator's command knowing a node from inside: it speaks to them, as any client does.
+/// Returns violations for CLI code that imports a node crate. The CLI must talk to nodes like any other client.
 pub fn node_imports_in_cli(tree: &Tree) -> Vec<String> {
     let mut violations = Vec::new();
     let command = tree.rust_below(&["deploy/cli/src/"]);
@@ -145,7 +145,7 @@ pub fn node_imports_in_cli(tree: &Tree) -> Vec<String> {
     violations
 }
 
-/// Complaints about protobuf named outside the crates that own encodings of ours.
+/// Returns violations for protobuf use outside the crates that own Millrace's encodings.
 pub fn protobuf_outside_its_crates(tree: &Tree) -> Vec<String> {
     let mut violations = Vec::new();
     for file in tree.rust_below(&["broker/", "deploy/", "controller/core/", "tests/"]) {
@@ -159,7 +159,7 @@ pub fn protobuf_outside_its_crates(tree: &Tree) -> Vec<String> {
     violations
 }
 
-/// Names under `[dependencies]`, also those of one target.
+/// Returns the names under `[dependencies]`, including target-specific ones.
 fn shipped_dependencies(manifest: &str) -> Vec<String> {
     let mut inside = false;
     let mut names = Vec::new();

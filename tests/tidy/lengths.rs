@@ -1,18 +1,17 @@
-//! Lengths of files and functions. New code obeys; what stands in `KNOWN` may only get shorter.
+//! Length limits for files and functions. New code must comply, and entries in `KNOWN` may only get shorter.
 
 use crate::source::{Tree, block_end};
 
-/// Lines of the longest file.
 pub const FILE_LINES_MAX: usize = 800;
 
-/// Lines of the longest function, from `fn` to its closing brace.
+/// Counted from `fn` to the closing brace.
 pub const FUNCTION_LINES_MAX: usize = 70;
 
-/// What is longer than the rule, with its length. An entry must match exactly: one that shrank is rewritten,
-/// one that is gone is removed, and nothing is added.
+/// Exceptions to the limits, with their lengths. An entry must match exactly: update it when the code shrinks, and
+/// remove it when the code complies or is gone. Do not add entries.
 pub const KNOWN: &[(&str, usize)] = &[];
 
-/// Complaints about everything past its limit, and about entries of `known` that no longer fit.
+/// Returns violations for everything over its limit, and for stale entries of `known`.
 pub fn too_long(tree: &Tree, known: &[(&str, usize)]) -> Vec<String> {
     let mut long: Vec<(String, usize)> = Vec::new();
     for file in tree
@@ -51,7 +50,7 @@ pub fn too_long(tree: &Tree, known: &[(&str, usize)]) -> Vec<String> {
     violations
 }
 
-/// Name and lines of every function with a body.
+/// Returns the name and line count of every function with a body.
 fn functions(code: &str) -> Vec<(String, usize)> {
     let mut found = Vec::new();
     for (at, _) in code.match_indices("fn ") {
@@ -76,7 +75,8 @@ fn functions(code: &str) -> Vec<(String, usize)> {
     found
 }
 
-/// Where the body opens; nothing for a declaration without one. A `;` inside `[u8; 4]` ends nothing.
+/// Returns the position of the opening brace, or `None` for a declaration without a body. Ignores a `;` inside
+/// brackets, as in `[u8; 4]`.
 fn body_or_semicolon(code: &str) -> Option<usize> {
     let mut brackets = 0_usize;
     for (at, c) in code.char_indices() {

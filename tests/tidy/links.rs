@@ -1,14 +1,14 @@
-//! The links of the Markdown pages: what a link names is here, and the README's table leads to every page of the manual.
-//! Addresses elsewhere are never asked.
+//! Checks Markdown links: every target exists, and the README's tables link to every page of the manual. External URLs
+//! are never fetched.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::source::{File, Tree};
 
-/// Where the manual is.
+/// The directory of the manual.
 const MANUAL: &str = "deploy/docs/";
 
-/// Complaints about links that lead nowhere.
+/// Returns violations for broken links.
 pub fn broken(tree: &Tree) -> Vec<String> {
     let pages = tree.files.iter().filter(|file| is_page(file));
     let headings: BTreeMap<&str, BTreeSet<String>> = pages
@@ -34,7 +34,7 @@ pub fn broken(tree: &Tree) -> Vec<String> {
     violations
 }
 
-/// Complaints about pages of the manual that no table of the README names.
+/// Returns violations for manual pages that no README table links to.
 pub fn pages_without_a_link(tree: &Tree) -> Vec<String> {
     let readme = tree.files.iter().find(|file| file.path == "README.md");
     let rows = readme.map_or(String::new(), |readme| {
@@ -53,7 +53,7 @@ fn is_page(file: &File) -> bool {
     file.path.ends_with(".md")
 }
 
-/// The path from the workspace root that `link` means on `page`; none above that root.
+/// Resolves `link` on `page` to a path from the workspace root. Returns `None` if it leaves the workspace.
 fn resolve_link(page: &str, link: &str) -> Option<String> {
     if link.is_empty() {
         return Some(page.to_owned());
@@ -73,8 +73,7 @@ fn resolve_link(page: &str, link: &str) -> Option<String> {
     Some(resolved.join("/"))
 }
 
-/// The links of a page that name no address elsewhere, each with its line: `[text](link)`, and `[name]: link` at the
-/// beginning of a line.
+/// Returns a page's local links with their line numbers: `[text](link)`, and `[name]: link` at the start of a line.
 fn links(text: &str) -> Vec<(usize, String)> {
     let prose = without_code(text);
     let mut links = Vec::new();
@@ -94,7 +93,7 @@ fn links(text: &str) -> Vec<(usize, String)> {
         .collect()
 }
 
-/// What can stand behind `#`, as GitHub makes it of the headings of a page.
+/// Returns the anchors that GitHub generates from a page's headings.
 fn anchors(text: &str) -> BTreeSet<String> {
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
     let mut anchors = BTreeSet::new();
@@ -113,7 +112,7 @@ fn anchors(text: &str) -> BTreeSet<String> {
     anchors
 }
 
-/// The headings of a page as they are read: without the addresses of links.
+/// Returns a page's headings, without link targets.
 fn headings(text: &str) -> Vec<String> {
     let outside = without_fences(text);
     let lines = outside.lines().filter(|line| line.starts_with('#'));
@@ -129,7 +128,7 @@ fn headings(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// The page with blocks of code blanked; every line stays where it is.
+/// Blanks fenced code blocks, preserving line numbers.
 fn without_fences(text: &str) -> String {
     let mut inside = false;
     let lines = text.lines().map(|line| {
@@ -144,11 +143,11 @@ fn without_fences(text: &str) -> String {
     lines.collect()
 }
 
-/// The page with all code blanked, also that within a line.
+/// Blanks fenced and inline code.
 fn without_code(text: &str) -> String {
     let outside = without_fences(text);
     let line_ends = |code: &str| code.chars().filter(|c| *c == '\n').collect::<String>();
-    // A mark without its pair ends with its paragraph.
+    // An unmatched backtick extends to the end of its paragraph.
     let paragraphs = outside.split("\n\n").map(|paragraph| {
         let parts = paragraph.split('`').enumerate();
         let blanked = parts.map(|(at, part)| {

@@ -1,8 +1,7 @@
-//! The house rules as a test: `cargo tidy`.
+//! The project's code rules as a test: `cargo tidy`.
 //!
-//! Each rule is a function from the source tree to its complaints, and each has a twin test that plants a
-//! violation, so that a rule can never quietly stop looking. A rule only reads text: it must never build,
-//! run or change what it judges.
+//! Each rule is a function from the source tree to its violations. Each has a companion test that plants a violation,
+//! so a rule cannot silently stop working. A rule only reads text: it must never build, run or change what it checks.
 
 mod cycles;
 mod imports;
@@ -17,7 +16,7 @@ mod words;
 
 use source::Tree;
 
-/// Fails with every complaint of a rule, one a line.
+/// Fails with all violations of a rule, one per line.
 fn assert_no_violations(violations: Vec<String>) {
     assert!(violations.is_empty(), "\n{}\n", violations.join("\n"));
 }

@@ -1,37 +1,34 @@
-//! What a Rust file says of imports: modules that it declares, names that it defines, and paths that it names. It reads text,
-//! word by word, and must never judge it.
+//! Parses a Rust file for the modules that it declares, the names that it defines and the paths that it references. It
+//! works on tokens and must not contain any rules.
 
 use std::collections::BTreeSet;
 
 use crate::source::File;
 
-/// A module's or an item's path from the root of its crate.
+/// The path of a module or item from its crate root.
 pub type Path = Vec<String>;
 
-/// What a module says, as far as imports go.
+/// The definitions, imports and references of a module.
 pub struct Module<'a> {
-    /// Where it stands.
     pub file: &'a File,
-    /// Names that it defines for its whole file.
+    /// Names defined at the top level of the file.
     pub defined: BTreeSet<String>,
-    /// Names that `use` brings in.
     pub imports: Vec<Import>,
-    /// Paths named outside of `use`.
+    /// Paths referenced outside `use` declarations.
     pub referenced: Vec<Path>,
 }
 
-/// A name that `use` brings in.
+/// A name imported by `use`.
 pub struct Import {
-    /// What it is called here; nothing for all that the path has (`*`).
+    /// The local name, or `None` for a glob import.
     pub name: Option<String>,
-    /// What it stands for.
     pub path: Path,
-    /// Whether others may take it from here, and this file does nothing else with it.
+    /// True if the name is re-exported and not otherwise used in this file.
     pub reexported: bool,
 }
 
 impl<'a> Module<'a> {
-    /// What a file says, and the modules that it declares in files of their own.
+    /// Parses a file. Also returns the modules that it declares in separate files.
     pub fn parse(file: &'a File, tokens: &[&str]) -> (Module<'a>, Vec<String>) {
         let mut module = Module {
             file,
@@ -41,7 +38,7 @@ impl<'a> Module<'a> {
         };
         let mut declared = Vec::new();
         let mut depth = 0_usize;
-        // Where modules in this very file began: what they call `super` is the file itself.
+        // The depths at which inline modules began. Their `super` is the file itself.
         let mut inline = Vec::new();
         let mut at = 0;
         while let Some(token) = tokens.get(at).copied() {
@@ -90,7 +87,7 @@ impl<'a> Module<'a> {
         (module, declared)
     }
 
-    /// Takes in one branch of the tree of a `use`, below `above`; answers what ended it.
+    /// Parses one branch of a `use` tree with the prefix `above`. Returns the token that ended it.
     fn parse_use_tree<'w>(
         &mut self,
         tree: &mut impl Iterator<Item = &'w str>,
@@ -130,7 +127,7 @@ impl<'a> Module<'a> {
     }
 }
 
-/// A path as named `inline` modules deep in a file, as the file itself would name it.
+/// Rewrites a path used `inline` modules deep so that it is relative to the file.
 fn relative_to_file(inline: usize, path: &Path) -> Path {
     let supers = path.iter().take_while(|name| *name == "super").count();
     match supers.min(inline) {
@@ -142,7 +139,7 @@ fn relative_to_file(inline: usize, path: &Path) -> Path {
     }
 }
 
-/// The path that begins the words.
+/// Parses the path at the start of `tokens`.
 fn path_at(tokens: &[&str]) -> Path {
     let more = tokens.chunks(2).skip(1).zip(tokens.chunks(2));
     let rest = more.take_while(|(pair, before)| before.get(1) == Some(&"::") && is_name(pair[0]));
@@ -156,12 +153,12 @@ fn is_name(token: &str) -> bool {
     token.starts_with(|c: char| c.is_alphabetic() || c == '_')
 }
 
-/// A path and one more name.
+/// Returns `path` with `name` appended.
 pub fn joined(path: &[String], name: &str) -> Path {
     path.iter().cloned().chain([name.to_owned()]).collect()
 }
 
-/// Names, `::`, and every other character but white space by itself.
+/// Splits code into identifiers, `::`, and single non-whitespace characters.
 pub fn tokens(code: &str) -> Vec<&str> {
     let mut tokens = Vec::new();
     let mut rest = code.trim_start();

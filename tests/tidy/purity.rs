@@ -1,8 +1,8 @@
-//! Who may touch the machine: clocks, entropy, files, threads, async. What only tests contain is free.
+//! Restricts which crates may use clocks, randomness, files, threads and async. Test code is exempt.
 
 use crate::source::{Tree, lines_with};
 
-/// Crates that decide and never do.
+/// Crates that only compute and do no I/O.
 const PURE: &[&str] = &[
     "proto/ids/src",
     "proto/metadata/src",
@@ -11,7 +11,7 @@ const PURE: &[&str] = &[
     "broker/core/src",
 ];
 
-/// Crates without an event loop of their own: the pure ones, and those that answer before they return.
+/// Crates without an event loop: the pure crates and the synchronous ones.
 const WITHOUT_ASYNC: &[&str] = &[
     "proto/ids/src",
     "proto/metadata/src",
@@ -23,7 +23,7 @@ const WITHOUT_ASYNC: &[&str] = &[
     "broker/records/src",
 ];
 
-/// Everything that ships, `host` excepted.
+/// All shipped code except `host`.
 const OUTSIDE_HOST: &[&str] = &[
     "proto/src",
     "proto/ids/src",
@@ -39,7 +39,7 @@ const OUTSIDE_HOST: &[&str] = &[
     "deploy/cli/src",
 ];
 
-/// Names that would let the machine, its clock or chance into a decision.
+/// Names that would make a result depend on the machine, its clock or randomness.
 const IMPURE: &[&str] = &[
     "HashMap",
     "HashSet",
@@ -60,15 +60,15 @@ const IMPURE: &[&str] = &[
     "rand",
 ];
 
-/// Kafka's quotas are numbers with a fraction: these files carry them and hold them against bounds. Nothing is computed there that
-/// nodes could compute differently.
+/// Kafka's quotas are floats. These files only store them and check their bounds, so nothing is computed that could
+/// differ between nodes.
 const FLOATS_ALLOWED: &[&str] = &[
     "proto/metadata/src/security/quota.rs",
     "proto/metadata/src/codec/messages.rs",
     "controller/core/src/security/alter_client_quotas.rs",
 ];
 
-/// Files and clocks under each name that reaches them.
+/// All names that give access to files and clocks.
 const HOST_APIS: &[&str] = &[
     "std::fs",
     "tokio::fs",
@@ -89,7 +89,7 @@ fn find_names(tree: &Tree, dirs: &[&str], names: &[&str], reason: &str) -> Vec<S
     violations
 }
 
-/// Complaints about impure names in pure crates, one a line of code.
+/// Returns violations for impure names in pure crates, at most one per line of code.
 pub fn impure_names(tree: &Tree) -> Vec<String> {
     let mut violations = find_names(tree, PURE, IMPURE, "has no place in a pure crate");
     let carries = |violation: &String| FLOATS_ALLOWED.iter().any(|file| violation.starts_with(file));
@@ -100,12 +100,12 @@ pub fn impure_names(tree: &Tree) -> Vec<String> {
     violations
 }
 
-/// Complaints about `async` outside the shells.
+/// Returns violations for `async` in the crates of `WITHOUT_ASYNC`.
 pub fn async_outside_shells(tree: &Tree) -> Vec<String> {
     find_names(tree, WITHOUT_ASYNC, &["async", ".await"], "belongs to the shells")
 }
 
-/// Complaints about files and clocks named outside `host`.
+/// Returns violations for file and clock access outside `host`.
 pub fn host_apis_outside_host(tree: &Tree) -> Vec<String> {
     find_names(tree, OUTSIDE_HOST, HOST_APIS, "belongs to host")
 }

@@ -1,22 +1,22 @@
-//! Rules of Kafka, and the cases that tests play, are cited by number: each number that is cited stands on one of the pages
-//! that list them, and those pages hold no other.
+//! Kafka's rules and the bug cases are cited by number. Every cited number must be defined on one of the pages that
+//! list them, and every defined number must be cited.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::source::{File, Tree};
 
-/// Where rules and cases are written down.
+/// The pages that define rules and cases.
 const PAGES: &[&str] = &["controller/RULES.md", "broker/RULES.md", "tests/README.md"];
 
-/// The areas of the data plane's rules, and of the cases.
+/// The number prefixes of the data plane's rules and of the cases.
 const AREAS: &[&str] = &["A", "D", "F", "G", "H", "L", "Q", "R", "S", "T", "Z", "BC"];
 
-/// Marks of the notes that the pages were made from. Nobody finds here what they mean.
+/// Annotations from the notes that the pages were based on. The repository does not explain them.
 const MARKS: &[&str] = &[
     "``", "[V", "[L", "[R;", "[R]", "[X", "[D]", "[pattern", "\u{2605}",
 ];
 
-/// Complaints about numbers that no page explains.
+/// Returns violations for cited numbers that no page defines.
 pub fn undefined_rules(tree: &Tree) -> Vec<String> {
     let written = defined(tree);
     let cited = cited(tree).into_iter();
@@ -26,7 +26,7 @@ pub fn undefined_rules(tree: &Tree) -> Vec<String> {
         .collect()
 }
 
-/// Complaints about rules that nothing cites any more.
+/// Returns violations for rules that are no longer cited.
 pub fn uncited_rules(tree: &Tree) -> Vec<String> {
     let cited = cited(tree);
     let written = defined(tree).into_iter();
@@ -36,8 +36,8 @@ pub fn uncited_rules(tree: &Tree) -> Vec<String> {
         .collect()
 }
 
-/// Complaints about sections of texts that are not here: a heading of ours has no number, so that a section sign in front
-/// of one leads nowhere.
+/// Returns violations for numbered section references. The project's headings have no numbers, so such a reference
+/// points to a document that is not here.
 pub fn dangling_section_references(tree: &Tree) -> Vec<String> {
     let is_cited = |line: &str| {
         line.split('\u{a7}')
@@ -53,7 +53,7 @@ pub fn dangling_section_references(tree: &Tree) -> Vec<String> {
     violations
 }
 
-/// Complaints about marks on the pages that nothing explains.
+/// Returns violations for unexplained annotations on the pages.
 pub fn unexplained_marks(tree: &Tree) -> Vec<String> {
     let mut violations = Vec::new();
     for page in tree.files.iter().filter(|file| is_page(file)) {
@@ -71,7 +71,7 @@ fn is_page(file: &File) -> bool {
     PAGES.contains(&file.path.as_str())
 }
 
-/// What the pages explain.
+/// Returns the numbers that the pages define.
 fn defined(tree: &Tree) -> BTreeSet<String> {
     let pages = tree.files.iter().filter(|file| is_page(file));
     let lines = pages.flat_map(|page| page.text.lines());
@@ -81,14 +81,15 @@ fn defined(tree: &Tree) -> BTreeSet<String> {
         .collect()
 }
 
-/// The rule that a line of a page explains, and its words: an entry of a list, or a row of a table.
+/// Parses a list item or table row that defines a rule. Returns the number and the text.
 fn parse_definition(line: &str) -> Option<(&str, &str)> {
     let entry = || line.strip_prefix("- **")?.split_once("** ");
     let row = || line.strip_prefix("| ")?.split_once(" | ");
     entry().or_else(row).filter(|(rule, _)| is_rule(rule))
 }
 
-/// The numbers that are cited, each with a file that does. Pages cite as well, but no rule explains itself.
+/// Returns the cited numbers, each with one file that cites it. Citations on the pages count, except a rule's citation
+/// of itself.
 fn cited(tree: &Tree) -> BTreeMap<String, String> {
     let mut cited = BTreeMap::new();
     for file in &tree.files {
@@ -108,7 +109,7 @@ fn rules_in(text: &str) -> impl Iterator<Item = &str> {
         .filter(|word| is_rule(word))
 }
 
-/// `R1.10` of the control plane, `F-27` of the data plane, or `BC-` and a number for a case; a letter may follow.
+/// Matches `R1.10` (control plane), `F-27` (data plane), or `BC-` and a number (a case). A letter may follow.
 fn is_rule(word: &str) -> bool {
     let number = |text: &str| {
         let digits = text

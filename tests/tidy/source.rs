@@ -1,16 +1,16 @@
-//! The source tree as the rules see it: paths, text, and the text with comments, strings and test modules
-//! blanked out. Line numbers survive the blanking. It must never judge anything itself.
+//! The source tree as the rules see it: paths, text, and text with comments, strings and test modules blanked out.
+//! Blanking preserves line numbers. This module must not contain any rules.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// One file under the workspace.
+/// A file in the workspace.
 pub struct File {
     /// Path from the workspace root, with `/`.
     pub path: String,
-    /// The bytes as they stand, read as text.
+    /// The unmodified contents.
     pub text: String,
-    /// `text` with comments and the insides of string literals blanked; only of Rust files.
+    /// `text` with comments and string literals blanked. Empty for non-Rust files.
     pub code: String,
     /// `code` with test-only modules blanked as well.
     pub shipped: String,
@@ -36,12 +36,12 @@ impl File {
         }
     }
 
-    /// Whether the file is Rust.
+    /// Returns true for a Rust file.
     pub fn is_rust(&self) -> bool {
         self.path.ends_with(".rs")
     }
 
-    /// The part of `code` that only tests see.
+    /// Returns the test-only part of `code`.
     pub fn test_code(&self) -> String {
         let pairs = self.code.chars().zip(self.shipped.chars());
         pairs
@@ -50,19 +50,19 @@ impl File {
     }
 }
 
-/// Code that a program writes. What it is written from is looked at.
+/// Generated code. Its source is checked instead.
 const GENERATED: &[&str] = &["proto/src/v1.rs"];
 
-/// All files that the rules look at.
+/// All files that the rules check.
 pub struct Tree {
     /// Sorted by path.
     pub files: Vec<File>,
-    /// Every path from the workspace root, also of files that no rule reads.
+    /// All paths from the workspace root, including files that no rule reads.
     paths: BTreeSet<String>,
 }
 
 impl Tree {
-    /// The workspace this test was built from.
+    /// Loads the workspace that this test was built from.
     pub fn load_workspace() -> Tree {
         let root = Path::new(env!("CARGO_MANIFEST_DIR"))
             .parent()
@@ -87,12 +87,12 @@ impl Tree {
         Tree { files, paths }
     }
 
-    /// A tree of one file, to show that a rule catches what it must.
+    /// Builds a tree of one file, for testing a rule.
     pub fn from_file(path: &str, text: &str) -> Tree {
         Tree::from_files(&[(path, text)])
     }
 
-    /// A tree of these files.
+    /// Builds a tree from paths and contents.
     pub fn from_files(files: &[(&str, &str)]) -> Tree {
         let files = files.iter();
         Tree {
@@ -103,7 +103,7 @@ impl Tree {
         }
     }
 
-    /// Whether a file or a folder of this path is here.
+    /// Returns true if a file or directory exists at `path`.
     pub fn contains(&self, path: &str) -> bool {
         let inside = format!("{path}/");
         path.is_empty()
@@ -113,7 +113,7 @@ impl Tree {
                 .any(|here| here == path || here.starts_with(&inside))
     }
 
-    /// Rust files below one of `folders`.
+    /// Returns the Rust files under any of `dirs`.
     pub fn rust_below<'a>(&'a self, dirs: &'a [&str]) -> impl Iterator<Item = &'a File> {
         self.files
             .iter()
@@ -135,13 +135,13 @@ fn collect(dir: &Path, paths: &mut Vec<PathBuf>) {
     }
 }
 
-/// Whether the rules look into the file, or only know that it is there.
+/// Returns true if the rules read the file's contents. For other files only the path is known.
 fn is_read(path: &str) -> bool {
     let kinds = ["rs", "toml", "md", "sh", "py", "proto", "txt", "xml"];
     kinds.iter().any(|kind| path.ends_with(&format!(".{kind}"))) || path.ends_with("/run")
 }
 
-/// Files that hold nothing but tests.
+/// Returns true for files that contain only tests.
 fn is_test_file(path: &str) -> bool {
     path.starts_with("tests/") && !path.starts_with("tests/sim/src")
         || path.contains("/tests/")
@@ -149,7 +149,7 @@ fn is_test_file(path: &str) -> bool {
         || path.ends_with("_tests.rs")
 }
 
-/// Lines of `text` that contain `needle` as a whole word, counted from 1.
+/// Returns the 1-based numbers of the lines that contain `needle` as a whole word.
 pub fn lines_with(text: &str, needle: &str) -> Vec<usize> {
     let word = |c: Option<char>| c.is_some_and(|c| c.is_alphanumeric() || c == '_');
     let found = |line: &str| {
@@ -172,7 +172,7 @@ fn blanked(text: &str) -> String {
     text.chars().map(|c| if c == '\n' { '\n' } else { ' ' }).collect()
 }
 
-/// Blanks comments and the insides of string and character literals, keeping every line where it is.
+/// Blanks comments and string and character literals, preserving line numbers.
 pub fn without_comments_and_strings(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
@@ -200,7 +200,7 @@ pub fn without_comments_and_strings(text: &str) -> String {
     out
 }
 
-/// Bytes up to and with the quote that closes the string literal at the start of `text`.
+/// Returns the byte length of the string literal at the start of `text`, including the closing quote.
 fn closing_quote(text: &str) -> usize {
     let mut escaped = false;
     for (at, c) in text.char_indices().skip(1) {
@@ -214,7 +214,7 @@ fn closing_quote(text: &str) -> usize {
     text.len()
 }
 
-/// Length of the raw string literal at the start of `text`, if there is one.
+/// Returns the length of the raw string literal at the start of `text`, if there is one.
 fn raw_string(text: &str) -> Option<usize> {
     let hashes = text[1..].chars().take_while(|c| *c == '#').count();
     text[1 + hashes..].starts_with('"').then(|| {
@@ -225,7 +225,7 @@ fn raw_string(text: &str) -> Option<usize> {
     })
 }
 
-/// Length of the character literal at the start of `text`; 0 where the quote opens a lifetime.
+/// Returns the length of the character literal at the start of `text`, or 0 for a lifetime.
 fn character_literal(text: &str) -> usize {
     let mut chars = text.char_indices().skip(1);
     match (chars.next(), chars.next()) {
@@ -235,7 +235,7 @@ fn character_literal(text: &str) -> usize {
     }
 }
 
-/// Bytes from the first `{` of `text` up to and with the `}` that closes it.
+/// Returns the position just past the `}` that closes the first `{` in `text`.
 pub fn block_end(text: &str) -> Option<usize> {
     let mut depth = 0_usize;
     for (at, c) in text.char_indices() {

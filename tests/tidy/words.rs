@@ -1,14 +1,14 @@
-//! Rules about text: headers, pages, names, sleeping tests, and words that do not belong in the project.
+//! Rules about text: module headers, READMEs, `unwrap` lints, sleeping tests and banned words.
 
 use crate::source::{File, Tree, lines_with};
 
-/// The only place where a test may let time pass: between two questions.
+/// The only module in which tests may sleep.
 const WAIT_MODULE: &str = "tests/src/wait.rs";
 
-/// Pages that the workspace still owes. Entries only go.
+/// READMEs that are still missing. Do not add entries.
 pub const MISSING_READMES_ALLOWED: &[&str] = &[];
 
-/// Complaints about Rust files that do not open by saying what they are for.
+/// Returns violations for Rust files that do not start with a `//!` header.
 pub fn modules_without_a_header(tree: &Tree) -> Vec<String> {
     let lacks_header = |file: &&File| file.is_rust() && !file.text.trim_start().starts_with("//!");
     tree.files
@@ -18,7 +18,8 @@ pub fn modules_without_a_header(tree: &Tree) -> Vec<String> {
         .collect()
 }
 
-/// Complaints about libraries that do not deny `unwrap`. The workspace's lint table cannot exempt integration tests.
+/// Returns violations for libraries that do not deny `unwrap`. The workspace's lint table cannot exempt integration
+/// tests.
 pub fn libraries_that_may_unwrap(tree: &Tree) -> Vec<String> {
     let libraries = tree
         .files
@@ -30,7 +31,7 @@ pub fn libraries_that_may_unwrap(tree: &Tree) -> Vec<String> {
         .collect()
 }
 
-/// Complaints about tests that sleep or never run.
+/// Returns violations for tests that sleep or are ignored.
 pub fn sleeps_and_ignored_tests(tree: &Tree) -> Vec<String> {
     let mut violations = Vec::new();
     for file in tree
@@ -41,7 +42,7 @@ pub fn sleeps_and_ignored_tests(tree: &Tree) -> Vec<String> {
         for line in lines_with(&file.code, "#[ignore") {
             violations.push(format!("{}:{line}: a test that never runs", file.path));
         }
-        // Under a paused or simulated clock a sleep is an event, not a wait.
+        // With a paused or simulated clock, a sleep takes no real time.
         let simulated = file.code.contains("start_paused") || file.code.contains("turmoil");
         let tests = file.test_code();
         for name in ["thread::sleep", "time::sleep", "sleep_until"]
@@ -56,9 +57,9 @@ pub fn sleeps_and_ignored_tests(tree: &Tree) -> Vec<String> {
     violations
 }
 
-/// Complaints about text that speaks of how or where the project is made, or of work left undone.
+/// Returns violations for text that mentions the development environment or unfinished work.
 pub fn banned_words(tree: &Tree) -> Vec<String> {
-    // Put together here, so that this file does not complain about itself.
+    // Split in halves so that this file does not violate the rule.
     let banned = [
         ["/wo", "rk/"],
         ["work", "tree"],
@@ -84,7 +85,7 @@ pub fn banned_words(tree: &Tree) -> Vec<String> {
     violations
 }
 
-/// Complaints about top folders without a page.
+/// Returns violations for top-level directories without a README.
 pub fn missing_readmes(tree: &Tree, allowed: &[&str]) -> Vec<String> {
     let has = |path: &str| tree.files.iter().any(|file| file.path == path);
     let dirs = ["proto", "controller", "broker", "deploy", "tests"];

@@ -1,4 +1,4 @@
-//! What every generated message can do. Says nothing of what a message is for.
+//! Traits that every generated message implements. They cover encoding only, not what a message means.
 
 use std::fmt;
 
@@ -12,26 +12,26 @@ pub trait Message: Sized + Default + Clone + PartialEq + fmt::Debug {
     /// The name, for errors and logs.
     const NAME: &'static str;
 
-    /// Reads a body; bytes behind it stay unread.
+    /// Decodes a body and leaves any trailing bytes unread.
     ///
     /// # Errors
-    /// When the version is not one of the API's, or when the bytes are not such a message.
+    /// The API has no such version, or the bytes are malformed.
     fn decode(version: ApiVersion, reader: &mut Reader) -> Result<Self, DecodeError>;
 
-    /// Writes the body. What cannot be written (a null where none may be, a string that is too long, an unknown version)
-    /// comes out as the error of [`Writer::finish`].
+    /// Encodes the body. An invalid null, an oversized string or an unknown version is reported later by
+    /// [`Writer::finish`].
     fn encode(&self, version: ApiVersion, writer: &mut Writer);
 
-    /// Where a response says for how long its client is to ask nothing more; most have it.
+    /// Returns the throttle time field, which most responses have.
     fn throttle_time_ms_mut(&mut self) -> Option<&mut i32> {
         None
     }
 }
 
-/// A request body; knows its API and its response.
+/// A request body, tied to its API key and response type.
 pub trait Request: Message {
     /// The API.
     const KEY: ApiKey;
-    /// What answers it.
+    /// The matching response type.
     type Response: Message;
 }

@@ -1,4 +1,4 @@
-//! Reads the protocol's primitives from a frame. Never panics, never allocates more than the frame can fill.
+//! Reads protocol primitives from a frame. Never panics, and bounds its allocations by the frame size.
 
 use bytes::Bytes;
 
@@ -11,32 +11,29 @@ use ids::Uuid;
 /// The longest string that Kafka accepts, in bytes.
 const STRING_SIZE_MAX: usize = i16::MAX as usize;
 
-/// What the elements of a message's arrays may take in memory, in bytes: this much, and
-/// [`MEMORY_PER_BYTE`] for each byte of the frame. No client needs nearly as much, but without a limit a frame full of empty
-/// elements would take a hundred times its size.
+/// Base memory budget for a message's array elements, in bytes. Each frame byte adds [`MEMORY_PER_BYTE`]. No client
+/// needs nearly this much, but without a limit a frame of empty elements would take a hundred times its size.
 const MEMORY_BASE: usize = 64 << 20;
 const MEMORY_PER_BYTE: usize = 4;
 
-/// Why bytes are not a message: what was read, where, and what was wrong.
+/// A decoding failure, with the message, field and position where it happened.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message} v{version}, field {field}, byte {offset}: {reason}")]
 pub struct DecodeError {
     /// The message, such as `FetchRequest`.
     pub message: &'static str,
-    /// Its version.
     pub version: i16,
     /// The field, in Kafka's spelling.
     pub field: &'static str,
-    /// Where in the frame (counted from the reader's first byte).
+    /// Byte offset from the start of the reader.
     pub offset: usize,
-    /// What was wrong.
     pub reason: DecodeReason,
 }
 
-/// What can be wrong with bytes.
+/// The cause of a [`DecodeError`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeReason {
-    /// A value or a length goes beyond the end.
+    /// A value or a length runs past the end of the input.
     #[error("{needed} bytes needed, {left} left")]
     Truncated {
         /// Bytes, or elements of at least one byte.
@@ -50,12 +47,12 @@ pub enum DecodeReason {
     /// More than 32,767 bytes.
     #[error("string of {0} bytes is too long")]
     StringTooLong(usize),
-    /// Elements that would take more memory than the frame is granted.
+    /// An array would exceed the frame's memory budget.
     #[error("array needs {needed} bytes of memory, but only {left} are left in the frame's budget")]
     OverBudget {
-        /// What the elements of this array take, in bytes.
+        /// Memory that the array needs, in bytes.
         needed: usize,
-        /// What is left, in bytes.
+        /// Remaining budget, in bytes.
         left: usize,
     },
     /// More than 32 bits.
@@ -64,41 +61,41 @@ pub enum DecodeReason {
     /// A tagged field that is shorter than its announced size.
     #[error("{0} bytes left in a tagged field")]
     TaggedFieldTooLong(usize),
-    /// No API of a broker has this key.
+    /// The key belongs to no broker API.
     #[error("unknown API key {0}")]
     UnknownApi(i16),
     /// The API has no such version.
     #[error("unsupported version of {0}")]
     UnsupportedVersion(ApiKey),
-    /// A record of a version that is newer than what is known here.
+    /// The record version is newer than this release knows.
     #[error("unknown version {0}")]
     UnknownVersion(i16),
 }
 
-/// Whether a tagged field was one that the reader knows.
+/// Tells the reader whether a tagged field was recognized.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tag {
     Known,
     Unknown,
 }
 
-/// A position in the bytes of one frame, and what is being read there.
+/// A cursor over one frame that tracks the message being read.
 ///
-/// Bytes and records that it yields are slices of the frame; nothing of them is copied.
+/// Bytes and records are returned as slices of the frame, without copying.
 #[derive(Debug, Clone)]
 pub struct Reader {
     frame: Bytes,
     position: usize,
     /// Exclusive; short of the frame's end while a tagged field is read.
     end: usize,
-    /// What elements may still take in memory, in bytes.
+    /// Remaining memory budget for array elements, in bytes.
     memory_left: usize,
     message: &'static str,
     version: i16,
 }
 
 impl Reader {
-    /// A reader at the first byte of `frame` (without the length in front).
+    /// Creates a reader at the start of `frame`, which excludes the length prefix.
     pub fn new(frame: Bytes) -> Reader {
         let memory_left = frame
             .len()
@@ -114,17 +111,17 @@ impl Reader {
         }
     }
 
-    /// How many bytes are left.
+    /// Returns the number of unread bytes.
     pub fn remaining(&self) -> usize {
         self.end - self.position
     }
 
-    /// What is left, as a slice of the frame.
+    /// Returns the unread bytes as a slice of the frame.
     pub fn rest(&self) -> Bytes {
         self.frame.slice(self.position..self.end)
     }
 
-    /// Names what is read from here on, and checks that the API has the version.
+    /// Sets the message name for errors and checks that the API has the version.
     pub(crate) fn begin(
         &mut self,
         message: &'static str,
@@ -139,7 +136,7 @@ impl Reader {
         }
     }
 
-    /// Names what is read from here on, for errors.
+    /// Sets the message name and version for errors.
     pub(crate) fn name(&mut self, message: &'static str, version: i16) {
         self.message = message;
         self.version = version;
@@ -226,7 +223,7 @@ impl Reader {
         }
     }
 
-    /// A compact length is one more than it says, as 32 bits that may wrap; below zero is null.
+    /// Reads a compact length, stored as length + 1 in 32 bits that may wrap. A negative length is null.
     fn compact_length(&mut self, field: &'static str) -> Result<Option<usize>, DecodeError> {
         let length = (self.unsigned_varint(field)? as i32).wrapping_sub(1);
         Ok(usize::try_from(length).ok())
@@ -240,7 +237,7 @@ impl Reader {
         }
     }
 
-    /// A null is a value where `null` says that it may be one, and an error elsewhere.
+    /// Rejects a null value unless `null` allows it.
     fn allow<T>(&self, field: &'static str, null: bool, value: Option<T>) -> Result<Option<T>, DecodeError> {
         if value.is_none() && !null {
             return Err(self.error(field, DecodeReason::Null));
@@ -252,7 +249,7 @@ impl Reader {
         value.ok_or_else(|| self.error(field, DecodeReason::Null))
     }
 
-    /// What is no UTF-8 is replaced, as Java does.
+    /// Reads a string, replacing invalid UTF-8 as Java does.
     fn any_string(&mut self, field: &'static str, flex: bool) -> Result<Option<String>, DecodeError> {
         let length = if flex {
             self.compact_length(field)?
@@ -311,7 +308,7 @@ impl Reader {
             return Ok(None);
         };
         let left = self.remaining();
-        // Every element takes a byte at least, so a count above what is left is a lie.
+        // Every element takes at least one byte, so a larger count cannot be valid.
         if count > left {
             return Err(self.error(field, DecodeReason::Truncated { needed: count, left }));
         }
@@ -327,7 +324,7 @@ impl Reader {
             ));
         };
         self.memory_left = memory;
-        // Elements can be larger in memory than on the wire: what is reserved at once never exceeds what came.
+        // Elements can be larger in memory than on the wire, so reserve no more than the input size.
         let mut elements = Vec::with_capacity(count.min(left / size_of::<T>().max(1)));
         for _ in 0..count {
             elements.push(read(self)?);
@@ -356,7 +353,7 @@ impl Reader {
         self.allow(field, null, value)
     }
 
-    /// One byte leads a nullable struct: below zero is null.
+    /// Reads a nullable struct. A negative leading byte means null.
     pub(crate) fn struct_or_null<T>(
         &mut self,
         field: &'static str,
@@ -374,7 +371,7 @@ impl Reader {
         }
     }
 
-    /// Reads tagged fields, in any order; `read` says whether it knew the tag.
+    /// Reads tagged fields in any order. `read` returns whether it recognized the tag.
     pub(crate) fn tagged(
         &mut self,
         mut read: impl FnMut(u32, &mut Reader) -> Result<Tag, DecodeError>,
@@ -401,7 +398,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Skips tagged fields of a struct that knows none.
+    /// Skips the tagged fields of a struct that defines none.
     pub(crate) fn skip_tagged(&mut self) -> Result<(), DecodeError> {
         self.tagged(|_, _| Ok(Tag::Unknown))
     }

@@ -1,4 +1,4 @@
-//! The records of a partition inside a message, and what an encoded message is made of.
+//! Record batches as a message field, and the parts of an encoded message.
 //!
 //! Records are the bulk of the traffic and are never copied: decoding yields slices of the received frame, and encoding
 //! leaves gaps that the caller fills, for instance by `sendfile` from a segment.
@@ -10,22 +10,22 @@ use crate::error_counts::ErrorCounts;
 /// The record batches of one partition, as a field of a message.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Records {
-    /// No field value at all.
+    /// A null field.
     #[default]
     Null,
     /// Batches in memory. Decoded ones are a slice of the frame.
     Bytes(Bytes),
     /// A gap of `size` bytes in the encoded message; comes out as [`Part::Slot`] with the same `id`.
     Slot {
-        /// What the sender calls the bytes that belong here.
+        /// The sender's identifier for the bytes that fill the gap.
         id: u32,
-        /// How many there are; the sender must send exactly as many.
+        /// The exact number of bytes that the sender must send.
         size: usize,
     },
 }
 
 impl Records {
-    /// The size in bytes; a null has none.
+    /// Returns the size in bytes, or 0 for null.
     pub fn size(&self) -> usize {
         match self {
             Records::Null => 0,
@@ -34,7 +34,7 @@ impl Records {
         }
     }
 
-    /// The batches, where they are in memory.
+    /// Returns the batches if they are in memory.
     pub fn bytes(&self) -> Option<&Bytes> {
         match self {
             Records::Bytes(bytes) => Some(bytes),
@@ -49,10 +49,10 @@ impl From<Bytes> for Records {
     }
 }
 
-/// A piece of an encoded message; the pieces are sent one after another.
+/// A chunk of an encoded message. Parts are sent in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Part {
-    /// Bytes as they are.
+    /// Bytes in memory.
     Bytes(Bytes),
     /// The bytes of a [`Records::Slot`].
     Slot {
@@ -63,7 +63,7 @@ pub enum Part {
     },
 }
 
-/// A message, encoded: its parts in order.
+/// An encoded message, as an ordered list of parts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Encoded {
     pub(crate) parts: Vec<Part>,
@@ -77,20 +77,20 @@ impl Encoded {
         self.size
     }
 
-    /// The error codes in it.
+    /// Returns the counts of the error codes in the message.
     pub fn errors(&self) -> &ErrorCounts {
         &self.errors
     }
 
-    /// The parts in order; never two `Bytes` where one would do, except around large records.
+    /// Returns the parts in order. Adjacent `Bytes` parts occur only around large records.
     pub fn into_parts(self) -> Vec<Part> {
         self.parts
     }
 
-    /// All bytes as one; copies when there is more than one part.
+    /// Returns the message as one buffer, copying if it has several parts.
     ///
     /// # Panics
-    /// When a part is a slot: its bytes are not here.
+    /// If a part is a slot, whose bytes are not in the message.
     pub fn into_bytes(mut self) -> Bytes {
         if let [Part::Bytes(_)] = self.parts.as_slice()
             && let Some(Part::Bytes(only)) = self.parts.pop()

@@ -2,12 +2,12 @@
 //!
 //! The functions work on slices, so that the protocol and the record batch share them.
 
-/// Why a varint could not be read.
+/// The reason that a varint could not be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BadVarint {
-    /// The bytes end inside it.
+    /// The input ends inside the varint.
     Truncated,
-    /// It does not fit its type.
+    /// The value does not fit its type.
     TooWide,
 }
 
@@ -39,7 +39,7 @@ fn read(bytes: &[u8], longest: usize) -> Result<(u64, usize), BadVarint> {
     let mut value = 0u64;
     for (i, &byte) in bytes.iter().take(longest).enumerate() {
         let group = u64::from(byte & 0x7f);
-        // The tenth group has room for one bit only.
+        // Only one bit of the tenth group fits.
         if i == 9 && group > 1 {
             return Err(BadVarint::TooWide);
         }

@@ -1,5 +1,5 @@
-//! Writes the protocol's primitives. Collects what cannot be written instead of failing at each field, so that the
-//! generated code is one call per field; [`Writer::finish`] tells.
+//! Writes protocol primitives. Errors are deferred to [`Writer::finish`], so the generated code needs only one call per
+//! field.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -13,7 +13,7 @@ use ids::Uuid;
 /// Records up to this size are copied next to the bytes around them: a separate part costs more than the copy.
 const RECORDS_COPIED_MAX: usize = 1024;
 
-/// Why a message could not be encoded: the first field that could not.
+/// The first error that occurred while encoding a message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EncodeError {
     /// A `None` where the version does not allow null.
@@ -43,7 +43,7 @@ pub enum EncodeError {
     UnsupportedVersion {
         /// The API.
         api: ApiKey,
-        /// What was asked for.
+        /// The requested version.
         version: i16,
     },
 }
@@ -52,7 +52,7 @@ pub enum EncodeError {
 #[derive(Debug, Default)]
 pub struct Writer {
     bytes: BytesMut,
-    /// What stands between the bytes, each with the place in `bytes` before which it stands; in order.
+    /// Parts to splice in, in order, each with its position in `bytes`.
     inserts: Vec<(usize, Part)>,
     inserted_size: usize,
     errors: ErrorCounts,
@@ -70,10 +70,10 @@ impl Writer {
         }
     }
 
-    /// What was written.
+    /// Returns the encoded message.
     ///
     /// # Errors
-    /// The first thing that could not be written.
+    /// The first error that occurred while writing.
     pub fn finish(self) -> Result<Encoded, EncodeError> {
         let size = self.bytes.len() + self.inserted_size;
         if let Some(error) = self.error {
@@ -108,7 +108,7 @@ impl Writer {
         })
     }
 
-    /// The same, with the size of everything behind them in the first four bytes, which were left free.
+    /// Like `finish`, but first writes the frame length into the four reserved leading bytes.
     pub(crate) fn finish_frame(mut self) -> Result<Encoded, EncodeError> {
         let size = self.bytes.len() + self.inserted_size - 4;
         if let Ok(size) = i32::try_from(size) {
@@ -117,7 +117,7 @@ impl Writer {
         self.finish()
     }
 
-    /// Names what is written from here on; false, and an error at the end, when the API has no such version.
+    /// Sets the message name for errors. Records an error and returns false if the API has no such version.
     pub(crate) fn begin(&mut self, message: &'static str, api: ApiKey, version: ApiVersion) -> bool {
         self.message = message;
         self.version = version.0;
@@ -131,7 +131,7 @@ impl Writer {
         served
     }
 
-    /// Names what is written from here on, for errors.
+    /// Sets the message name and version for errors.
     pub(crate) fn name(&mut self, message: &'static str, version: i16) {
         self.message = message;
         self.version = version;
@@ -322,7 +322,7 @@ impl Writer {
         }
     }
 
-    /// A tagged field: tag, size, value. The size is known only when the value has been written, and goes in front of it.
+    /// Writes a tagged field: tag, size, value. The size is inserted after the value has been written.
     pub(crate) fn tagged(&mut self, tag: u32, write: impl FnOnce(&mut Writer)) {
         self.unsigned_varint(tag);
         let start = self.bytes.len();
@@ -341,8 +341,8 @@ impl Writer {
     }
 }
 
-/// Words for people are cut where they are too long: an error that repeats what a client sent must not be lost, and the
-/// connection with it, because the client sent much.
+/// Truncates an oversized error message. An error that echoes long client input must not fail to encode, which would
+/// lose the error and close the connection.
 fn truncate_error_message<'a>(field: &str, text: &'a str) -> &'a str {
     if field.ends_with("rrorMessage") {
         &text[..text.floor_char_boundary(i16::MAX as usize)]

@@ -1,4 +1,4 @@
-//! Configurations, variables and arguments as people have them.
+//! Real-world configuration files, environment variables and arguments.
 
 use std::process::Command;
 
@@ -8,7 +8,7 @@ use tests::cluster::{Cluster, Role, broker};
 
 use super::session::{RunningCommand, cluster_with_records, run, run_with_input};
 
-/// As Notepad and PowerShell save it.
+/// Encodes text as Notepad and PowerShell save it.
 fn encode_with_bom(text: &str) -> [Vec<u8>; 2] {
     let text = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     [

@@ -1,4 +1,4 @@
-//! More partitions, offsets of groups, and a controller that learns.
+//! Adding partitions, managing group offsets, and a controller stuck as a learner.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use super::session::{RunningCommand, cluster_with_records, numbers, run, run_wit
 
 const TIMEOUT: Duration = Duration::from_secs(90);
 
-/// What group `g` has committed, in the order of topics and partitions.
+/// Returns the committed offsets of group `g`, ordered by topic and partition.
 fn committed(cluster: &Cluster) -> Vec<i64> {
     let group: serde_json::Value =
         serde_json::from_str(&run(cluster, "group describe g --json").success()).unwrap();
@@ -98,7 +98,7 @@ fn status_check_fails_until_a_stuck_learner_is_removed() {
     let (third, bootstrap) = (controller(3), cluster.bootstrap());
     let status = |cluster: &Cluster| quorum::status(&cluster.address(quorum::active_now(cluster)?)?);
     wait::until("all is well", TIMEOUT, || millrace(&bootstrap, "status --check")).unwrap();
-    // It learns for a moment only, and must be stopped within it.
+    // The controller is a learner only briefly, and must be paused in that window.
     let catch = || {
         cluster.kill(third)?;
         cluster.wipe(third)?;
@@ -112,7 +112,7 @@ fn status_check_fails_until_a_stuck_learner_is_removed() {
             Ok(())
         })?;
         cluster.pause(third)?;
-        // Once it is silent, no vote is on its way.
+        // Once it is reported unresponsive, no promotion is in flight.
         wait::until("it is missed", TIMEOUT, || {
             ensure!(millrace(&bootstrap, "status")?.contains("unresponsive"));
             Ok(())

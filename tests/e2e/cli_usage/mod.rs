@@ -1,4 +1,4 @@
-//! Files, arguments and answers as people meet them, and the command while something is wrong with the cluster.
+//! CLI usability: real-world files and arguments, tool output, and commands against an unhealthy cluster.
 
 mod files;
 mod managing;

@@ -1,4 +1,4 @@
-//! `consume` while brokers go, hang, or no longer have what is asked for.
+//! `consume` while brokers restart, hang, or no longer have the requested offsets.
 
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ fn a_member_outlives_the_restart_of_every_broker_and_reads_each_record_once() {
     }
 }
 
-/// The leader that hangs is also the broker that the command asks for everything else.
+/// The hung leader is also the command's bootstrap broker.
 #[test]
 fn hung_leader_blocks_neither_other_partitions_nor_the_timeout() {
     let mut cluster = brokers(2)
@@ -74,7 +74,7 @@ fn hung_leader_blocks_neither_other_partitions_nor_the_timeout() {
         .expect_exit(1, "no record received for 10 s; 21 records read");
 }
 
-/// `consume | less`: the time in which one answer was printed counted as the silence of the other leader.
+/// Regression: with `consume | less`, the time spent printing one response made the other leader look unresponsive.
 #[test]
 fn a_slow_output_is_not_blamed_on_a_leader() {
     let cluster = brokers(2).start().unwrap();
@@ -83,7 +83,7 @@ fn a_slow_output_is_not_blamed_on_a_leader() {
         NewTopic::new("t", -1, -1).assigned(&[(0, &[1]), (1, &[2])]),
     )
     .unwrap();
-    // Each fills an answer.
+    // Each partition fills a whole response.
     let large = ("x".repeat(600_000) + "\n").repeat(4);
     for partition in [0, 1] {
         run_with_input(&cluster, &format!("produce t --partition {partition}"), &large).success();
@@ -103,7 +103,7 @@ fn a_slow_output_is_not_blamed_on_a_leader() {
 #[test]
 fn recreated_topic_is_read_from_the_beginning() {
     let cluster = cluster_with_records(&[30_000]);
-    // More than a pipe holds: the reader asks nothing while there is no topic.
+    // More than a pipe holds, so the blocked reader sends no request while the topic is missing.
     let mut reader = RunningCommand::spawn(
         &cluster.bootstrap(),
         "consume t --from-beginning --max-messages 30001 --timeout 60",

@@ -1,4 +1,4 @@
-//! Somebody at a terminal: commands that end, and commands that go on.
+//! Helpers that run short and long-running CLI commands as a user would.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::ops::Range;
@@ -9,7 +9,7 @@ use tests::cluster::{Cluster, ClusterBuilder};
 use tests::queries;
 use tests::raw::requests::NewTopic;
 
-/// So many brokers, whose groups begin at once.
+/// Returns a builder for `count` brokers with no initial rebalance delay.
 pub fn brokers(count: u32) -> ClusterBuilder {
     (Cluster::builder().brokers(count))
         .set("offsets.topic.replication.factor", count)
@@ -17,7 +17,7 @@ pub fn brokers(count: u32) -> ClusterBuilder {
         .set("group.initial.rebalance.delay.ms", 0)
 }
 
-/// One broker with a topic `t`, whose partitions hold the numbers below these.
+/// Starts one broker with a topic `t`. Partition `i` holds the numbers below `counts[i]`.
 pub fn cluster_with_records(counts: &[u32]) -> Cluster {
     let cluster = brokers(1).start().unwrap();
     queries::create_topic(
@@ -40,7 +40,7 @@ pub fn numbers(range: Range<u32>) -> String {
     range.map(|number| number.to_string() + "\n").collect()
 }
 
-/// How a command ended.
+/// The exit code and output of a command.
 #[derive(Debug)]
 pub struct CommandOutput {
     code: Option<i32>,
@@ -49,13 +49,13 @@ pub struct CommandOutput {
 }
 
 impl CommandOutput {
-    /// Its answer; it must have succeeded.
+    /// Asserts success and returns stdout.
     #[track_caller]
     pub fn success(self) -> String {
         self.expect_exit(0, "")
     }
 
-    /// Its answer; it must have ended with this code and told these words.
+    /// Asserts the exit code and that stderr contains `message`, and returns stdout.
     #[track_caller]
     pub fn expect_exit(self, code: i32, message: &str) -> String {
         assert!(
@@ -78,7 +78,7 @@ pub fn run_with_input(cluster: &Cluster, line: &str, input: impl AsRef<[u8]>) ->
     running.finish()
 }
 
-/// A command that goes on.
+/// A command that is still running.
 pub struct RunningCommand {
     child: Child,
     out: BufReader<ChildStdout>,
@@ -98,11 +98,11 @@ impl RunningCommand {
     }
 
     pub fn write_stdin(&mut self, input: impl AsRef<[u8]>) {
-        // One that has ended says why.
+        // If the command has exited, its stderr explains why.
         let _ = self.child.stdin.as_mut().unwrap().write_all(input.as_ref());
     }
 
-    /// The next lines of its answer.
+    /// Reads the next `count` lines of stdout.
     #[track_caller]
     pub fn lines(&mut self, count: usize) -> String {
         let mut text = String::new();
@@ -112,7 +112,7 @@ impl RunningCommand {
         text
     }
 
-    /// Ends its input and waits for it.
+    /// Closes stdin and waits for the exit.
     pub fn finish(&mut self) -> CommandOutput {
         drop(self.child.stdin.take());
         let (mut out, mut err) = (Vec::new(), String::new());

@@ -1,4 +1,4 @@
-//! What other people's tools are told, beside what Apache Kafka tells them.
+//! Compares the responses that third-party tools get with Apache Kafka's.
 
 use tests::conformance;
 

@@ -1,4 +1,4 @@
-//! `transaction`, and what `status`, `consume` and `log dump` make of transactions.
+//! The `transaction` command, and how `status`, `consume` and `log dump` show transactions.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -18,14 +18,14 @@ use super::session::{brokers, run, run_with_input};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The bit of a batch's attributes.
+/// The transactional bit in a batch's attributes.
 const TRANSACTIONAL: i16 = 0x10;
 
 const READ: &str = "consume t --from-beginning --exit-at-end --timeout 60";
 
 type Producer = ThreadedProducer<DefaultProducerContext>;
 
-/// A cluster with a topic `t` of two partitions on broker 1, and one coordinator of transactions.
+/// Starts a cluster with a two-partition topic `t` on broker 1 and one transaction coordinator.
 fn start_cluster(builder: ClusterBuilder) -> Cluster {
     let cluster = (builder.set("transaction.state.log.replication.factor", 1))
         .set("transaction.state.log.min.isr", 1)
@@ -69,7 +69,7 @@ fn wait_for_state(cluster: &Cluster, id: &str, state: &str) {
     wait::until_equal(id, TIMEOUT, json!(state), described).unwrap();
 }
 
-/// Writes to `t-0` within a transaction of which no coordinator was told.
+/// Writes a transactional batch to `t-0` without registering with a coordinator.
 fn produce_unregistered(connection: &mut Connection, (id, epoch): (i64, i16)) {
     let mut batch = Batch::new(&[b"stray"]).with_producer(id, epoch, 0);
     batch.attributes = TRANSACTIONAL;
@@ -84,7 +84,7 @@ fn produce_unregistered(connection: &mut Connection, (id, epoch): (i64, i16)) {
     assert_eq!(first_error(&response), code::NONE);
 }
 
-/// The same with an offset of the group `g`.
+/// Commits a transactional offset for group `g` without registering with a coordinator.
 fn commit_unregistered(cluster: &Cluster, (id, epoch): (i64, i16)) {
     let coordinator = || queries::coordinator(&cluster.bootstrap(), "g");
     let (_, address) = wait::until("a coordinator", TIMEOUT, coordinator).unwrap();
@@ -92,12 +92,12 @@ fn commit_unregistered(cluster: &Cluster, (id, epoch): (i64, i16)) {
     let mut body = Writer::new();
     body.string("lost").string("g").i64(id).i16(epoch);
     body.count(1).string("t").count(1).i32(0).i64(1).string("");
-    // Its coordinator may still read its log. The answer begins with the time of throttling.
+    // The coordinator may still be loading. The response starts with the throttle time.
     let commit = || Ok(first_error(&connection.request(28, 0, body.bytes())?[4..]));
     wait::until_equal("the commit", TIMEOUT, code::NONE, commit).unwrap();
 }
 
-/// Of the first partition in a list of topics.
+/// Returns the error code of the first partition in an encoded topic list.
 fn first_error(topics: &[u8]) -> i16 {
     let mut reader = Reader::new(topics);
     reader.i32().unwrap();
@@ -252,7 +252,7 @@ fn hanging_transactions_are_listed_and_aborted_by_the_suggested_command() {
     healthy.commit_transaction(TIMEOUT).unwrap();
 }
 
-/// With so many producers, one now and then ends between the question to its leader and that to its coordinator.
+/// With this many producers, some transactions end between the query to the leader and the query to the coordinator.
 #[test]
 fn transactions_that_end_during_the_scan_are_not_reported_as_hanging() {
     let cluster = start_cluster(brokers(1));
@@ -269,7 +269,7 @@ fn transactions_that_end_during_the_scan_are_not_reported_as_hanging() {
             let under_way = under_way.clone();
             scope.spawn(move || {
                 let busy = &producer(bootstrap, &format!("busy-{number}"));
-                // The first one waits for the topic's metadata.
+                // The first commit waits for the topic's metadata.
                 commit(busy);
                 drop(under_way);
                 while !enough.load(Ordering::Relaxed) {
@@ -289,7 +289,7 @@ fn transactions_that_end_during_the_scan_are_not_reported_as_hanging() {
     }
 }
 
-/// No broker that lives lists the transaction, as if nobody knew it.
+/// No live broker lists the transaction, so it looks unknown.
 #[test]
 fn transaction_with_an_offline_coordinator_is_not_reported_as_hanging() {
     let mut cluster = start_cluster(brokers(2));
@@ -306,7 +306,7 @@ fn transaction_with_an_offline_coordinator_is_not_reported_as_hanging() {
     run(&cluster, line).expect_exit(1, "no transaction coordinator responds for __transaction_state-0");
 }
 
-/// Its coordinator leaves it out of the list without a word.
+/// The coordinator silently omits the transaction from its list.
 #[test]
 fn transaction_hidden_by_an_acl_is_not_reported_as_hanging() {
     let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";

@@ -33,7 +33,7 @@ fn only_an_oversized_record_is_rejected_with_its_size_and_the_limit() {
     );
 }
 
-/// A connection gives up after 40 s, which is later than both.
+/// A connection times out after 40 s, later than both commands' timeouts.
 #[test]
 fn produce_and_consume_switch_from_a_hung_leader_to_the_new_one() {
     let mut cluster = brokers(2).start().unwrap();
@@ -56,7 +56,7 @@ fn produce_and_consume_switch_from_a_hung_leader_to_the_new_one() {
     assert_eq!(reader.finish().success(), "second\n");
 }
 
-/// They were told of a gap; librdkafka took a new epoch, and wrote records twice.
+/// Regression: these batches got a sequence error, so librdkafka bumped its epoch and wrote duplicates.
 #[test]
 fn batches_pipelined_after_a_not_leader_error_get_the_same_error() {
     const NOT_LEADER: i16 = 6;

@@ -1,4 +1,4 @@
-//! `cargo sim`: runs seeds, tells the shortest story of a failure and the command that replays it.
+//! `cargo sim`: runs seeds, and prints the shortest trace of a failure and the command that replays it.
 #![allow(clippy::print_stdout, reason = "it talks to a terminal")]
 
 use std::ops::ControlFlow;
@@ -14,51 +14,51 @@ use sim::seed_search::{SearchConfig, SeedSearch, search_seeds_with};
 /// A search prints its progress after this many seeds.
 const PROGRESS_SEEDS: usize = 500;
 
-/// Runs whole clusters from seeds, with faults, and judges them.
+/// Simulates whole clusters from seeds, injects faults, and checks invariants.
 #[derive(Parser)]
 struct Arguments {
-    /// The first seed; without one, a new one is drawn.
+    /// The first seed. Random if omitted.
     seed: Option<u64>,
-    /// How many seeds to run, one after the other.
+    /// Number of consecutive seeds to run.
     #[arg(long)]
     seeds: Option<u64>,
-    /// Run seeds for so many minutes.
+    /// Run seeds for this many minutes.
     #[arg(long)]
     minutes: Option<u64>,
-    /// How many runs at a time.
+    /// Number of parallel runs.
     #[arg(long, default_value_t = 1)]
     jobs: usize,
     /// Print the hash of every run.
     #[arg(long)]
     hashes: bool,
-    /// Only these kinds of faults, by name.
+    /// Inject only these kinds of fault, by name.
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
     /// Controllers and brokers, as in `3+5`.
     #[arg(long)]
     topology: Option<String>,
-    /// Only the faults at these places of the plan; empty is none.
+    /// Keep only the faults at these indexes of the plan. An empty list keeps none.
     #[arg(long, value_delimiter = ',')]
     faults: Option<Vec<String>>,
-    /// The safety phase lasts no longer than this.
+    /// Maximum duration of the safety phase, in milliseconds.
     #[arg(long)]
     safety_ms: Option<u64>,
-    /// None of what plans drew later than everything else: what a seed did before stays what it did.
+    /// Leave out these later extensions of the plan, so that a seed behaves as it did before they were added.
     #[arg(long, value_delimiter = ',')]
     without: Vec<String>,
-    /// A minute of trouble in which no host is lost, and no broker that runs may be given up.
+    /// Run a minute of benign faults in which no host is lost and no running broker may be fenced.
     #[arg(long)]
     trouble: bool,
-    /// Break this rule on purpose, in a build with the feature `mutants`.
+    /// Enable this mutant. Needs a build with the feature `mutants`.
     #[arg(long)]
     mutant: Option<String>,
     /// Stop a search at the first failing seed.
     #[arg(long)]
     fail_fast: bool,
-    /// Tell a failure in one line, without looking for less that still fails.
+    /// Report a failure in one line, without shrinking it.
     #[arg(long)]
     brief: bool,
-    /// Tell the story also of a run in which nothing is wrong.
+    /// Print the trace of a passing run too.
     #[arg(long)]
     story: bool,
 }
@@ -120,7 +120,7 @@ fn main() -> ExitCode {
         println!("no mutant {mutant} in this build: it needs --features mutants");
         return ExitCode::from(2);
     }
-    // What a process says when it panics is told with its story.
+    // Panic messages are printed with the trace.
     std::panic::set_hook(Box::new(|_| {}));
     let first = arguments.seed.unwrap_or_else(random_seed);
     let count = arguments
@@ -202,7 +202,7 @@ fn run_single(config: &SearchConfig, arguments: &Arguments) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// A seed that nobody chose.
+/// Returns a random seed.
 fn random_seed() -> u64 {
     use host::Entropy;
     host::OsEntropy.below(1 << 32)

@@ -1,4 +1,4 @@
-//! A controller's process: the shipped driver, with the streams and calls that its shell would carry.
+//! A simulated controller process: the production driver, with the streams and calls that the real shell provides.
 //!
 //! Must not: decide anything about the cluster.
 
@@ -26,12 +26,12 @@ use crate::message::{CallKey, NodeId, NodeRequest, NodeResponse, StreamKey, Stre
 use crate::node::{Exit, Input, Output, Process, QuorumEvent, SimTime, StreamEnd};
 use crate::observation::{Grant, Observation};
 
-/// How often followers are told that all is well.
+/// Interval between progress messages to brokers that follow the metadata.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
-/// Records in one piece of a snapshot.
+/// Records per snapshot chunk.
 const CHUNK_RECORDS: usize = 20;
 
-/// Where the answer of a command goes.
+/// The destination of a command's reply.
 enum Origin {
     Session(StreamKey),
     Call(CallKey),
@@ -55,7 +55,7 @@ pub struct Controller {
 }
 
 impl Controller {
-    /// A process that starts with a snapshot up to a position of its log.
+    /// Starts a process from a snapshot that covers its log up to `position`.
     pub fn start(
         id: ControllerId,
         settings: Settings,
@@ -87,12 +87,12 @@ impl Controller {
         self.driver.committed()
     }
 
-    /// Whether it is the active one.
+    /// Returns the term if this controller is active.
     pub fn active_in(&self) -> Option<Term> {
         self.driver.active_term()
     }
 
-    /// The last position of the log that it applied.
+    /// Returns the last applied log position.
     pub fn applied(&self) -> u64 {
         self.applied
     }
@@ -180,7 +180,8 @@ impl Controller {
         }
     }
 
-    /// Who is active, as this node knows: the leader of the quorum, unless that is a node that is not active.
+    /// Returns the active controller as far as this node knows: the quorum leader, unless that is this node and it is
+    /// not active yet.
     fn active_hint(&self, at: SimTime) -> Option<ControllerId> {
         at.leader
             .filter(|leader| *leader != self.id || self.driver.active_term().is_some())
@@ -227,7 +228,7 @@ impl Controller {
         keys.into_iter().for_each(|key| self.feed_one(at, key, out));
     }
 
-    /// Gives a follower everything that there is for it.
+    /// Sends a subscriber everything that it has not yet received.
     fn feed_one(&mut self, _at: SimTime, key: StreamKey, out: &mut Vec<Output>) {
         while let Some(follower) = self.followers.get_mut(&key) {
             match follower.next_item(&self.feed) {
@@ -377,7 +378,7 @@ impl Controller {
     }
 }
 
-/// What a reply says yes to.
+/// Returns the grants in a reply.
 fn grants(reply: &Reply) -> Vec<Grant> {
     match reply {
         Reply::Registered { epoch } => vec![Grant::Registration(*epoch)],
@@ -460,7 +461,7 @@ impl Process for Controller {
     }
 }
 
-/// The name of a controller among the nodes.
+/// Returns the node ID of a controller.
 pub fn node(id: ControllerId) -> NodeId {
     NodeId::Controller(id.0)
 }

@@ -1,25 +1,25 @@
-//! Seeds that every build must get through, and the rare branches that they must be seen to reach.
+//! Seeds that every build must pass, and the rare branches that they must reach.
 
 use crate::coverage::{Coverage, Mark};
 
 /// The seeds of the corpus.
 pub const SEEDS: std::ops::Range<u64> = 1..31;
 
-/// What becomes of a damaged batch. Damage meets somebody too seldom for the corpus: runs that do little else must reach it.
+/// Marks for corrupt batches. The corpus hits corruption too rarely, so dedicated runs must reach these.
 pub const BIT_ROT_MARKS: &[Mark] = &[
     Mark::CorruptionRejectedByConsumer,
     Mark::CorruptionRejectedByFollower,
     Mark::CorruptionTruncated,
 ];
 
-/// Where a broker ends while it cleans: likewise.
+/// Marks for a crash during compaction, which dedicated runs must reach.
 pub const CLEANER_MARKS: &[Mark] = &[
     Mark::CrashAtCleanerWrite,
     Mark::CrashAtCleanerSync,
     Mark::CrashAtCleanerRename,
 ];
 
-/// Of upgrades and unclean elections: likewise.
+/// Marks for upgrades and unclean elections, which dedicated runs must reach.
 pub const VERSION_MARKS: &[Mark] = &[
     Mark::BetterLogElected,
     Mark::LevelRaised,
@@ -27,7 +27,7 @@ pub const VERSION_MARKS: &[Mark] = &[
     Mark::NewRecordWritten,
 ];
 
-/// Reached only in rarer runs than those of the corpus: named here so that nobody takes them for covered.
+/// Marks too rare for the corpus, listed so that they are not mistaken for covered.
 pub const NOT_REQUIRED: &[Mark] = &[
     Mark::TwoQuorumLeaders,
     Mark::TailLost,

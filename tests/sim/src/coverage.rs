@@ -1,4 +1,4 @@
-//! Rare branches that a corpus must be seen to reach: a run that never gets near the danger proves nothing.
+//! Rare branches that the corpus must reach: a run that never gets near a hazard proves nothing.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,10 @@ macro_rules! marks {
         }
 
         impl Mark {
-            /// All of them.
+            /// Every mark.
             pub const ALL: &[Self] = &[$(Self::$name),+];
 
-            /// Its name in reports.
+            /// Returns the name used in reports.
             #[must_use]
             pub fn name(self) -> &'static str {
                 match self {
@@ -26,146 +26,146 @@ macro_rules! marks {
 }
 
 marks! {
-    /// Two voters believe to lead at the same time.
+    /// Two voters believe that they lead at the same time.
     TwoQuorumLeaders = "two_quorum_leaders",
     /// A committed batch did not follow from the state before it and was skipped on every node.
     BatchSkipped = "batch_skipped",
-    /// A proposal was refused by the quorum.
+    /// The quorum rejected a proposal.
     ProposalRefused = "proposal_refused",
     /// A controller stopped being active.
     ControllerDeposed = "controller_deposed",
-    /// A controller began from a snapshot.
+    /// A controller started from a snapshot.
     SnapshotInstalled = "snapshot_installed",
     /// A broker was given a snapshot of the metadata.
     SnapshotSent = "snapshot_followed",
     /// A broker was fenced.
     BrokerFenced = "broker_fenced",
-    /// An in-sync set shrank.
+    /// An ISR shrank.
     IsrShrank = "isr_shrank",
-    /// An in-sync set grew.
+    /// An ISR grew.
     IsrExpanded = "isr_expanded",
-    /// A proposal of an in-sync set was refused.
+    /// An ISR change was rejected.
     IsrRefused = "isr_refused",
-    /// A follower cut its log back to its leader's history.
+    /// A follower truncated its log to match its leader.
     FollowerTruncated = "follower_truncated",
-    /// A follower cut off records.
+    /// A follower's truncation removed records.
     RecordsTruncated = "records_truncated",
-    /// A follower began its log anew at its leader's start.
+    /// A follower truncated its whole log and restarted at the leader's log start offset.
     LogFullyTruncated = "log_begun_anew",
     /// A restarted broker's log had lost its tail.
     TailLost = "tail_lost",
     /// A partition had no leader.
     Leaderless = "leaderless",
-    /// An idempotent batch came twice and was recognised.
+    /// A duplicate idempotent batch was detected.
     DuplicateRecognised = "duplicate_recognised",
-    /// A sequence was missing before a batch.
+    /// A batch was rejected for a sequence gap.
     SequenceRefused = "sequence_refused",
-    /// A batch was refused as too few replicas were in sync.
+    /// A batch was rejected because the ISR was too small.
     NotEnoughReplicas = "not_enough_replicas",
     /// A producer's wait ended because the leadership moved.
     WaitEndedByLeaderChange = "wait_ended_by_move",
-    /// A follower's fetch was refused because of its epoch.
+    /// A follower's fetch was rejected for its leader epoch.
     EpochRefused = "epoch_refused",
     /// The disk was full for an append.
     DiskFull = "disk_full",
     /// A segment was rolled.
     SegmentRolled = "segment_rolled",
-    /// A broker stopped in order, released by the controller.
+    /// A broker completed a controlled shutdown.
     CleanShutdown = "clean_stop",
-    /// A replica was elected from the eligible ones outside of the in-sync set.
+    /// A leader was elected from the ELR.
     ElectedFromElr = "elected_from_eligible",
     /// A connection held a request back behind another.
     PipelineHeld = "pipeline_held",
     /// A topic was deleted.
     TopicDeleted = "topic_deleted",
-    /// A log was found that the cluster does not give to its broker.
+    /// A broker found a log that is not assigned to it.
     StrayFound = "stray_found",
     /// A broker was given a whole new disk.
     DiskWiped = "disk_wiped",
-    /// A consumer was given a batch whose checksum does not fit, and refused it.
+    /// A consumer rejected a batch with a bad checksum.
     CorruptionRejectedByConsumer = "rot_refused_by_consumer",
-    /// A follower was given one, and refused it.
+    /// A follower rejected a batch with a bad checksum.
     CorruptionRejectedByFollower = "rot_refused_by_follower",
-    /// Recovery cut a log off at a damaged batch.
+    /// Recovery truncated a log at a corrupt batch.
     CorruptionTruncated = "rot_cut_off",
     /// A topic's `min.insync.replicas` was changed while it was used.
     MinIsrAltered = "min_in_sync_altered",
-    /// What is configured for a log was changed while it was used.
+    /// A log's configuration changed while it was in use.
     LogConfigured = "log_configured",
     /// A committed offset was read back from another broker than the one that had written it.
     OffsetReadBackElsewhere = "offset_read_back_elsewhere",
-    /// What a coordinator had written was committed only after nobody waited for it any longer, or never.
+    /// A coordinator's write timed out, and committed later or never.
     OffsetWriteOverdue = "offset_write_overdue",
-    /// A sync failed, or a disk told of what it had refused.
+    /// A sync failed, or a disk reported an earlier failed write.
     SyncFailed = "sync_failed",
-    /// A log directory was given up, and the broker went on with the others or stopped.
+    /// A log directory went offline, and the broker continued with the others or stopped.
     DirectoryFailed = "directory_failed",
-    /// No broker of several was running, the last one having ended by itself.
+    /// All of several brokers were down, and the last one had exited by itself.
     AllStopped = "all_stopped",
     /// A reassignment ended with new replicas.
     Reassigned = "reassigned",
-    /// One that was in progress was cancelled.
+    /// A reassignment in progress was cancelled.
     ReassignmentCancelled = "reassignment_cancelled",
-    /// A cleaning came to its end.
+    /// A compaction pass finished.
     LogCleaned = "log_cleaned",
-    /// A broker ended where its cleaner was about to make a file or write to it.
+    /// A broker crashed as its cleaner was about to create or write a file.
     CrashAtCleanerWrite = "ended_at_cleaners_write",
-    /// Where it was about to sync.
+    /// A broker crashed as its cleaner was about to sync.
     CrashAtCleanerSync = "ended_at_cleaners_sync",
-    /// Where it was about to rename or remove a file.
+    /// A broker crashed as its cleaner was about to rename or remove a file.
     CrashAtCleanerRename = "ended_at_cleaners_rename",
     /// A transaction was aborted because it was open for too long.
     TransactionTimedOut = "transaction_timed_out",
-    /// A transactional producer was told that it cannot go on.
+    /// A transactional producer got a fatal error.
     ProducerFenced = "producer_fenced",
-    /// A coordinator did not vouch for a partition.
+    /// A coordinator failed a partition's verification.
     NotInTransaction = "not_in_transaction",
-    /// A marker was not known to be written.
+    /// A marker was resent because its outcome was unknown.
     MarkerRetried = "marker_sent_again",
-    /// A reader of what is committed was sent an aborted record, and told so.
+    /// A `read_committed` consumer skipped an aborted batch.
     AbortedSkipped = "aborted_passed_over",
-    /// It was told that an open transaction may change an offset.
+    /// An offset fetch found an offset that an open transaction may change.
     OffsetUnstable = "offset_unstable",
     /// An unclean election passed over a replica for one with a better log.
     BetterLogElected = "better_log_elected",
-    /// A newer release was finalised.
+    /// The feature level of a newer release was finalized.
     LevelRaised = "level_raised",
-    /// A level was lowered.
+    /// A feature level was lowered.
     LevelLowered = "level_lowered",
     /// Something was written that only the newer release reads.
     NewRecordWritten = "new_record_written",
-    /// A broker was given up because witnesses found its port closed.
+    /// A broker was fenced because witnesses found its port closed.
     FencedForClosedPort = "given_up_for_closed_port",
-    /// Because it answered neither them nor the controller.
+    /// A broker was fenced because it responded to neither witnesses nor the controller.
     FencedAsUnresponsive = "given_up_for_silence",
-    /// One that served was cut off from the controller until its session lapsed.
+    /// A serving broker was isolated from the controller until its session expired.
     IsolatedUntilTimeout = "cut_off_until_timeout",
 }
 
-/// How often each was reached.
+/// Hit counts per mark.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Coverage(BTreeMap<Mark, u64>);
 
 impl Coverage {
-    /// One was reached.
+    /// Records a hit.
     pub fn hit(&mut self, mark: Mark) {
         *self.0.entry(mark).or_default() += 1;
     }
 
-    /// How often one was reached.
+    /// Returns the hit count of a mark.
     #[must_use]
     pub fn count(&self, mark: Mark) -> u64 {
         self.0.get(&mark).copied().unwrap_or(0)
     }
 
-    /// Adds what another run reached.
+    /// Adds the counts of another run.
     pub fn merge(&mut self, other: &Self) {
         for (mark, count) in &other.0 {
             *self.0.entry(*mark).or_default() += count;
         }
     }
 
-    /// Those that were never reached.
+    /// Returns the marks that were never hit.
     pub fn missing(&self) -> impl Iterator<Item = Mark> + '_ {
         Mark::ALL.iter().copied().filter(|mark| self.count(*mark) == 0)
     }

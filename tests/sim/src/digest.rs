@@ -13,14 +13,14 @@ impl Default for Digest {
 }
 
 impl Digest {
-    /// Takes in some bytes.
+    /// Adds bytes to the digest.
     pub fn update(&mut self, bytes: &[u8]) {
         for byte in bytes {
             self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
         }
     }
 
-    /// The digest of everything noted.
+    /// Returns the digest of all bytes added.
     #[must_use]
     pub fn value(self) -> u64 {
         // FNV mixes its high bits badly for short inputs; a final avalanche spreads them.

@@ -1,5 +1,4 @@
-//! What is to happen when: a heap in virtual time. What is due at the same moment happens in the order in which it was
-//! put down.
+//! An event queue in virtual time. Events due at the same time run in scheduling order.
 //!
 //! Must not: know what the entries mean.
 
@@ -7,7 +6,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::time::Duration;
 
-/// Things to come, the earliest first.
+/// Scheduled events, earliest first.
 #[derive(Debug)]
 pub struct EventQueue<T> {
     heap: BinaryHeap<Reverse<Entry<T>>>,
@@ -31,7 +30,7 @@ impl<T> Default for EventQueue<T> {
 }
 
 impl<T> EventQueue<T> {
-    /// Puts something down for a moment of the world.
+    /// Schedules an event at a simulation time.
     pub fn schedule(&mut self, at: Duration, event: T) {
         self.heap.push(Reverse(Entry {
             at,
@@ -41,13 +40,13 @@ impl<T> EventQueue<T> {
         self.next_sequence += 1;
     }
 
-    /// When the next thing is due.
+    /// Returns the time of the next event.
     #[must_use]
     pub fn next_at(&self) -> Option<Duration> {
         self.heap.peek().map(|Reverse(entry)| entry.at)
     }
 
-    /// The next thing that is due by `now`, with its moment.
+    /// Removes and returns the next event due by `now`, with its time.
     pub fn pop_due(&mut self, now: Duration) -> Option<(Duration, T)> {
         if self.next_at()? > now {
             return None;

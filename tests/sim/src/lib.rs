@@ -1,7 +1,7 @@
-//! The simulator: a whole cluster from one seed. Controllers and brokers are the shipped step machines over a simulated
-//! replicated log and simulated disks, in virtual time, over a hostile network; judges watch.
+//! The simulator: a whole cluster from one seed. Controllers and brokers are the production state machines on a
+//! simulated replicated log and simulated disks, in virtual time, over a faulty network, watched by checkers.
 //!
-//! Must never: hold cluster logic of its own. Processes here carry effects out, as the shells do; what must be judged
+//! Must never: hold cluster logic of its own. Processes here execute effects, as the shells do; the logic under test
 //! lives in the pure crates.
 #![deny(clippy::unwrap_used)]
 

@@ -1,7 +1,7 @@
-//! What nodes say to each other: words on streams (ordered, they break as a whole) and calls (a question, an answer,
-//! either of which may be lost, late or repeated).
+//! Messages between nodes. Streams are ordered and break as a whole. Calls are a request and a response, either of
+//! which may be lost, late or duplicated.
 //!
-//! Holds the typed messages of the contracts; bytes are not part of this simulation.
+//! Messages are typed values; their encoding is not simulated.
 
 use std::collections::BTreeMap;
 
@@ -27,14 +27,11 @@ use partition_log::AbortedTransaction;
 /// The topic that transactions write to.
 pub const LEDGER: &str = "ledger";
 
-/// Somebody who takes part.
+/// A participant in the simulation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeId {
-    /// A controller.
     Controller(i32),
-    /// A broker.
     Broker(i32),
-    /// A client.
     Client(u32),
 }
 
@@ -48,32 +45,29 @@ impl std::fmt::Debug for NodeId {
     }
 }
 
-/// Names a stream.
+/// Identifies a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StreamKey {
-    /// Who opened it.
     pub opener: NodeId,
-    /// Its number among the opener's.
+    /// Unique among the opener's streams.
     pub number: u64,
 }
 
-/// Names a call.
+/// Identifies a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CallKey {
-    /// Who asks.
     pub caller: NodeId,
-    /// Its number among the asker's.
+    /// Unique among the caller's calls.
     pub number: u64,
 }
 
-/// What a stream is for.
+/// The purpose of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StreamPurpose {
     /// A broker's session with a controller.
     Session,
-    /// A broker follows the metadata from here.
+    /// A broker follows the metadata log from this position.
     Metadata {
-        /// Wanted next.
         next_offset: MetadataOffset,
         /// Term of the last batch held.
         last_term: Term,
@@ -82,24 +76,24 @@ pub enum StreamPurpose {
     Client,
 }
 
-/// A word on a stream.
+/// A message on a stream.
 #[derive(Clone, Debug)]
 pub enum StreamMessage {
     /// Broker to controller.
     Register(Box<RegisterBroker>),
     /// Broker to controller.
     Heartbeat(Heartbeat),
-    /// Broker to controller: the end of the stream is meant.
+    /// Broker to controller: the stream is being closed on purpose.
     Goodbye,
     /// Controller to broker.
     Registered(BrokerEpoch),
     /// Controller to broker.
     HeartbeatResponse(HeartbeatReply),
-    /// Controller to broker, and who is active.
+    /// Controller to broker, with the active controller.
     Refused(Box<Refusal>, Option<ControllerId>),
-    /// Controller to broker: it is not active any more.
+    /// Controller to broker: this controller is no longer active.
     ActiveMoved(Option<ControllerId>),
-    /// Controller to broker: the first word of following.
+    /// Controller to broker: the first message on a metadata stream.
     Hello(Lineage),
     /// Controller to broker.
     Snapshot(Box<SnapshotChunk>),
@@ -109,9 +103,7 @@ pub enum StreamMessage {
     Progress {
         /// Everything below was sent.
         committed_end: MetadataOffset,
-        /// In which term.
         term: Term,
-        /// Who is active.
         active: Option<ControllerId>,
     },
     /// Client to broker.
@@ -120,159 +112,136 @@ pub enum StreamMessage {
     Response(u64, ResponseBody),
 }
 
-/// What a client asks of a broker.
+/// A client's request to a broker.
 #[derive(Clone, Debug)]
 pub struct ClientRequest {
-    /// Its correlation id.
     pub correlation_id: u64,
     pub body: RequestBody,
 }
 
-/// What a client asks of a broker.
+/// The body of a client request.
 #[derive(Clone, Debug)]
 pub enum RequestBody {
     /// Append one batch, acks=all.
     Produce {
         partition: PartitionId,
-        /// One batch.
         batch: Bytes,
-        /// In whose transaction; its sequence is 0 then.
+        /// The transactional producer, if any. Its sequence is then 0.
         writer: Option<TxnIdentity>,
     },
     /// Read as a consumer.
     Fetch {
         partition: PartitionId,
-        /// From.
         offset: Offset,
-        /// The leader epoch that the client believes in.
+        /// The leader epoch that the client knows.
         leader_epoch: Option<LeaderEpoch>,
-        /// How far.
         isolation: IsolationLevel,
     },
-    /// Where do the partitions of the plain topics live?
+    /// Metadata for the plain topics.
     Metadata,
-    /// And those of the others?
+    /// Metadata for the ledger and the internal topics.
     TxnMetadata,
-    /// A producer id.
     InitProducerId,
-    /// Who coordinates this group?
     FindCoordinator(String),
-    /// Something for the coordinator of a group.
+    /// A request to a group coordinator.
     Group(String, Box<GroupRequest>),
-    /// Something for the coordinator of a transactional id.
+    /// A request to a transaction coordinator.
     Transaction(transaction::Request),
     /// Commit an offset in a transaction.
     TxnOffsetCommit(Box<TxnOffsetCommit>),
 }
 
-/// Who writes in a transaction.
+/// The identity of a transactional producer.
 #[derive(Clone, Debug)]
 pub struct TxnIdentity {
-    /// Its transactional id.
     pub id: TransactionalId,
-    /// Its id and epoch.
     pub producer: ProducerIdAndEpoch,
-    /// Which requests it speaks.
     pub version: TransactionVersion,
 }
 
 /// An offset that is committed in a transaction.
 #[derive(Clone, Debug)]
 pub struct TxnOffsetCommit {
-    /// By whom.
     pub writer: TxnIdentity,
-    /// For which group.
     pub group: String,
-    /// Of which partition of the ledger.
     pub partition: PartitionId,
-    /// A name that no other commit has.
+    /// A unique name for the commit.
     pub commit: String,
 }
 
-/// What a member asks of its group's coordinator.
+/// A member's request to its group coordinator.
 #[derive(Clone, Debug)]
 pub enum GroupRequest {
-    /// To join; the broker adds a text that no other newcomer gets.
+    /// Join the group. The broker adds a unique member ID suffix.
     Join(Box<JoinGroup>),
-    /// Something else, as the coordinator takes it.
+    /// Any other request, in the coordinator's own form.
     Member(Request),
-    /// To remember offsets.
+    /// Commit offsets.
     Commit {
         member: MemberId,
-        /// In which generation.
         generation: i32,
-        /// Of which partition, how far, and a name that no other commit has.
+        /// Partition, offset, and a unique name for the commit.
         offsets: Vec<(PartitionId, i64, String)>,
     },
-    /// What was committed.
+    /// Fetch committed offsets.
     Fetch(Vec<PartitionId>, OffsetStability),
 }
 
-/// A broker's answer to a client.
+/// A broker's response to a client.
 #[derive(Clone, Debug)]
 pub enum ResponseBody {
-    /// To a produce.
     Produce(Result<Offset, ClientError>),
-    /// To a fetch.
     Fetch(Result<FetchedData, ClientError>),
-    /// Every partition there is, and how new the metadata is that says so.
+    /// All partitions, with the metadata offset that they reflect.
     Metadata(MetadataOffset, BTreeMap<PartitionId, PartitionInfo>),
-    /// To a producer id.
     ProducerId(Option<ProducerId>),
-    /// Who coordinates a group, if anybody.
     FindCoordinator(Option<BrokerId>),
-    /// Of a group's coordinator, except for offsets; or why a coordinator gives no answer.
+    /// A group coordinator's reply, other than fetched offsets, or the reason that the coordinator is unavailable.
     Group(Result<Reply, CoordinatorUnavailable>),
-    /// Of a transaction's coordinator.
     Transaction(transaction::Reply),
-    /// Committed offsets, of partitions that there are.
+    /// Committed offsets of existing partitions.
     Offsets(Vec<(PartitionId, Option<i64>)>),
 }
 
-/// Where a partition is, as a broker's metadata says.
+/// A partition's leader and replicas, from a broker's metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionInfo {
-    /// The name of its topic.
     pub topic: String,
-    /// Who leads, if anybody.
     pub leader: Option<BrokerId>,
-    /// In which epoch.
     pub leader_epoch: LeaderEpoch,
-    /// Who holds replicas.
     pub replicas: Vec<BrokerId>,
 }
 
-/// What a consumer got.
+/// The data of a consumer's fetch response.
 #[derive(Clone, Debug)]
 pub struct FetchedData {
     /// Whole batches.
     pub batches: Bytes,
-    /// The aborted transactions among them, for who reads what is committed.
+    /// The aborted transactions among the batches, for `read_committed`.
     pub aborted: Vec<AbortedTransaction>,
-    /// The watermark.
     pub high_watermark: HighWatermark,
 }
 
-/// Why a client did not get what it asked for.
+/// An error returned to a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClientError {
-    /// Ask the leader, or again.
+    /// Find the leader and retry.
     NotLeader,
-    /// The epoch given is over, or not known yet: ask for metadata.
+    /// The leader epoch is stale or not known yet: refresh the metadata.
     LeaderEpochMismatch,
-    /// Not enough replicas in sync, or the like: again later. Nothing was written.
+    /// A temporary error, such as too few replicas in the ISR. Nothing was written.
     Retriable(&'static str),
     /// The outcome is unknown to the broker: it is written, but not replicated yet.
     OutcomeUnknown,
     /// A sequence is missing before this one.
     OutOfOrderSequence,
-    /// The offset lies outside of the log.
+    /// The offset is outside the log.
     OffsetOutOfRange,
-    /// It will never be taken.
+    /// A permanent rejection.
     Refused(String),
 }
 
-/// A question of one node to another.
+/// A request from one node to another.
 #[derive(Clone, Debug)]
 pub enum NodeRequest {
     /// To a controller, through its command queue.
@@ -280,55 +249,46 @@ pub enum NodeRequest {
     /// A follower fetches.
     Fetch {
         follower: BrokerId,
-        /// Which incarnation.
         epoch: Option<BrokerEpoch>,
         fetches: Vec<(PartitionId, PartitionFetch)>,
     },
-    /// A follower wants to know where the leader's log ends.
+    /// A follower requests the leader's log end offset.
     LogEnd(PartitionId, LeaderEpoch),
-    /// A follower wants to know where the leader's log starts.
+    /// A follower requests the leader's log start offset.
     LogStart(PartitionId, LeaderEpoch),
-    /// A leader wants a partition in a transaction.
+    /// A leader verifies or adds a partition in a transaction.
     Verify(TransactionalId, AddPartitions),
-    /// A coordinator wants a marker written.
+    /// A coordinator requests a marker.
     WriteMarker(TxnMarker, TopicPartition),
-    /// A witness wants any answer.
+    /// A witness probe.
     Probe,
 }
 
-/// The answer.
+/// The response to a [`NodeRequest`].
 #[derive(Clone, Debug)]
 pub enum NodeResponse {
-    /// Of a controller.
     Command(Box<Result<command::Reply, Refusal>>),
-    /// Of a leader, to a follower's fetch.
     Fetch(BTreeMap<PartitionId, FollowerResponse>),
-    /// Of a leader.
     LogEnd(Option<LogEnd>),
-    /// Of a leader.
     LogStart(Option<LogStart>),
-    /// Of a transaction's coordinator, if it is here and serves.
+    /// The transaction coordinator's reply, or `None` if it is unavailable.
     Verify(Option<transaction::Reply>),
-    /// Of a leader, for a marker.
     WriteMarker(Result<(), WriteError>),
-    /// To a witness: whether the port is open.
+    /// True if the port is open.
     Probe(bool),
 }
 
-/// A leader's answer to a follower, for one partition.
+/// A leader's response to a follower, for one partition.
 #[derive(Clone, Debug)]
 pub enum FollowerResponse {
     /// Records, perhaps none.
     Records {
         /// Whole batches.
         batches: Bytes,
-        /// The leader's watermark.
         high_watermark: HighWatermark,
-        /// The leader's log start.
         log_start: LogStart,
     },
-    /// The histories part.
+    /// The follower's log diverges from the leader's.
     Diverging(EpochEndOffset),
-    /// An error.
     Failed(broker_core::replica_fetcher::PartitionError),
 }

@@ -1,6 +1,7 @@
-//! Bugs planted in shipped files, to show that the judges see them. Without the cargo feature `mutants` there are none.
+//! Mutants in production code, which prove that the checkers catch bugs. They exist only with the cargo feature
+//! `mutants`.
 
-/// Plants the bug of this name for the life of the process; false when this build has none of that name.
+/// Enables the named mutant for the life of the process. Returns false if this build has no such mutant.
 #[must_use]
 pub fn select(name: &str) -> bool {
     #[cfg(feature = "mutants")]

@@ -1,6 +1,6 @@
-//! Links between nodes: how long a message takes, and whether it arrives at all.
+//! Links between nodes: message delay and loss.
 //!
-//! Must not: know messages. A cut is one-way; two cuts make a full one.
+//! Must not: know messages. A block is one-way; a full network partition takes two.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,18 +8,17 @@ use std::time::Duration;
 use crate::message::NodeId;
 use crate::rng::Rng;
 
-/// How links behave while no fault is on.
+/// Link behavior while no fault is active.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkProfile {
-    /// Least delay.
     pub delay_min: Duration,
     /// Usual largest delay.
     pub delay_max: Duration,
-    /// Of a thousand messages so many take much longer, and so arrive out of order.
+    /// Messages per thousand that take much longer, and so arrive out of order.
     pub slow_per_mille: u64,
-    /// Of a thousand questions or answers so many are lost.
+    /// Requests or responses per thousand that are lost.
     pub lost_per_mille: u64,
-    /// Of a thousand questions so many arrive twice.
+    /// Requests per thousand that arrive twice.
     pub duplicated_per_mille: u64,
 }
 
@@ -38,13 +37,12 @@ impl LinkProfile {
 #[derive(Debug)]
 pub struct Network {
     rng: Rng,
-    /// The present behaviour.
     pub link_profile: LinkProfile,
     block: BTreeSet<(NodeId, NodeId)>,
 }
 
 impl Network {
-    /// Links that work.
+    /// Creates a network with no blocked links.
     #[must_use]
     pub fn new(rng: Rng, link_profile: LinkProfile) -> Self {
         Self {
@@ -54,34 +52,34 @@ impl Network {
         }
     }
 
-    /// Nothing goes from the one to the other from now on.
+    /// Blocks messages from `from` to `to`.
     pub fn block(&mut self, from: NodeId, to: NodeId) {
         self.block.insert((from, to));
     }
 
-    /// Everything goes from the one to the other again.
+    /// Unblocks messages from `from` to `to`.
     pub fn unblock(&mut self, from: NodeId, to: NodeId) {
         self.block.remove(&(from, to));
     }
 
-    /// Everything goes everywhere again.
+    /// Unblocks every link.
     pub fn unblock_all(&mut self) {
         self.block.clear();
     }
 
-    /// Whether a message from the one can reach the other.
+    /// Returns true if messages from `from` reach `to`.
     #[must_use]
     pub fn can_reach(&self, from: NodeId, to: NodeId) -> bool {
         !self.block.contains(&(from, to))
     }
 
-    /// Whether both can talk: what a connection needs.
+    /// Returns true if both directions work, as a connection requires.
     #[must_use]
     pub fn is_connected(&self, one: NodeId, other: NodeId) -> bool {
         self.can_reach(one, other) && self.can_reach(other, one)
     }
 
-    /// How long a message takes.
+    /// Generates the delay of one message.
     pub fn delay(&mut self) -> Duration {
         let link_profile = self.link_profile;
         if self.rng.per_mille(link_profile.slow_per_mille) {
@@ -92,7 +90,7 @@ impl Network {
         self.rng.duration(link_profile.delay_min, link_profile.delay_max)
     }
 
-    /// The moments, from now, at which copies of a message arrive: none if it is lost.
+    /// Returns the delay of each copy of a message, or none if it is lost.
     pub fn delivery_delays(&mut self, from: NodeId, to: NodeId) -> Vec<Duration> {
         if !self.can_reach(from, to) || self.rng.per_mille(self.link_profile.lost_per_mille) {
             return Vec::new();

@@ -1,4 +1,4 @@
-//! What every simulated process has: it takes an input at a moment of the world, and puts out what it wants carried.
+//! The interface of a simulated process: it takes an input at a simulation time and returns outputs to execute.
 //!
 //! Must not: hold state of the world. Processes see only what reaches them.
 
@@ -12,18 +12,18 @@ use crate::coverage::Mark;
 use crate::message::{CallKey, NodeId, NodeRequest, NodeResponse, StreamKey, StreamMessage, StreamPurpose};
 use crate::observation::Observation;
 
-/// The moment of an input, as a process may know it.
+/// The time of an input, as a process sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct SimTime {
     /// Virtual time of the world. Processes turn it into their own clock.
     pub elapsed: Duration,
     /// The node's wall clock, in milliseconds since 1970; it may jump.
     pub wall_ms: i64,
-    /// Who leads the quorum, as far as this node heard.
+    /// The quorum leader as far as this node knows.
     pub leader: Option<ControllerId>,
 }
 
-/// How the other end of a stream went.
+/// The way that the peer ended a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StreamEnd {
     /// It closed the stream.
@@ -32,33 +32,31 @@ pub enum StreamEnd {
     Broken,
 }
 
-/// Something that reaches a process.
+/// An input to a process.
 #[derive(Debug)]
 pub enum Input {
-    /// Somebody opened a stream to it.
+    /// Another node opened a stream to this process.
     StreamOpened(StreamKey, NodeId, StreamPurpose),
-    /// The stream that it wanted is open.
+    /// A stream that this process opened is ready.
     StreamReady(StreamKey),
-    /// A word on a stream.
     Message(StreamKey, StreamMessage),
     /// A stream ended.
     StreamClosed(StreamKey, StreamEnd),
-    /// A question.
     Request(CallKey, NodeRequest),
-    /// An answer; none if the question or the answer was lost.
+    /// A response, or `None` if the request or the response was lost.
     Response(CallKey, Option<NodeResponse>),
-    /// The quorum tells a controller something.
+    /// An event from a controller's quorum member.
     Quorum(QuorumEvent),
     /// A timer that it asked for.
     Tick,
-    /// The process is asked to stop in order.
+    /// Requests a graceful shutdown.
     Stop,
-    /// An operator or client wish of the plan.
+    /// A command from the plan.
     Client(ClientCommand),
 }
 
 impl Input {
-    /// A driver that was busy hears of its quorum and looks at the time before anybody has read its sockets.
+    /// Returns the order in which a busy driver handles inputs: quorum events, then ticks, then sockets.
     #[must_use]
     pub fn busy_driver_priority(&self) -> u8 {
         match self {
@@ -69,14 +67,13 @@ impl Input {
     }
 }
 
-/// What a controller's own quorum member tells it.
+/// An event from a controller's own quorum member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum QuorumEvent {
-    /// It leads.
+    /// This member became the leader.
     Elected(Term, u64),
-    /// A majority acknowledged what was sent at that moment of the world.
+    /// A majority acknowledged what was sent at this simulation time.
     Acknowledged(Term, Duration),
-    /// It leads no more.
     LeadershipLost,
     /// An entry is committed.
     Committed(u64, Term, Entry),
@@ -84,33 +81,33 @@ pub enum QuorumEvent {
     Refused(Term, MetadataOffset),
 }
 
-/// Something that the plan wants of a client.
+/// A command from the plan to a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientCommand {
-    /// Produce and read no more; settle what is open.
+    /// Stop producing and reading, and finish outstanding work.
     Settle,
     /// Read everything from the beginning.
     ReadAll,
-    /// Hand in as much as may be on its way to one partition.
+    /// Submit a full in-flight window to one partition.
     Burst,
 }
 
-/// Something that a process wants carried.
+/// An action that a process asks the world to execute.
 #[derive(Debug)]
 pub enum Output {
     /// Open a stream.
     Open(StreamKey, NodeId, StreamPurpose),
-    /// Say a word on a stream.
+    /// Send a message on a stream.
     Send(StreamKey, StreamMessage),
-    /// Close a stream, behind the words said before.
+    /// Close a stream after the messages already sent.
     Close(StreamKey),
-    /// Ask somebody; the answer is given up after the last.
+    /// Send a request, with a timeout.
     Request(CallKey, NodeId, NodeRequest, Duration),
-    /// Answer a question.
+    /// Respond to a request.
     Response(CallKey, NodeResponse),
     /// Append to the replicated log.
     Propose(Term, MetadataOffset, Bytes),
-    /// Something that judges must know.
+    /// An observation for the checkers.
     Observe(Observation),
     /// A rare branch was reached.
     Mark(Mark),
@@ -118,20 +115,20 @@ pub enum Output {
     Exit(Exit),
 }
 
-/// How a process ends by itself.
+/// The way that a process exits by itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Exit {
-    /// It stopped in order.
+    /// A graceful shutdown.
     Stopped(String),
-    /// It cannot go on; the machine starts it again.
+    /// A fatal error. The host restarts the process.
     Failed(String),
 }
 
 /// A process.
 pub trait Process {
-    /// Takes in one input.
+    /// Handles one input.
     fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output>;
 
-    /// The moment of the world at which it wants a tick.
+    /// Returns the simulation time of the next tick that the process needs.
     fn next_tick(&self) -> Option<Duration>;
 }

@@ -1,4 +1,4 @@
-//! What happened, as the judges are told. Facts only; nothing here judges.
+//! Observations reported to the checkers. They are facts only; nothing here checks them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,12 +14,11 @@ use metadata::image::{Image, LogEndPosition};
 
 use crate::digest::Digest;
 
-/// A process of a broker: which, and how often it was started.
+/// One run of a broker process.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Incarnation {
-    /// Which broker.
     pub broker: BrokerId,
-    /// Its how many-th process.
+    /// The number of the start.
     pub boot: u32,
 }
 
@@ -29,7 +28,7 @@ impl std::fmt::Debug for Incarnation {
     }
 }
 
-/// A batch in a log, as far as equality goes.
+/// The fields that identify a batch in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoredBatch {
     /// Offset of its first record.
@@ -42,14 +41,12 @@ pub struct StoredBatch {
     pub crc: u32,
 }
 
-/// A record of a compacted log, as far as equality goes.
+/// The fields that identify a record in a compacted log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyedRecord {
-    /// Where it stands.
     pub offset: Offset,
-    /// Its key.
     pub key: Vec<u8>,
-    /// A digest of its value, time and headers; nothing of a tombstone.
+    /// A digest of the value, timestamp and headers, or `None` for a tombstone.
     pub value: Option<u64>,
 }
 
@@ -58,28 +55,24 @@ pub struct KeyedRecord {
 pub struct KeyedBatch {
     /// Its idempotent producer.
     pub producer: Option<i64>,
-    /// The last offset that it has had.
+    /// The original last offset.
     pub last: Offset,
-    /// Whether it says when its tombstones may go.
     pub has_delete_horizon: bool,
-    /// Those that it still has.
+    /// The records that remain.
     pub records: Vec<KeyedRecord>,
 }
 
-/// Of what an offset is committed.
+/// The key of a committed offset.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct OffsetKey {
-    /// By which group.
     pub group: String,
-    /// For which partition.
     pub partition: PartitionId,
 }
 
-/// Names a transaction; later ones of a client have higher numbers.
+/// Identifies a transaction. A client's later transactions have higher numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TransactionName {
     pub client: u32,
-    /// Its how many-th.
     pub number: u32,
 }
 
@@ -101,7 +94,7 @@ impl std::fmt::Display for TransactionName {
     }
 }
 
-/// Something that a transaction writes.
+/// One write of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TransactionPart {
     /// One record, into this partition of the ledger.
@@ -110,14 +103,14 @@ pub enum TransactionPart {
     Offset,
 }
 
-/// What a controller says yes to, as far as the image shows it.
+/// A request that a controller granted, as far as the image shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Grant {
     /// A registration under this epoch.
     Registration(BrokerEpoch),
     /// A topic.
     Topic(TopicId),
-    /// An in-sync set, as of this state of the partition.
+    /// An ISR change, at this partition epoch.
     Isr(PartitionId, PartitionEpoch),
 }
 
@@ -128,120 +121,91 @@ pub enum Observation {
     BrokerFenced(ExpiredSession),
     /// The active controller has committed an unclean election.
     UncleanElection(UncleanElection),
-    /// What the logs held that it chose among.
+    /// The logs among which an unclean election chose.
     ElectionCandidates {
         partition: PartitionId,
-        /// Who was elected.
         leader: BrokerId,
-        /// As they are on the disks.
+        /// The actual log ends on disk.
         logs: Vec<(BrokerId, LogEndPosition)>,
     },
     /// A controller's committed image moved.
     Committed {
         controller: ControllerId,
-        /// The image.
         image: Arc<Image>,
     },
     /// A controller became active.
     Activated {
         controller: ControllerId,
-        /// In which term.
         term: Term,
-        /// Up to where it has applied the metadata.
+        /// The metadata offset that it has applied.
         applied: MetadataOffset,
     },
-    /// A controller said yes.
+    /// A controller granted a request.
     Granted {
         controller: ControllerId,
-        /// To what.
         grant: Grant,
-        /// What it has committed by then.
+        /// The controller's committed image at that time.
         image: Arc<Image>,
     },
     /// A broker published an image to its lanes.
-    Published {
-        /// Which process.
-        by: Incarnation,
-        /// The image.
-        image: Arc<Image>,
-    },
-    /// A broker told that it has applied everything below.
+    Published { by: Incarnation, image: Arc<Image> },
+    /// A broker reported that it has applied all metadata below an offset.
     Applied {
-        /// Which process.
         by: Incarnation,
-        /// The offset.
         below: MetadataOffset,
-        /// What each lane has carried out.
+        /// The offset that each lane has applied.
         lanes: Vec<MetadataOffset>,
     },
     /// A broker opened a log that its disk may have held already.
     Opened {
-        /// Which process.
         by: Incarnation,
         /// The id that it registered with.
         registered: IncarnationId,
-        /// Which partition.
         partition: PartitionId,
-        /// The end of the log.
         log_end: Offset,
     },
     /// A broker began to lead.
     BecameLeader {
-        /// Which process.
         by: Incarnation,
-        /// Which partition.
         partition: PartitionId,
-        /// In which epoch.
         epoch: LeaderEpoch,
-        /// The end of its log.
         log_end: Offset,
     },
     /// A leader appended for a client.
     Appended {
-        /// Which process.
         by: Incarnation,
         partition: PartitionId,
-        /// Under which epoch.
         epoch: LeaderEpoch,
-        /// Behind the last record.
+        /// The offset after the last record.
         end: Offset,
     },
-    /// A replica's watermark moved.
+    /// A replica's high watermark moved.
     HighWatermarkMoved {
-        /// Which process.
         by: Incarnation,
-        /// Which partition.
         partition: PartitionId,
-        /// To where.
         to: Offset,
-        /// Confirmed members of the in-sync set and the effective minimum, at a leader.
+        /// On a leader, the confirmed ISR size and the effective minimum.
         isr: Option<(usize, usize)>,
     },
-    /// Batches that lie below a replica's watermark.
+    /// Batches below a replica's high watermark.
     CommittedBatches {
-        /// Which process.
         by: Incarnation,
-        /// Which partition.
         partition: PartitionId,
-        /// Behind those told before.
+        /// Only those not reported before.
         batches: Vec<StoredBatch>,
     },
-    /// The same of a compacted log, record by record.
+    /// Batches below the high watermark of a compacted log, with their records.
     CommittedKeyed {
-        /// Which process.
         by: Incarnation,
-        /// Which partition.
         partition: PartitionId,
-        /// Behind those told before.
+        /// Only those not reported before.
         batches: Vec<KeyedBatch>,
     },
-    /// All that a compacted log holds: when it was opened, after each replacement of segments, and in the end.
+    /// The full contents of a compacted log: on open, after each segment swap, and at the end of the run.
     CompactedLog {
-        /// Which process.
         by: Incarnation,
-        /// Which partition.
         partition: PartitionId,
-        /// Everything before is committed; nothing where some of the log cannot be read.
+        /// The committed end offset, or `None` if part of the log is unreadable.
         committed: Option<Offset>,
         /// In order.
         batches: Vec<KeyedBatch>,
@@ -250,160 +214,128 @@ pub enum Observation {
     BitRot { broker: BrokerId },
     /// A broker got an empty disk.
     DiskReplaced { broker: BrokerId },
-    /// A batch whose checksum does not fit lies below a replica's watermark, or in what a coordinator read.
+    /// A batch with a bad checksum is below a replica's high watermark, or was read by a coordinator.
     CorruptBatch {
-        /// Which process.
         by: Incarnation,
-        /// Which partition.
         partition: PartitionId,
         at: Offset,
     },
-    /// A disk did not do what it was asked, for another reason than want of room.
+    /// A disk operation failed for a reason other than lack of space.
     DiskFailed { broker: BrokerId },
-    /// A broker uses a log directory no more.
+    /// A broker took a log directory offline.
     LogDirOffline {
-        /// Which process.
         by: Incarnation,
-        /// What it was told.
+        /// The error that caused it.
         reason: String,
     },
-    /// Below a replica's watermark no batch can be read.
+    /// A batch below a replica's high watermark cannot be read.
     Unreadable {
-        /// Which process.
         by: Incarnation,
-        /// Which partition.
         partition: PartitionId,
         at: Offset,
     },
-    /// A producer was told that a sequence is out of order.
+    /// A producer got an out-of-order sequence error.
     SequenceRefused {
-        /// Which client.
         client: u32,
-        /// For which partition.
         partition: PartitionId,
-        /// Batches of its that were sent before and have no outcome.
+        /// The number of earlier batches that have no outcome yet.
         in_flight_before: usize,
     },
-    /// A follower cut its log.
+    /// A follower truncated its log.
     Truncated {
-        /// Which process.
         by: Incarnation,
-        /// Which partition.
         partition: PartitionId,
-        /// To where.
         to: Offset,
     },
     /// An acknowledged batch.
     Acknowledged {
         partition: PartitionId,
-        /// Under which epoch.
         epoch: LeaderEpoch,
-        /// Behind its last record.
+        /// The offset after the last record.
         end: Offset,
     },
     /// A coordinator appended a committed offset to its log.
     OffsetAppended {
-        /// Which process.
         by: Incarnation,
-        /// Where in the log of the coordinator's partition.
+        /// The offset in the coordinator partition's log.
         at: Offset,
-        /// Of what.
         key: OffsetKey,
-        /// The name of the commit, which no other one has.
+        /// The unique name of the commit.
         commit: String,
     },
     /// A coordinator acknowledged a commit.
     OffsetAcknowledged {
-        /// Which process.
         by: Incarnation,
-        /// Under which leadership of its partition.
         epoch: LeaderEpoch,
-        /// Of what.
         key: OffsetKey,
         /// The name of the commit.
         commit: String,
     },
-    /// A coordinator told what is committed.
+    /// A coordinator returned a committed offset.
     OffsetFetched {
-        /// Which process.
         by: Incarnation,
-        /// Under which leadership of its partition.
         epoch: LeaderEpoch,
-        /// Of what.
         key: OffsetKey,
-        /// The name of the commit; nothing if nothing is committed.
+        /// The name of the commit, or `None` if nothing is committed.
         commit: Option<String>,
     },
     /// A producer has all of a transaction acknowledged, and is about to commit it.
     CommitRequested {
         name: TransactionName,
-        /// What it wrote.
         parts: Vec<TransactionPart>,
     },
-    /// A producer was told that its transaction has ended as it asked.
+    /// A producer's commit or abort was acknowledged.
     TransactionEnded {
         name: TransactionName,
         decision: TxnResult,
     },
-    /// A reader of what is committed got a record.
+    /// A `read_committed` consumer read a record.
     RecordRead {
-        /// Which client.
         reader: u32,
-        /// Of which transaction.
         name: TransactionName,
         /// From which partition of the ledger.
         partition: i32,
     },
-    /// It was told a stable offset.
+    /// A `read_committed` consumer fetched a stable offset.
     OffsetRead {
-        /// Which client.
         reader: u32,
-        /// Of which client's group.
+        /// The client whose group holds the offset.
         writer: u32,
         /// The transaction that committed it, if any has.
         name: Option<TransactionName>,
     },
-    /// Nobody writes any more, and it has read all that there is.
-    ReadToEnd {
-        /// Which client.
-        reader: u32,
-    },
-    /// A client was answered out of the order of its requests.
+    /// All writers have stopped, and a reader has read everything.
+    ReadToEnd { reader: u32 },
+    /// A client got a response out of request order.
     ResponseOutOfOrder {
-        /// By whom.
         by: Incarnation,
-        /// The answer that came.
+        /// The correlation ID of the response.
         number: u64,
-        /// The one that came before it.
+        /// The correlation ID of the previous response.
         before: u64,
     },
-    /// A request was begun before one ahead of it was answered, and one of the two is no Produce.
+    /// A request started before an earlier one completed, and they are not both Produce requests.
     StartedOutOfOrder {
-        /// By whom.
         by: Incarnation,
-        /// The request that was begun.
+        /// The request that started.
         number: u64,
-        /// The one ahead of it.
+        /// The earlier request.
         before: u64,
     },
-    /// A leader wants a broker in the in-sync set.
+    /// A leader proposes to add a broker to the ISR.
     IsrExpansion {
-        /// Which process.
         by: Incarnation,
-        /// Which partition.
         partition: PartitionId,
-        /// Who joins.
         follower: BrokerId,
-        /// Where its log ends, as far as the leader knows.
+        /// The follower's log end offset, as far as the leader knows.
         log_end: Option<Offset>,
-        /// The leader's watermark.
         high_watermark: Offset,
-        /// Where the leadership began.
+        /// The start offset of the leader epoch.
         epoch_start: Offset,
     },
-    /// Something that a process calls for help about.
+    /// A process raised an alarm.
     Alarm { by: String, message: String },
-    /// Everything has healed and had its time.
+    /// All faults have healed, and the cluster has had time to converge.
     Converged {
         /// The brokers that run and are unfenced.
         live: BTreeSet<BrokerId>,
@@ -415,7 +347,7 @@ pub enum Observation {
 }
 
 impl Observation {
-    /// Takes the fact into a digest.
+    /// Adds the observation to a digest.
     pub fn update_digest(&self, digest: &mut Digest) {
         let number = |digest: &mut Digest, number: i64| digest.update(&number.to_le_bytes());
         match self {
@@ -448,7 +380,7 @@ impl Observation {
         }
     }
 
-    /// In a few words, if it belongs into a story.
+    /// Returns a short description if the observation belongs in a trace.
     #[must_use]
     pub fn trace_line(&self) -> Option<String> {
         Some(match self {

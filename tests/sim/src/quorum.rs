@@ -1,11 +1,11 @@
-//! The replicated log that controllers work on, simulated: terms, elections, majorities, commits in order.
+//! A simulated replicated log for the controllers: terms, elections, majorities and ordered commits.
 //!
-//! Each voter holds its own log. Entries are committed when a majority holds them and the leader's own term reached
-//! them; votes need an up-to-date log and are refused while a leader was heard. Votes and entries are durable before
-//! they count, so a crash of a voter loses nothing but its role. What the real quorum may do to the driver, this one
-//! does: it refuses a proposal and takes the next, lets the lease lapse, loses the lead, restarts in place.
+//! Each voter has its own log. An entry commits when a majority has it and an entry of the leader's term covers it. A
+//! vote needs an up-to-date log and is rejected while the voter has a recent leader. Votes and entries are durable
+//! before they count, so a crashed voter loses only its role. Like the real quorum, this one can reject a proposal and
+//! accept the next, let the lease expire, lose leadership, and restart in place.
 //!
-//! Must not: know what entries mean. The real quorum is judged elsewhere; here it is the ground to stand on.
+//! Must not: know what entries mean. The real quorum is tested elsewhere; this one is assumed correct.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,30 +17,28 @@ use ids::Term;
 use crate::coverage::{Coverage, Mark};
 use crate::rng::Rng;
 
-/// How often leaders reach out, as the shipped configuration has it.
+/// The leader's heartbeat interval, as in the default configuration.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
-/// Shortest time without a leader before a voter stands for election.
+/// Minimum time without a leader before a voter starts an election.
 pub const ELECTION_TIMEOUT_MIN: Duration = Duration::from_millis(150);
-/// Longest.
+/// Maximum time without a leader before a voter starts an election.
 pub const ELECTION_TIMEOUT_MAX: Duration = Duration::from_millis(300);
 
-/// One entry.
+/// An entry of the replicated log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogEntry {
     /// The term of the leader that appended it.
     pub term: Term,
-    /// What it carries.
     pub entry: Entry,
 }
 
-/// What a voter's process learns.
+/// An event for a voter's process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum VoterEvent {
-    /// It leads this term; its log ends there.
+    /// The voter leads this term, and its log ends at this position.
     Elected(Term, u64),
-    /// A majority acknowledged what was sent at that moment of the world.
+    /// A majority acknowledged what was sent at this simulation time.
     Acknowledged(Term, Duration),
-    /// It leads no more.
     LeadershipLost,
     /// The entry at this position is committed.
     Committed(u64, LogEntry),
@@ -51,19 +49,16 @@ struct Voter {
     log: Vec<LogEntry>,
     term: Term,
     voted_for: Option<i32>,
-    /// It runs.
     up: bool,
     leader_term: Option<Term>,
-    /// Last word of a leader.
     last_leader_contact: Duration,
-    /// When it stands for election.
     election_deadline: Duration,
     commit_index: u64,
-    /// Told to its process.
+    /// The last position delivered to its process.
     last_delivered: u64,
     /// For the leader: how far each follower's log is known to match.
     match_index: BTreeMap<i32, u64>,
-    /// For the leader: the last moment at which each follower answered.
+    /// For the leader: the time of each follower's last response.
     last_response: BTreeMap<i32, Duration>,
 }
 
@@ -72,13 +67,13 @@ struct Voter {
 pub struct Quorum {
     rng: Rng,
     voters: BTreeMap<i32, Voter>,
-    /// Everything that was ever committed, for the judges.
+    /// Every entry ever committed, for the checkers.
     committed: Vec<LogEntry>,
     next_round: Duration,
 }
 
 impl Quorum {
-    /// Voters with empty logs that do not run yet.
+    /// Creates stopped voters with empty logs.
     #[must_use]
     pub fn new(rng: Rng, ids: impl IntoIterator<Item = i32>) -> Self {
         let voter = |id| {
@@ -105,19 +100,19 @@ impl Quorum {
         }
     }
 
-    /// When [`Self::round`] is due.
+    /// Returns when [`Self::round`] is due.
     #[must_use]
     pub fn next_round(&self) -> Duration {
         self.next_round
     }
 
-    /// Everything that was committed.
+    /// Returns every committed entry.
     #[must_use]
     pub fn committed(&self) -> &[LogEntry] {
         &self.committed
     }
 
-    /// Who leads the highest term, if anybody does.
+    /// Returns the leader of the highest term, if any.
     #[must_use]
     pub fn leader(&self) -> Option<i32> {
         let leading = self
@@ -127,7 +122,7 @@ impl Quorum {
         leading.max().map(|(_, id)| id)
     }
 
-    /// A voter's process starts; entries up to `applied` are in the snapshot that it begins with.
+    /// Starts a voter from a snapshot that covers the entries up to `applied`.
     pub fn start(&mut self, id: i32, applied: u64, now: Duration) {
         let election_deadline = now + self.election_timeout();
         let voter = self.voter(id);
@@ -138,14 +133,14 @@ impl Quorum {
         voter.last_delivered = applied;
     }
 
-    /// A voter's process is gone. Its log and vote are durable.
+    /// Stops a voter. Its log and vote are durable.
     pub fn stop(&mut self, id: i32) {
         let voter = self.voter(id);
         voter.up = false;
         voter.leader_term = None;
     }
 
-    /// The leader's core is rebuilt inside its process: it leads no more, and may be elected again.
+    /// Rebuilds the leader's core inside its process. It steps down and may be elected again.
     pub fn restart_in_place(&mut self, id: i32, now: Duration) -> Vec<(i32, VoterEvent)> {
         let election_deadline = now + self.election_timeout();
         let voter = self.voter(id);
@@ -153,7 +148,7 @@ impl Quorum {
         self.step_down(id)
     }
 
-    /// The leader hands over: another voter with its whole log stands at once.
+    /// Transfers leadership: a fully caught-up voter starts an election at once.
     pub fn transfer_leadership(
         &mut self,
         now: Duration,
@@ -181,7 +176,7 @@ impl Quorum {
         events
     }
 
-    /// A process asks its quorum to append; false when it will never be in the log.
+    /// Appends a proposal. Returns false if it will never be in the log.
     pub fn propose(&mut self, id: i32, term: Term, batch: Bytes) -> bool {
         let voter = self.voter(id);
         if voter.leader_term != Some(term) {
@@ -194,7 +189,7 @@ impl Quorum {
         true
     }
 
-    /// Replicates, commits, elects. `reach` says whether a message from the one arrives at the other just now.
+    /// Replicates, commits and elects. `can_reach` returns whether a message from one voter currently reaches another.
     pub fn round(
         &mut self,
         now: Duration,
@@ -253,7 +248,7 @@ impl Quorum {
         self.voters.keys().copied().filter(|other| *other != id).collect()
     }
 
-    /// One exchange with each follower that answers.
+    /// Runs one exchange with each reachable follower.
     fn replicate(
         &mut self,
         leader: i32,
@@ -348,14 +343,14 @@ impl Quorum {
         moments.resize(self.voters.len(), Duration::ZERO);
         moments.sort_unstable_by(|a, b| b.cmp(a));
         let at = moments[majority - 1];
-        // A leader that nobody answers steps down, as the check of the real quorum makes it.
+        // A leader without a responding majority steps down, as in the real quorum.
         if at + ELECTION_TIMEOUT_MAX * 3 < now && at > Duration::ZERO {
             return self.step_down(leader);
         }
         vec![(leader, VoterEvent::Acknowledged(term, at))]
     }
 
-    /// Asks for votes. The votes of voters that heard a leader lately are not given.
+    /// Requests votes. A voter with a recent leader does not grant its vote.
     fn start_election(
         &mut self,
         candidate: i32,
@@ -415,7 +410,7 @@ impl Quorum {
         events
     }
 
-    /// Whether a leader may believe that nobody else was elected.
+    /// Returns true if the leader's lease rules out another leader.
     fn has_lease(&self, id: i32, now: Duration) -> bool {
         let voter = &self.voters[&id];
         let responded = voter

@@ -1,4 +1,4 @@
-//! Chance: one stream per concern, so that drawing more for one changes nothing for the others.
+//! Randomness: one stream per concern, so that using more of one does not change the others.
 //!
 //! Must not: take entropy from anywhere but the seed.
 
@@ -36,15 +36,15 @@ impl Rng {
         Duration::from_micros(self.between(micros(from), micros(to)))
     }
 
-    /// True in so many of a thousand cases.
+    /// Returns true with a probability of `share` in 1000.
     pub fn per_mille(&mut self, share: u64) -> bool {
         self.0.below(1000) < share
     }
 
-    /// One of them.
+    /// Returns a random item.
     ///
     /// # Panics
-    /// If there is none.
+    /// If `items` is empty.
     pub fn pick<'a, T>(&mut self, items: &'a [T]) -> &'a T {
         let index = usize::try_from(self.0.below(items.len() as u64)).expect("it is below a length");
         &items[index]

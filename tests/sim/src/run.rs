@@ -1,4 +1,4 @@
-//! One run of a plan, and the search for the shortest one that still fails.
+//! Runs a plan, and shrinks a failing one.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
@@ -7,29 +7,27 @@ use crate::coverage::Coverage;
 use crate::plan::{Constraints, Extension, Plan};
 use crate::world::{RunStats, Violation, World};
 
-/// What came of a run.
+/// The result of a run.
 #[derive(Clone, Debug)]
 pub struct RunOutcome {
-    /// The plan in words.
+    /// A description of the plan.
     pub plan: String,
-    /// How many faults the plan has.
+    /// The number of faults in the plan.
     pub faults: usize,
-    /// How long the safety phase is.
+    /// The duration of the safety phase.
     pub safety: Duration,
-    /// What it was like.
     pub stats: RunStats,
-    /// What is wrong, if anything.
     pub violation: Option<Violation>,
     /// Rare branches that were reached.
     pub coverage: Coverage,
-    /// The last things worth telling.
+    /// The last lines of the trace.
     pub trace: Vec<String>,
 }
 
-/// Lines of a story that are kept.
+/// Number of trace lines kept.
 const TRACE_LINES: usize = 60;
 
-/// Runs a seed within limits. A process that panics is a violation: an assertion of the product failed.
+/// Runs a seed under the given constraints. A panic counts as a violation, because an assertion in the product failed.
 #[must_use]
 pub fn run(seed: u64, limits: &Constraints) -> RunOutcome {
     let plan = Plan::generate(seed, limits);
@@ -59,7 +57,7 @@ pub fn run(seed: u64, limits: &Constraints) -> RunOutcome {
     }
 }
 
-/// The least that still fails like `first` did: fewer faults, and a shorter safety phase.
+/// Finds a smaller run that fails like `first`, with fewer faults and a shorter safety phase.
 #[must_use]
 pub fn shrink(seed: u64, limits: &Constraints, first: &RunOutcome) -> (Constraints, RunOutcome) {
     let kind = |outcome: &RunOutcome| {
@@ -117,7 +115,7 @@ pub fn shrink(seed: u64, limits: &Constraints, first: &RunOutcome) -> (Constrain
     (best, shortest)
 }
 
-/// The command that runs a seed within limits.
+/// Returns the command that replays a seed under the given constraints.
 #[must_use]
 pub fn replay_command(seed: u64, limits: &Constraints) -> String {
     let mut command = format!("cargo sim {seed}");

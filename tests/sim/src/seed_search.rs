@@ -1,6 +1,6 @@
 //! The seed search: runs many seeds on several threads, and collects statistics and every failure.
 //!
-//! Must not: judge. A run judges itself.
+//! Must not: check invariants. Each run checks its own.
 
 use std::fmt;
 use std::ops::ControlFlow;
@@ -13,47 +13,42 @@ use crate::plan::Constraints;
 use crate::run::{RunOutcome, replay_command, run};
 use crate::world::{RunStats, Violation};
 
-/// A run that does less than this proves too little; the median one must do it.
+/// The activity that the median run must reach for a search to prove enough.
 pub const MEDIAN_MIN: MinActivity = MinActivity {
     events: 2_000,
     faults: 3,
     acknowledged: 100,
 };
 
-/// The least that the median run must do.
+/// The minimum activity of the median run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MinActivity {
-    /// Things that happened.
     pub events: u64,
-    /// Faults that were done.
     pub faults: u64,
-    /// Records that were acknowledged.
     pub acknowledged: u64,
 }
 
-/// Which seeds to run, and how.
+/// The seeds to run, and how to run them.
 #[derive(Clone, Debug)]
 pub struct SearchConfig {
-    /// The first one; the others follow it.
+    /// The first of the consecutive seeds.
     pub first: u64,
-    /// How many at most.
+    /// The maximum number of seeds.
     pub count: u64,
     /// No run begins after this.
     pub until: Option<Instant>,
-    /// How many at a time.
+    /// The number of parallel runs.
     pub jobs: usize,
-    /// What is held fixed.
     pub limits: Constraints,
 }
 
-/// What came of it.
+/// The results of a search.
 #[derive(Clone, Debug, Default)]
 pub struct SeedSearch {
-    /// Each seed and what its run was like, by seed.
+    /// The statistics of each run, ordered by seed.
     pub runs: Vec<(u64, RunStats)>,
     /// Rare branches that were reached, all runs together.
     pub coverage: Coverage,
-    /// How long it took.
     pub elapsed: Duration,
     /// The runs that failed, ordered by seed.
     pub failures: Vec<Failure>,
@@ -62,7 +57,6 @@ pub struct SeedSearch {
 /// A seed that violates an invariant.
 #[derive(Clone, Debug)]
 pub struct Failure {
-    /// The seed.
     pub seed: u64,
     /// The first violation of the run.
     pub violation: Violation,
@@ -85,7 +79,7 @@ impl fmt::Display for Failure {
     }
 }
 
-/// Runs every seed of the order.
+/// Runs every seed of the configuration.
 #[must_use]
 pub fn search_seeds(config: &SearchConfig) -> SeedSearch {
     search_seeds_with(
@@ -154,7 +148,7 @@ impl SeedSearch {
         u64::try_from(per_second).unwrap_or(u64::MAX)
     }
 
-    /// The value that a percentage of the runs does not exceed; zero without runs.
+    /// Returns a percentile of a metric over all runs, or zero without runs.
     #[must_use]
     pub fn percentile(&self, percent: usize, metric: impl Fn(&RunStats) -> u64) -> u64 {
         let mut values: Vec<u64> = self.runs.iter().map(|(_, stats)| metric(stats)).collect();
@@ -166,7 +160,7 @@ impl SeedSearch {
             .unwrap_or(0)
     }
 
-    /// What the runs were like, a line each: events, faults, acknowledged records.
+    /// Returns summary lines for events, faults and acknowledged records.
     #[must_use]
     pub fn summary(&self) -> Vec<String> {
         let line = |name: &str, metric: fn(&RunStats) -> u64| {
@@ -187,10 +181,10 @@ impl SeedSearch {
         ]
     }
 
-    /// Whether the runs proved enough.
+    /// Checks that the runs did enough work.
     ///
     /// # Errors
-    /// What the median run did too little of.
+    /// Names the measurement in which the median run fell short.
     pub fn check_activity(&self) -> Result<(), String> {
         let measurements = [
             (

@@ -1,4 +1,4 @@
-//! How the nodes of a plan are configured.
+//! Node and topic configuration for a plan.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,26 +23,26 @@ use crate::quorum::{ELECTION_TIMEOUT_MAX, ELECTION_TIMEOUT_MIN};
 /// `metadata.max.idle.interval.ms`.
 const IDLE_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The id of a controller by its place.
+/// Returns the ID of the controller with this index.
 #[must_use]
 pub fn controller_id(index: usize) -> i32 {
     i32::try_from(index).expect("few") + 1
 }
 
-/// The id of a broker by its place.
+/// Returns the ID of the broker with this index.
 #[must_use]
 pub fn broker_id(index: usize) -> i32 {
     i32::try_from(index).expect("few") + 101
 }
 
-/// How many replicas must be in sync for what is acknowledged.
+/// The key for the ISR size that an acknowledgement requires.
 pub const MIN_ISR: &str = "min.insync.replicas";
-/// After how many records a log is synced.
+/// The key for the number of records between syncs.
 pub const FLUSH_MESSAGES: &str = "flush.messages";
-/// After how long a segment is followed by another one.
+/// The key for the age at which a segment rolls.
 pub const SEGMENT_MS: &str = "segment.ms";
 
-/// What is configured for the logs of a topic: what every broker of the run has, apart from what was altered since.
+/// Returns a topic's log configuration: the run's broker defaults with the topic's overrides.
 #[must_use]
 pub fn log_config(config: &Config, image: &Image, topic: &str) -> LogConfig {
     let compacted = config.compacted_log.as_ref().filter(|_| may_be_compacted(topic));
@@ -56,19 +56,19 @@ pub fn log_config(config: &Config, image: &Image, topic: &str) -> LogConfig {
     }
 }
 
-/// Whether a topic is one of those that plain producers and consumers use, and that may be deleted.
+/// Returns true for topics that plain producers and consumers use, and that may be deleted.
 #[must_use]
 pub fn is_plain(topic: &str) -> bool {
     ![GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, LEDGER].contains(&topic)
 }
 
-/// Whether a topic is compacted in a run that compacts: the first one is, and those that are not plain.
+/// Returns true for topics that are compacted when the run enables compaction: the first one, and all non-plain ones.
 #[must_use]
 pub fn may_be_compacted(topic: &str) -> bool {
     topic == "topic-0" || !is_plain(topic)
 }
 
-/// Whether a topic that was there before has another `min.insync.replicas`.
+/// Returns true if `min.insync.replicas` changed for an existing topic.
 #[must_use]
 pub fn min_isr_altered(before: &Image, after: &Image) -> bool {
     let value_of = |image: &Image, resource: &ConfigResource| {
@@ -82,7 +82,7 @@ pub fn min_isr_altered(before: &Image, after: &Image) -> bool {
     })
 }
 
-/// Leadership goes back to preferred replicas several times in a run.
+/// Short enough for several preferred leader elections in a run.
 const REBALANCE_INTERVAL: Duration = Duration::from_secs(5);
 
 const COORDINATORS: Settings = Settings {
@@ -178,7 +178,8 @@ pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures) -> Config 
     }
 }
 
-/// Every topic of a plan with the number of its partitions, the plain ones first. They are known by their places.
+/// Returns the name and partition count of every topic of a plan, plain topics first. Topics are identified by their
+/// index here.
 #[must_use]
 pub fn topics(plan: &Plan) -> Vec<(String, usize)> {
     let plain = plan
@@ -203,13 +204,13 @@ pub fn topics(plan: &Plan) -> Vec<(String, usize)> {
         .collect()
 }
 
-/// The name of the topic at this place.
+/// Returns the name of the topic with this index.
 #[must_use]
 pub fn topic_name(plan: &Plan, index: usize) -> String {
     topics(plan).swap_remove(index).0
 }
 
-/// The request for a topic of a plan.
+/// Builds the request that creates a topic of a plan.
 #[must_use]
 pub fn create_topic_request(plan: &Plan, index: usize, entropy: u128) -> CreateTopics {
     let number = |count: usize| Some(i32::try_from(count).expect("few"));

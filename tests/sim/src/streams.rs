@@ -1,5 +1,5 @@
-//! Streams between processes: words arrive in order or not at all; under a cut they wait, and after a while the stream
-//! breaks on both sides.
+//! Streams between processes. Messages arrive in order or not at all. During a network partition they are buffered, and
+//! after a timeout the stream breaks at both ends.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -8,33 +8,28 @@ use crate::message::{NodeId, StreamKey, StreamMessage, StreamPurpose};
 use crate::network::Network;
 use crate::node::StreamEnd;
 
-/// A process of a node: which, and how often it was started.
+/// One run of a node's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Address {
-    /// Which node.
     pub node: NodeId,
-    /// Its how many-th process.
+    /// The number of the start.
     pub boot: u32,
 }
 
-/// What arrives on a stream.
+/// An event on a stream.
 #[derive(Debug)]
 pub enum StreamEvent {
-    /// Somebody opened it.
+    /// The peer opened the stream.
     Opened(StreamPurpose),
-    /// It is open.
     Ready,
-    /// A word.
     Message(StreamMessage),
-    /// Its end.
     Closed(StreamEnd),
 }
 
-/// Something to be delivered at a moment of the world.
+/// An event to deliver at a simulation time.
 #[derive(Debug)]
 pub struct Delivery {
     pub at: Duration,
-    /// On which stream.
     pub key: StreamKey,
     pub to: Address,
     pub event: StreamEvent,
@@ -43,12 +38,12 @@ pub struct Delivery {
 struct Stream {
     opener: Address,
     other: Address,
-    /// When the last word to the opener, and to the other, arrives.
+    /// Arrival time of the last message to the opener, and to the other end.
     free_at: [Duration; 2],
-    /// An end that closed it, or was told of the end, is open no more.
+    /// False for an end that closed the stream or was notified of its end.
     is_open: [bool; 2],
     buffered: VecDeque<(Address, StreamEvent)>,
-    /// It broke: nothing that is said from now on arrives, and the open ends are about to be told.
+    /// If set, nothing sent from now on arrives, and the open ends are about to be notified.
     is_broken: bool,
 }
 
@@ -65,7 +60,7 @@ impl Stream {
 }
 
 impl Streams {
-    /// Opens a stream between two processes that can talk.
+    /// Opens a stream between two connected processes.
     pub fn open(
         &mut self,
         key: StreamKey,
@@ -102,7 +97,8 @@ impl Streams {
         ]
     }
 
-    /// Sends from one end. Gives what arrives; nothing while the ends cannot talk, and then says that it waits.
+    /// Sends from one end. Returns the delivery, or reports that the event was buffered because the ends are
+    /// partitioned.
     pub fn send(
         &mut self,
         key: StreamKey,
@@ -135,7 +131,7 @@ impl Streams {
         (Some(deliver(key, stream, to, event, now, network)), Buffered::No)
     }
 
-    /// Cuts were mended: what waited goes on its way.
+    /// Sends buffered events after partitions have healed.
     pub fn resume(&mut self, now: Duration, network: &mut Network) -> Vec<Delivery> {
         let mut deliveries = Vec::new();
         for (key, stream) in &mut self.all {
@@ -149,8 +145,7 @@ impl Streams {
         deliveries
     }
 
-    /// Whether what arrives may still be taken in: the stream exists and this end is open. Each end is told by itself that
-    /// it is over.
+    /// Returns true if the stream exists and the receiving end is open. Each end is notified of a close separately.
     pub fn accepts(&mut self, key: StreamKey, to: Address, event: &StreamEvent) -> bool {
         let Some(stream) = self.all.get_mut(&key) else {
             return false;
@@ -168,7 +163,7 @@ impl Streams {
         true
     }
 
-    /// The patience of a stream is over: if its words still wait it breaks on both sides.
+    /// Breaks the stream at both ends if it still has buffered events.
     pub fn on_timeout(&mut self, key: StreamKey, now: Duration) -> Vec<Delivery> {
         match self.all.get(&key) {
             Some(stream) if !stream.buffered.is_empty() => self.reset(key, now, Duration::ZERO),
@@ -176,7 +171,7 @@ impl Streams {
         }
     }
 
-    /// A process is gone: those at the other ends notice after a while.
+    /// Breaks the streams of an exited process. Its peers notice after a delay.
     pub fn on_process_exit(&mut self, exited: Address, now: Duration, after: Duration) -> Vec<Delivery> {
         let keys: Vec<StreamKey> = self
             .all
@@ -213,12 +208,10 @@ impl Streams {
     }
 }
 
-/// Whether words wait for a cut to be mended.
+/// Tells the sender if an event was buffered until a partition heals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Buffered {
-    /// They do.
     Yes,
-    /// They do not.
     No,
 }
 
@@ -231,7 +224,7 @@ fn deliver(
     network: &mut Network,
 ) -> Delivery {
     let side = usize::from(to != stream.opener);
-    // A lost packet is sent again, and holds up those behind it.
+    // A lost packet is retransmitted and delays those after it.
     let resent = if network
         .delivery_delays(stream.opener.node, stream.other.node)
         .is_empty()
@@ -283,7 +276,7 @@ mod tests {
         (streams, network)
     }
 
-    /// The first end that was told once took the stream away from under the other, which then waited for ever.
+    /// Regression: notifying the first end removed the stream, so the other end waited forever.
     #[test]
     fn both_ends_are_notified_of_a_broken_stream() {
         let (mut streams, _) = open();

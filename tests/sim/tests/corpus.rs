@@ -1,5 +1,5 @@
-//! Seeds that every build must get through: a fixed corpus that reaches every required mark, and the proof that a seed
-//! decides everything. Fresh seeds are drawn by `cargo sim`.
+//! Seeds that every build must pass: a fixed corpus that reaches every required mark, regressions, and a determinism
+//! check. `cargo sim` generates new seeds.
 #![allow(
     clippy::print_stdout,
     reason = "a failing seed is printed with its replay command"
@@ -12,7 +12,7 @@ use sim::coverage::Coverage;
 use sim::plan::{Constraints, Extension, FaultKind, Topology};
 use sim::run::{replay_command, run};
 
-/// A seed with a story of its own is run without what plans drew later than the seed was found: its history is the same.
+/// Disables all extensions, so that a regression seed behaves as it did when it was found.
 fn original_limits() -> Constraints {
     Constraints {
         without: Extension::ALL.to_vec(),
@@ -20,7 +20,7 @@ fn original_limits() -> Constraints {
     }
 }
 
-/// What plans drew later than a seed was found, apart from what its story needs.
+/// Returns all extensions except the one that a regression seed needs.
 fn all_extras_except(kept: Extension) -> Vec<Extension> {
     Extension::ALL
         .iter()
@@ -61,7 +61,7 @@ fn corrupt_batches_are_rejected_by_readers_and_truncated_by_recovery() {
         ..Constraints::default()
     };
     let mut coverage = Coverage::default();
-    // Few consumers come by while something is damaged: the latter seeds have some.
+    // Consumers rarely read while data is corrupt. The later seeds include some that do.
     for seed in (1..13).chain(127..135) {
         coverage.merge(&assert_passes(seed, &limits).coverage);
     }
@@ -126,30 +126,30 @@ fn runs_are_deterministic_for_a_seed() {
     }
 }
 
-/// A reader whose connection broke with the broker was never told, and stood still.
+/// Regression: a consumer was never notified that its connection broke, and stalled.
 #[test]
 fn readers_outlive_the_broker_that_they_read_from() {
     assert_passes(14, &original_limits());
     assert_passes(33, &original_limits());
 }
 
-/// Every Produce that waits for an election looked at all the others when its time was over, and each look put down as
-/// many again: the run took all memory.
+/// Regression: each held Produce rechecked all the others on timeout, and each recheck scheduled as many again, until
+/// the run exhausted memory.
 #[test]
 fn requests_that_wait_for_an_election_do_not_multiply() {
     assert_passes(36, &original_limits());
 }
 
-/// A broker that was cut off heard of a deleted topic and of the next one of its name in one image, and the lane of the
-/// old one deleted the log of the new one.
+/// Regression: a partitioned broker saw a topic's deletion and recreation in one image, and the old topic's lane
+/// deleted the new log.
 #[test]
 fn recreated_topic_keeps_its_log() {
     assert_passes(187, &original_limits());
 }
 
-/// A follower cut off what its new leader does not have and wrote other batches in their place; neither was synced when it
-/// lost power, and what had been cut off was back, below a watermark that stood for the new ones. A cut asks for a sync
-/// now, and whoever carries it out, be it here or in the broker, does the same.
+/// Regression: a follower truncated its log and appended new batches, and lost power before syncing either. The
+/// truncated records came back below a high watermark meant for the new ones. A truncation now requests a sync, in both
+/// the simulator and the broker.
 #[test]
 fn truncated_records_do_not_return_after_a_power_loss() {
     let limits = Constraints {
@@ -163,15 +163,15 @@ fn truncated_records_do_not_return_after_a_power_loss() {
     assert_passes(138, &limits);
 }
 
-/// A follower had to cut its log while its disk was full: the log was cut, the mark could not be written, and the replica was
-/// not told. With the next batch the process ended: an append never shortens a log.
+/// Regression: a follower truncated its log on a full disk, the marker write failed, and the replica was not updated.
+/// The next batch crashed the process, because an append never shortens a log.
 #[test]
 fn truncation_on_a_full_disk_updates_the_replica() {
     assert_passes(2_750_133_171, &original_limits());
 }
 
-/// A broker that had lost power but nothing of its log counted as one that may lead, and the only other one got an empty
-/// disk: nobody could lead any more. To a controller each unclean stop is the same, so the faults keep clear of that.
+/// A broker that lost power but no data was counted as electable, and the only other candidate got an empty disk, which
+/// left no leader. A controller treats every unclean shutdown alike, so fault injection must avoid this.
 #[test]
 fn broker_back_from_a_power_loss_is_not_relied_on_to_lead() {
     let limits = Constraints {
@@ -182,9 +182,9 @@ fn broker_back_from_a_power_loss_is_not_relied_on_to_lead() {
     assert_passes(2_937_984_658, &limits);
 }
 
-/// A broker that was stopped in order twice, the second time before it was registered, took away the mark of its first
-/// stop and counted as killed; with the other one's disk gone nobody could lead. The broker leaves the mark that it
-/// finds; here that rule was left out, so it stands in the pure core now.
+/// Regression: a second graceful shutdown before registration removed the clean shutdown marker, so the broker counted
+/// as killed, and with the other disk wiped no replica could lead. The real broker kept the marker but the simulator
+/// did not, so the rule is now in the pure core.
 #[test]
 fn shutdown_before_registration_keeps_the_clean_shutdown_marker() {
     let limits = Constraints {
@@ -195,8 +195,8 @@ fn shutdown_before_registration_keeps_the_clean_shutdown_marker() {
     assert_passes(163_919_579, &limits);
 }
 
-/// A follower cut its log on a full disk, and its producers were not forgotten: leading, it took a repeated batch for one that
-/// it had, and what it would have acknowledged was in no log.
+/// Regression: a follower truncated its log on a full disk but kept its producer state. As leader it took a retried
+/// batch for a duplicate, and would have acknowledged records that were in no log.
 #[test]
 fn truncation_on_a_full_disk_also_resets_producer_state() {
     let limits = Constraints {
@@ -207,9 +207,9 @@ fn truncation_on_a_full_disk_also_resets_producer_state() {
     assert_passes(2_808_094_786, &limits);
 }
 
-/// A broker was stopped in order before it heard of its epoch, and the controller came to its registration only then. The
-/// next process counted as one after a kill; with the other one's disk gone nobody could lead. It names now whoever did not
-/// serve.
+/// Regression: a broker shut down before learning its epoch, and its registration committed afterward. The next process
+/// counted as unclean, and with the other disk wiped no replica could lead. A registration now lists the incarnations
+/// that never served.
 #[test]
 fn registration_committed_after_shutdown_does_not_count_as_unclean() {
     let limits = Constraints {
@@ -220,7 +220,7 @@ fn registration_committed_after_shutdown_does_not_count_as_unclean() {
     assert_passes(4_220_313_361, &limits);
 }
 
-/// A broker whose disk is full may end, which is a kill to a controller, while another one gets an empty disk.
+/// A broker with a full disk may exit, which a controller sees as a kill, while another broker gets an empty disk.
 #[test]
 fn broker_that_exits_on_a_full_disk_is_not_relied_on_to_lead() {
     let limits = Constraints {
@@ -231,7 +231,7 @@ fn broker_that_exits_on_a_full_disk_is_not_relied_on_to_lead() {
     assert_passes(1_545_689_106, &limits);
 }
 
-/// What a connection's order asked for was carried out one within the other, so that answers overtook each other.
+/// Regression: a connection's pipeline effects were executed recursively, so responses overtook each other.
 #[test]
 fn responses_that_complete_together_are_sent_in_order() {
     let limits = Constraints {
@@ -241,8 +241,8 @@ fn responses_that_complete_together_are_sent_in_order() {
     assert_passes(1_638_781_164, &limits);
 }
 
-/// An administrator raised `min.insync.replicas` while the last in-sync broker was stopped in order: whoever may lead was
-/// forgotten with the change, and nobody could lead any more, though nothing was lost.
+/// Regression: raising `min.insync.replicas` while the last ISR member was shut down cleared the ELR, so no replica
+/// could lead although nothing was lost.
 #[test]
 fn changing_min_isr_while_leaderless_keeps_an_electable_replica() {
     let limits = Constraints {
@@ -254,8 +254,8 @@ fn changing_min_isr_while_leaderless_keeps_an_electable_replica() {
     assert_passes(500_111, &limits);
 }
 
-/// A follower's disk had no room for the index of aborted transactions. The marker came again and ended nothing any more, and
-/// readers of that replica were given the aborted record.
+/// Regression: a follower's disk had no space for the transaction index. The retried marker ended no transaction, and
+/// consumers of that replica received the aborted record.
 #[test]
 fn abort_on_a_full_disk_is_reported_to_consumers() {
     let limits = Constraints {
@@ -274,7 +274,8 @@ fn abort_on_a_full_disk_is_reported_to_consumers() {
     assert_passes(38, &limits);
 }
 
-/// The cleaner kept only the last batch of a producer. A new replica that had copied such a log refused the ones before as out of order.
+/// Regression: the cleaner kept only a producer's last batch. A new replica that copied such a log rejected retries of
+/// earlier batches as out of order.
 #[test]
 fn new_replica_recognizes_a_duplicate_of_a_compacted_batch() {
     let limits = Constraints {

@@ -1,4 +1,5 @@
-//! `cargo show membership`: controllers and brokers come and go, on processes, in both simulators and on Kubernetes.
+//! `cargo show membership`: adding and removing controllers and brokers, on processes, in both simulators and on
+//! Kubernetes.
 
 use anyhow::{Context, Result, ensure};
 use sim::coverage::Mark;
@@ -17,7 +18,7 @@ const MUTANTS: [&str; 4] = [
     "reassigned_before_in_sync",
 ];
 
-/// Measures every row.
+/// Runs all checks.
 pub fn run_suite(report: &mut Report) {
     report.check("controllers 1, 3, 5, 3", voters::scale_out_and_in);
     report.check("controllers of an older release", || {

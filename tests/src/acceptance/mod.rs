@@ -1,7 +1,7 @@
-//! What an issue must show: rows of *what*, *figure*, *held or not*, printed as they are measured.
+//! The acceptance suites. Each check prints its name, measurement and result as it runs.
 //!
-//! A row that proves too little does not hold: each states the least that it must have done. Rows stand in
-//! modules by subject; nothing here measures anything itself.
+//! Each check states the minimum work that it must have done, and fails if it did less. Checks are grouped in modules
+//! by subject; this module measures nothing itself.
 #![allow(clippy::print_stdout, reason = "the rows are what the command is for")]
 
 pub mod application;
@@ -23,7 +23,7 @@ use std::time::Instant;
 
 use anyhow::Result;
 
-/// The rows so far.
+/// The results of the checks so far.
 pub struct Report {
     only: Vec<String>,
     passed: usize,
@@ -32,7 +32,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// A board that measures only rows whose name begins with one of `only`; all of them where there is none.
+    /// Creates a report that runs only checks whose name starts with one of `only`, or all checks if it is empty.
     pub fn new(only: Vec<String>) -> Report {
         Report {
             only,
@@ -42,18 +42,18 @@ impl Report {
         }
     }
 
-    /// Whether a row of this name is wanted.
+    /// Returns true if the check with this name is selected.
     pub fn is_selected(&self, name: &str) -> bool {
         self.only.is_empty() || self.only.iter().any(|prefix| name.starts_with(prefix.as_str()))
     }
 
-    /// Whether any row whose name begins with `group` can be wanted, so that nothing is started for nothing.
+    /// Returns true if a check with the prefix `group` may be selected, so that callers can skip needless setup.
     pub fn selects_any(&self, group: &str) -> bool {
         let overlaps = |prefix: &String| prefix.starts_with(group) || group.starts_with(prefix.as_str());
         self.only.is_empty() || self.only.iter().any(overlaps)
     }
 
-    /// Measures one row. The figure of a row that does not hold is the reason.
+    /// Runs one check if it is selected. A failed check prints its error in place of the measurement.
     pub fn check(&mut self, name: &str, measure: impl FnOnce() -> Result<String>) {
         if !self.is_selected(name) {
             return;
@@ -71,7 +71,7 @@ impl Report {
         self.record(name, &summary, passed, started);
     }
 
-    /// Measures a row that others stand on, wanted or not, and gives what it made.
+    /// Runs a step that other checks depend on, whether selected or not, and returns its result.
     pub fn setup<T>(&mut self, name: &str, make: impl FnOnce() -> Result<(T, String)>) -> Option<T> {
         let started = Instant::now();
         let created = make();
@@ -98,7 +98,7 @@ impl Report {
         }
     }
 
-    /// The last line, and whether everything held.
+    /// Prints the summary and returns true if every check passed.
     pub fn finish(self) -> bool {
         let minutes = self.started.elapsed().as_secs_f64() / 60.0;
         let (passed, failed) = (self.passed, self.failed.len());
@@ -108,14 +108,14 @@ impl Report {
     }
 }
 
-/// Fails unless `got` is at least `least`: a row that did less proves nothing.
+/// Fails unless `actual` is at least `min`, because a check that did less proves nothing.
 pub fn at_least(name: &str, actual: impl Into<u64>, min: u64) -> Result<u64> {
     let actual = actual.into();
     anyhow::ensure!(actual >= min, "only {actual} {name}, at least {min} are needed");
     Ok(actual)
 }
 
-/// Fails unless `got` is at most `most`.
+/// Fails unless `actual` is at most `max`.
 pub fn at_most<T: PartialOrd + Display>(name: &str, actual: T, max: &T) -> Result<T> {
     anyhow::ensure!(actual <= *max, "{name}: {actual}, at most {max} is allowed");
     Ok(actual)

@@ -1,4 +1,4 @@
-//! `cargo show sim`: whole clusters from seeds, with faults, and judged: how many, that each is decided by its seed, and
+//! `cargo show sim`: simulated clusters with faults. Checks that enough seeds pass, that runs are deterministic, and
 //! that they reach the rare branches.
 
 use std::process::Command;
@@ -14,11 +14,11 @@ use sim::seed_search::{SearchConfig, SeedSearch, search_seeds};
 use super::{Report, at_least, mutants};
 use crate::binaries::workspace;
 
-/// The row of the hunt proves nothing in less.
+/// Minimum duration for the seed search to count.
 const MINUTES_MIN: u64 = 10;
-/// On so many cores.
+/// Number of parallel runs.
 const CORES: usize = 2;
-/// What CI runs of the simulator, its fixed corpus included, takes no longer.
+/// Time limit for the simulator in CI, including the fixed corpus.
 const CI_MAX: Duration = Duration::from_secs(5 * 60);
 /// The fixed seeds that CI runs in addition to the corpus.
 const CI_FIRST_SEED: &str = "1000";
@@ -26,9 +26,9 @@ const CI_SEEDS: u64 = 200;
 /// Seeds whose hashes are compared between builds.
 const HASHED: std::ops::Range<u64> = 1..13;
 
-/// All rows, the quick ones first. The hunt lasts for `minutes`; without, for as long as it must.
+/// Runs all checks, the quick ones first. The seed search lasts `minutes`, or else the minimum.
 pub fn run_suite(report: &mut Report, minutes: Option<u64>) {
-    // A process of a simulated cluster that panics is an outcome, and told as one.
+    // A panic in a simulated process is reported as a violation instead.
     std::panic::set_hook(Box::new(|_| {}));
     report.check("sim two runs of a seed", same_hash_twice);
     report.check("sim debug and release", same_hash_in_both_builds);
@@ -132,7 +132,7 @@ fn seed_search(minutes: u64) -> Result<String> {
     Ok(format!("from seed {first} on, no violation\n{output}"))
 }
 
-/// The stage of `.ci/run`, and the tests that hold the corpus, in the build that CI makes.
+/// Times the simulator stage of `.ci/run` and the corpus tests, in the build that CI uses.
 fn as_in_ci() -> Result<String> {
     let script = std::fs::read_to_string(workspace().join(".ci/run"))?;
     let stage = format!("examples/sim\" {CI_FIRST_SEED} --seeds {CI_SEEDS} --jobs {CORES}");
@@ -176,7 +176,7 @@ fn as_in_ci() -> Result<String> {
     Ok(summary)
 }
 
-/// What a cargo command prints; one that fails fails the row.
+/// Runs cargo and returns its output. A failure fails the check.
 pub(super) fn cargo(arguments: &[&str]) -> Result<String> {
     let mut command = Command::new(env!("CARGO"));
     let output = command.current_dir(workspace()).args(arguments).output()?;
@@ -189,7 +189,7 @@ pub(super) fn cargo(arguments: &[&str]) -> Result<String> {
     Ok(text)
 }
 
-/// The line with these words that some tests print.
+/// Runs some tests and returns the output line that contains `words`.
 pub(super) fn test_output_line(tests: &str, words: &str) -> Result<String> {
     let output = cargo(
         &["test", "--workspace"]
@@ -210,7 +210,7 @@ pub(super) fn expect_no_failure(found: &SeedSearch) -> Result<()> {
     Ok(())
 }
 
-/// The tests of the real quorum in a simulated network.
+/// Runs the tests of the real quorum on a simulated network.
 fn turmoil() -> Result<String> {
     let text = cargo(&["test", "--workspace", "--test", "turmoil"])?;
     let passed = text

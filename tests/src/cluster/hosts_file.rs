@@ -1,5 +1,5 @@
-//! Host names that exist for the nodes alone: a hosts file of their own, laid over the system's in a mount
-//! namespace. Names can come, go and move while the nodes run. Nothing outside the namespace changes.
+//! Host names that only the nodes can resolve, through a private hosts file in a mount namespace. Names can be added,
+//! removed and moved while the nodes run. Nothing outside the namespace changes.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -12,19 +12,19 @@ use anyhow::Result;
 
 use super::NodeId;
 
-/// What other nodes call `id` in a named cluster.
+/// Returns the host name of `id` in a cluster that uses host names.
 pub fn hostname(id: NodeId) -> String {
     format!("node-{id}.millrace.test")
 }
 
-/// The names of one cluster.
+/// The hosts file of one cluster.
 pub struct HostsFile {
     file: PathBuf,
     entries: Mutex<BTreeMap<String, String>>,
 }
 
 impl HostsFile {
-    /// A hosts file in `folder` that knows localhost alone.
+    /// Creates a hosts file in `dir` that contains only localhost.
     pub fn create_in(dir: &Path) -> Result<HostsFile> {
         let hosts = HostsFile {
             file: dir.join("hosts"),
@@ -39,12 +39,12 @@ impl HostsFile {
         &self.file
     }
 
-    /// From now on `name` is `address`.
+    /// Maps `name` to `address`.
     pub fn resolve(&self, name: &str, address: &str) -> Result<()> {
         self.change(|entries| drop(entries.insert(name.to_owned(), address.to_owned())))
     }
 
-    /// From now on nobody knows `name`.
+    /// Removes `name`.
     pub fn remove(&self, name: &str) -> Result<()> {
         self.change(|entries| drop(entries.remove(name)))
     }
@@ -56,12 +56,12 @@ impl HostsFile {
         for (name, address) in entries.iter() {
             writeln!(text, "{address} {name}")?;
         }
-        // Written in place: the mount shows this file, not whatever its path names later.
+        // Write in place, because the bind mount follows the inode and not the path.
         Ok(fs::write(&self.file, text)?)
     }
 }
 
-/// `command`, in a namespace where `names` is the hosts file. The process keeps its id.
+/// Wraps `command` to run in a namespace with `hosts` as its hosts file. The process keeps its ID.
 pub fn with_hosts_file(hosts: &Path, command: &Command) -> Command {
     let mut wrapped = Command::new("unshare");
     if !rustix::process::geteuid().is_root() {

@@ -1,4 +1,4 @@
-//! Which nodes there are, by their numbers.
+//! Node IDs and roles.
 
 use std::fmt;
 
@@ -12,17 +12,15 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// What a node does.
+/// The role of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// It decides about metadata.
     Controller,
-    /// It keeps logs and serves clients.
     Broker,
 }
 
 impl NodeId {
-    /// Which kind of node has this id.
+    /// Returns the role of the node with this ID.
     pub fn role(self) -> Role {
         if self.0 > 100 {
             Role::Controller

@@ -1,8 +1,8 @@
-//! A cluster of real processes on loopback, with verbs that break it.
+//! A cluster of real processes on loopback, with methods that inject faults.
 //!
-//! Brokers are nodes 1, 2, …; controllers are nodes 101, 102, …. Every node has its own folder and log file.
-//! A line of level ERROR, or a panic, in any log fails the test that owns the cluster unless it was expected.
-//! Nothing here decides anything about Kafka: it starts, breaks, asks, and cleans up.
+//! Brokers are nodes 1, 2, …; controllers are nodes 101, 102, …. Every node has its own directory and log file. An
+//! unexpected ERROR line or panic in any log fails the test that owns the cluster. Nothing here decides anything about
+//! Kafka: it starts, breaks, queries, and cleans up.
 
 mod hosts_file;
 mod id;
@@ -28,10 +28,10 @@ pub use id::{NodeId, Role, broker, controller};
 use node::{Node, NodeDefaults, Program};
 use proxy::Links;
 
-/// How long a cluster may take until every broker serves.
+/// Timeout for every broker to serve.
 const SERVING_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What to start.
+/// The configuration of a cluster to start.
 pub struct ClusterBuilder {
     controllers: u32,
     defaults: NodeDefaults,
@@ -43,38 +43,38 @@ pub struct ClusterBuilder {
 }
 
 impl ClusterBuilder {
-    /// So many controllers, one unless said.
+    /// Sets the number of controllers. The default is one.
     pub fn controllers(mut self, count: u32) -> ClusterBuilder {
         self.controllers = count;
         self
     }
 
-    /// So many brokers, one unless said.
+    /// Sets the number of brokers. The default is one.
     pub fn brokers(mut self, count: u32) -> ClusterBuilder {
         self.defaults.brokers = count;
         self
     }
 
-    /// So many log directories in every broker, one unless said.
+    /// Sets the number of log directories per broker. The default is one.
     pub fn directories(mut self, count: u32) -> ClusterBuilder {
         self.defaults.directories = count;
         self
     }
 
-    /// One configuration key of every node.
+    /// Sets a configuration key on every node.
     pub fn set(mut self, key: &str, value: impl fmt::Display) -> ClusterBuilder {
         self.defaults.settings.push((key.to_owned(), value.to_string()));
         self
     }
 
-    /// One environment variable of every node with this role.
+    /// Sets an environment variable on every node with this role.
     pub fn environment(mut self, role: Role, name: &str, value: &str) -> ClusterBuilder {
         let variable = (role, name.to_owned(), value.to_owned());
         self.defaults.environment.push(variable);
         self
     }
 
-    /// Puts a forwarder in front of every listener, so that links can be cut.
+    /// Puts a proxy in front of every listener, so that links can be partitioned.
     pub fn partitionable(mut self) -> ClusterBuilder {
         self.partitionable = true;
         self
@@ -86,32 +86,32 @@ impl ClusterBuilder {
         self
     }
 
-    /// Takes the binaries from `folder`.
+    /// Takes the binaries from `dir`.
     pub fn binaries(mut self, dir: PathBuf) -> ClusterBuilder {
         self.binaries = Some(dir);
         self
     }
 
-    /// Keeps everything under `folder`, which stays when the cluster is gone.
+    /// Keeps everything under `dir`, which outlives the cluster.
     pub fn dir(mut self, dir: PathBuf) -> ClusterBuilder {
         self.dir = Some(dir);
         self
     }
 
-    /// Nodes know each other by host names, which only they can resolve: see `Cluster::resolve`.
+    /// Makes nodes use host names that only they can resolve. See `Cluster::resolve`.
     pub fn use_hostnames(mut self) -> ClusterBuilder {
         self.use_hostnames = true;
         self
     }
 
-    /// Nodes speak TLS among themselves, and brokers have a listener for clients of TLS beside that of plain text.
+    /// Enables TLS between nodes, and adds a TLS client listener next to the plaintext one.
     pub fn tls(mut self) -> ClusterBuilder {
         self.defaults.tls = true;
         self.defaults.listeners.push("SSL");
         self
     }
 
-    /// Brokers have listeners at which clients log in, one by TLS and one in plain text; needs `protected`.
+    /// Adds SASL listeners over TLS and plaintext. Requires `tls`.
     pub fn sasl(mut self) -> ClusterBuilder {
         self.defaults.listeners.extend(["SASL_PLAINTEXT", "SASL_SSL"]);
         self
@@ -124,7 +124,7 @@ impl ClusterBuilder {
         Ok(cluster)
     }
 
-    /// Writes every node's folder and configuration, and starts nothing.
+    /// Writes every node's directory and configuration, and starts nothing.
     pub fn prepare(mut self) -> Result<Cluster> {
         let temp_dir = tempfile::Builder::new().prefix("millrace-test-").tempdir()?;
         let dir = self.dir.clone().unwrap_or_else(|| temp_dir.path().to_path_buf());
@@ -174,7 +174,7 @@ impl ClusterBuilder {
         })
     }
 
-    /// Makes an authority and a certificate that all nodes share, and tells them.
+    /// Creates a CA and one certificate for all nodes, and configures them.
     fn set_up_tls(&mut self, dir: &Path) -> Result<()> {
         let ca = CertificateAuthority::new("Authority of the tests")?;
         let own = ca.issue("node", &["127.0.0.1"])?;
@@ -189,7 +189,7 @@ impl ClusterBuilder {
         Ok(())
     }
 
-    /// What other nodes call `id`.
+    /// Returns the host at which other nodes reach `id`.
     fn host(&self, id: NodeId) -> String {
         if self.use_hostnames {
             hosts_file::hostname(id)
@@ -214,7 +214,7 @@ impl ClusterBuilder {
     }
 }
 
-/// Running nodes. Dropping it kills them, removes their folders, and judges their logs.
+/// Running nodes. Dropping the cluster kills them, checks their logs, and removes their directories.
 pub struct Cluster {
     nodes: BTreeMap<NodeId, Node>,
     links: Arc<Links>,
@@ -226,8 +226,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// One controller and one broker, unless said otherwise. With `MILLRACE_TEST_PEER=apache-kafka` in the
-    /// environment they are Apache Kafka's, which shows what a test demands of its own reference.
+    /// Returns a builder for one controller and one broker. With `MILLRACE_TEST_PEER=apache-kafka` the nodes are Apache
+    /// Kafka's, which runs a test against the reference.
     pub fn builder() -> ClusterBuilder {
         ClusterBuilder {
             controllers: 1,
@@ -269,13 +269,13 @@ impl Cluster {
         self.nodes.keys().copied().filter(|id| id.0 > 100).collect()
     }
 
-    /// Where clients connect to `id`: the forwarder, if there is one.
+    /// Returns the address that clients use for `id`, which is its proxy if it has one.
     pub fn address(&self, id: NodeId) -> Result<String> {
         let node = self.node(id)?;
         Ok(format!("{}:{}", node.host, node.port))
     }
 
-    /// Where metrics and probes of `id` are served.
+    /// Returns the address of the metrics and probes of `id`.
     pub fn metrics_address(&self, id: NodeId) -> Result<String> {
         Ok(format!("127.0.0.1:{}", self.node(id)?.metrics_port))
     }
@@ -289,12 +289,12 @@ impl Cluster {
             .join(",")
     }
 
-    /// The way in by TLS, of a client without a certificate; needs `protected`.
+    /// Returns a TLS client configuration without a client certificate. Requires `tls`.
     pub fn tls_config(&self) -> ConnectionConfig {
         ConnectionConfig::tls(&self.listener_addresses("SSL"), &self.dir.join("truststore.pem"))
     }
 
-    /// The way in of a client that logs in in plain text, and by TLS; needs `logins`.
+    /// Returns SASL client configurations for plaintext and for TLS. Requires `sasl`.
     pub fn sasl_configs(&self, credentials: &SaslCredentials) -> [ConnectionConfig; 2] {
         let plain = ConnectionConfig::from(self.listener_addresses("SASL_PLAINTEXT").as_str());
         let over_tls = self
@@ -315,7 +315,7 @@ impl Cluster {
         &self.voters
     }
 
-    /// The folder above all nodes' folders.
+    /// Returns the parent directory of all nodes' directories.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
@@ -330,12 +330,12 @@ impl Cluster {
         Ok(self.node(id)?.data_dir.clone())
     }
 
-    /// What `id` has logged so far.
+    /// Returns the log of `id` so far.
     pub fn log(&self, id: NodeId) -> Result<String> {
         self.node(id)?.log_text()
     }
 
-    /// What the kernel says about `id`.
+    /// Returns the kernel's statistics for the process of `id`.
     pub fn process_stats(&self, id: NodeId) -> Result<ProcessStats> {
         self.running(id)?.stats()
     }
@@ -354,7 +354,7 @@ impl Cluster {
             .with_context(|| format!("node {id} is down"))
     }
 
-    /// Whether `id` runs.
+    /// Returns true if `id` is running.
     pub fn is_running(&mut self, id: NodeId) -> bool {
         self.running_mut(id)
             .is_ok_and(|process| process.exit_status().is_none())
@@ -373,13 +373,13 @@ impl Cluster {
         Ok(())
     }
 
-    /// From its next start on, `id` is started by this command: `prlimit --nofile=256`. It must keep the process id.
+    /// Sets a wrapper command for later starts of `id`, such as `prlimit --nofile=256`. It must keep the process ID.
     pub fn set_launcher(&mut self, id: NodeId, command: &[&str]) -> Result<()> {
         self.node_mut(id)?.launcher = command.iter().map(|word| (*word).to_owned()).collect();
         Ok(())
     }
 
-    /// From its next start on, `id` has these keys; one with an empty value is left out.
+    /// Sets configuration keys for later starts of `id`. An empty value removes the key.
     pub fn configure(&self, id: NodeId, keys: &[(&str, &str)]) -> Result<()> {
         let path = self.config_path(id)?;
         let text = std::fs::read_to_string(&path)?;
@@ -390,24 +390,24 @@ impl Cluster {
         Ok(std::fs::write(path, lines.concat())?)
     }
 
-    /// The file that `id` is started with.
+    /// Returns the configuration file of `id`.
     pub fn config_path(&self, id: NodeId) -> Result<PathBuf> {
         Ok(self.node(id)?.properties.clone())
     }
 
-    /// From its next start on, `id` is the program of this workspace.
+    /// Uses this workspace's binary for later starts of `id`.
     pub fn upgrade(&mut self, id: NodeId) -> Result<()> {
         self.node_mut(id)?.program = Cluster::builder().program(id)?;
         Ok(())
     }
 
-    /// From its next start on, `id` is the program in `folder`.
+    /// Uses the binary in `dir` for later starts of `id`.
     pub fn roll_back(&mut self, id: NodeId, dir: &Path) -> Result<()> {
         self.node_mut(id)?.program = Cluster::builder().binaries(dir.to_owned()).program(id)?;
         Ok(())
     }
 
-    /// Starts `id` again if it has ended by itself, as a service manager does. How it had ended.
+    /// Restarts `id` if it has exited, as a service manager does, and returns its exit status.
     pub fn restart_if_exited(&mut self, id: NodeId) -> Result<Option<ExitStatus>> {
         let exit_status = self.running_mut(id)?.exit_status();
         if exit_status.is_some() {
@@ -455,26 +455,26 @@ impl Cluster {
         Ok(())
     }
 
-    /// SIGKILL.
+    /// Kills `id` with SIGKILL.
     pub fn kill(&mut self, id: NodeId) -> Result<()> {
         self.running_mut(id)?.kill()?;
         self.node_mut(id)?.process = None;
         Ok(())
     }
 
-    /// SIGTERM, and wait for the end.
+    /// Sends SIGTERM and waits for the exit.
     pub fn terminate(&mut self, id: NodeId) -> Result<ExitStatus> {
         let status = self.running_mut(id)?.terminate(Duration::from_secs(40))?;
         self.node_mut(id)?.process = None;
         Ok(status)
     }
 
-    /// SIGTERM without waiting for the end.
+    /// Sends SIGTERM without waiting for the exit.
     pub fn send_sigterm(&self, id: NodeId) -> Result<()> {
         self.running(id)?.send_sigterm()
     }
 
-    /// Waits for the end of `id`, which was asked for.
+    /// Waits for `id` to exit.
     pub fn wait_for_exit(&mut self, id: NodeId) -> Result<ExitStatus> {
         let process = self.running_mut(id)?;
         let status = wait::until(&format!("the end of {id}"), Duration::from_secs(40), || {
@@ -484,12 +484,12 @@ impl Cluster {
         Ok(status)
     }
 
-    /// SIGSTOP: the process is alive and silent.
+    /// Sends SIGSTOP, which leaves the process alive but unresponsive.
     pub fn pause(&mut self, id: NodeId) -> Result<()> {
         self.running_mut(id)?.pause()
     }
 
-    /// SIGCONT.
+    /// Sends SIGCONT.
     pub fn resume(&mut self, id: NodeId) -> Result<()> {
         self.running_mut(id)?.resume()
     }
@@ -505,7 +505,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// SIGKILL, if it runs, and a new start.
+    /// Kills `id` if it is running, and starts it again.
     pub fn restart(&mut self, id: NodeId) -> Result<()> {
         if self.is_running(id) {
             self.kill(id)?;
@@ -513,19 +513,19 @@ impl Cluster {
         self.start(id)
     }
 
-    /// A node that is down comes back at another address of loopback, and its name follows.
+    /// Moves a stopped node to another loopback address and updates its host name.
     pub fn move_to(&mut self, id: NodeId, host: &str) -> Result<()> {
         self.node_mut(id)?.listen_on(host)?;
         self.resolve(id)
     }
 
-    /// Lets the nodes of a named cluster resolve the name of `id`.
+    /// Adds the host name of `id` to the cluster's hosts file.
     pub fn resolve(&self, id: NodeId) -> Result<()> {
         self.hosts
             .resolve(&hosts_file::hostname(id), &self.node(id)?.host)
     }
 
-    /// Takes the name of `id` away from the nodes of a named cluster.
+    /// Removes the host name of `id` from the cluster's hosts file.
     pub fn unresolve(&self, id: NodeId) -> Result<()> {
         self.hosts.remove(&hosts_file::hostname(id))
     }
@@ -535,22 +535,22 @@ impl Cluster {
         self.node(id)?.start_duplicate()
     }
 
-    /// SIGKILL for several nodes at once.
+    /// Kills several nodes at once with SIGKILL.
     pub fn kill_all(&mut self, ids: &[NodeId]) -> Result<()> {
         ids.iter().try_for_each(|id| self.kill(*id))
     }
 
-    /// Holds everything between two nodes; needs `cuttable`.
+    /// Holds all traffic between two nodes. Requires `partitionable`.
     pub fn partition(&self, one: NodeId, other: NodeId) {
         self.links.partition(one, other);
     }
 
-    /// Lets everything between two nodes pass again.
+    /// Heals the partition between two nodes.
     pub fn heal_link(&self, one: NodeId, other: NodeId) {
         self.links.heal(one, other);
     }
 
-    /// Cuts `id` from each of `others`.
+    /// Partitions `id` from each of `others`.
     pub fn isolate(&self, id: NodeId, others: &[NodeId]) {
         others
             .iter()
@@ -558,17 +558,17 @@ impl Cluster {
             .for_each(|other| self.links.partition(id, *other));
     }
 
-    /// Joins `id` with each of `others`.
+    /// Heals the partitions between `id` and each of `others`.
     pub fn heal(&self, id: NodeId, others: &[NodeId]) {
         others.iter().for_each(|other| self.links.heal(id, *other));
     }
 
-    /// Log lines with `part` in them are no surprise.
+    /// Marks log lines that contain `part` as expected.
     pub fn expect_in_logs(&mut self, part: &str) {
         self.expected_errors.push(part.to_owned());
     }
 
-    /// Every line of level ERROR, and every panic, that nobody expected.
+    /// Returns every unexpected ERROR line and panic.
     pub fn unexpected_log_lines(&self) -> Vec<String> {
         let mut found = Vec::new();
         for (id, node) in &self.nodes {
@@ -582,7 +582,7 @@ impl Cluster {
 }
 
 impl Cluster {
-    /// What a cluster that surprised somebody has on its disks stays there where `MILLRACE_TEST_KEEP` is set.
+    /// Keeps the cluster's files for inspection if `MILLRACE_TEST_KEEP` is set.
     #[allow(clippy::print_stderr, reason = "it reports to a terminal")]
     pub fn keep_if_requested(&mut self) {
         if std::env::var_os("MILLRACE_TEST_KEEP").is_some() {

@@ -1,4 +1,4 @@
-//! One node: its folder, its configuration file, its log, and its process while it runs.
+//! One node: its directory, configuration file, log, and process while it runs.
 #![allow(
     clippy::print_stderr,
     reason = "the tail of a failed node's log belongs on the terminal"
@@ -17,38 +17,36 @@ use crate::process::Process;
 /// Lines of a log that are shown when a test fails.
 const TAIL_LINES: usize = 25;
 
-/// What runs as a node.
+/// The program that a node runs.
 #[derive(Clone)]
 pub enum Program {
-    /// One of our binaries.
+    /// A Millrace binary.
     Millrace(PathBuf),
-    /// Apache Kafka, from this folder of jars.
+    /// Apache Kafka, from this directory of jars.
     ApacheKafka(PathBuf),
 }
 
-/// What all nodes of a cluster are told.
+/// Settings common to all nodes of a cluster.
 pub struct NodeDefaults {
-    /// How many brokers there are.
+    /// The number of brokers.
     pub brokers: u32,
     /// Configuration keys and their values.
     pub settings: Vec<(String, String)>,
     /// Environment variables of the nodes with a role.
     pub environment: Vec<(Role, String, String)>,
-    /// How many log directories every broker has.
+    /// The number of log directories per broker.
     pub directories: u32,
-    /// Whether nodes speak TLS, and brokers to clients as well.
+    /// Enables TLS between nodes and for clients.
     pub tls: bool,
-    /// More listeners of brokers, by the name of their protocol.
+    /// Additional broker listeners, named after their protocol.
     pub listeners: Vec<&'static str>,
 }
 
 /// A node of a cluster, up or down.
 pub struct Node {
-    /// Its id.
     pub id: NodeId,
-    /// What runs as this node.
     pub program: Program,
-    /// Where its log is written, over all its lives.
+    /// The log file, which is appended to across restarts.
     pub log: PathBuf,
     /// Its data directory, the first if there are several.
     pub data_dir: PathBuf,
@@ -56,15 +54,15 @@ pub struct Node {
     pub directories: Vec<PathBuf>,
     /// The address that it listens on.
     pub host: String,
-    /// The port that others are told.
+    /// The advertised port.
     pub port: u16,
-    /// The ports of a broker's further listeners, by their names.
+    /// The ports of a broker's additional listeners, by name.
     pub listener_ports: Vec<(&'static str, u16)>,
-    /// Where metrics and probes are served, if it is one of ours.
+    /// The port for metrics and probes. Only Millrace nodes use it.
     pub metrics_port: u16,
-    /// The host names that only nodes can resolve, if there are any.
+    /// The private hosts file, if the cluster uses host names.
     pub hosts_file: Option<PathBuf>,
-    /// What is put in front of the program: `prlimit --nofile=256`.
+    /// A wrapper command, such as `prlimit --nofile=256`.
     pub launcher: Vec<String>,
     /// The process, while it runs.
     pub process: Option<Process>,
@@ -74,7 +72,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// Writes the folder and the configuration.
+    /// Writes the node's directories and configuration.
     pub fn prepare(
         dir: &Path,
         id: NodeId,
@@ -184,7 +182,7 @@ impl Node {
         Ok(lines.map(|line| line + "\n").collect())
     }
 
-    /// From the next start on it listens on `host`.
+    /// Makes the node listen on `host` from its next start.
     pub fn listen_on(&mut self, host: &str) -> Result<()> {
         ensure!(self.process.is_none(), "node {} still runs", self.id);
         let name = if self.id.0 > 100 {
@@ -219,7 +217,7 @@ impl Node {
         Process::start(self.command(&properties, &data)?, &log)
     }
 
-    /// Everything that it has logged so far.
+    /// Returns the log so far.
     pub fn log_text(&self) -> Result<String> {
         if !self.log.exists() {
             return Ok(String::new());
@@ -238,7 +236,7 @@ impl Node {
     }
 }
 
-/// Lets a node speak TLS to others.
+/// Enables TLS between nodes.
 fn enable_tls(pairs: &mut Vec<(String, String)>, is_controller: bool) {
     pairs.retain(|(key, _)| key != "listener.security.protocol.map");
     let protocols =
@@ -265,7 +263,7 @@ fn add_listeners(
     Ok(ports)
 }
 
-/// `command`, run by what is put in front of it.
+/// Wraps `command` in the launcher, if there is one.
 fn with_launcher(launcher: &[String], command: Command) -> Command {
     let Some((program, arguments)) = launcher.split_first() else {
         return command;
@@ -276,7 +274,7 @@ fn with_launcher(launcher: &[String], command: Command) -> Command {
     wrapped
 }
 
-/// Creates so many log directories of a node, beside each other.
+/// Creates `count` sibling log directories for a node.
 fn directories(dir: &Path, id: NodeId, count: u32) -> Result<Vec<PathBuf>> {
     let name = |n| match n {
         1 => format!("node-{id}"),
@@ -289,13 +287,13 @@ fn directories(dir: &Path, id: NodeId, count: u32) -> Result<Vec<PathBuf>> {
     Ok(directories)
 }
 
-/// Whether a log line says that a human must act.
+/// Returns true for an ERROR line or a panic.
 pub fn is_error_line(line: &str) -> bool {
     let level = line.split_whitespace().take(3).any(|word| word == "ERROR");
     level || line.contains("\"level\":\"ERROR\"") || line.contains("panicked at")
 }
 
-/// What only Millrace or only Apache Kafka is told.
+/// Returns the settings that differ between Millrace and Apache Kafka.
 fn program_settings(
     program: &Program,
     defaults: &NodeDefaults,

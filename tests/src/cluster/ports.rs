@@ -1,9 +1,9 @@
-//! Free ports on loopback. They are taken below the range that the kernel hands to outgoing connections, so
-//! that no client can sit on the port of a node that is down for a moment.
+//! Free loopback ports. They are below the kernel's ephemeral range, so no client can take the port of a node that is
+//! briefly down.
 //!
-//! Test processes run side by side. Each owns blocks of ports, and a block belongs to the process that listens
-//! on its first port. The others are only bound to see whether they are free, never listened on: a child that
-//! is being started inherits what is open at that moment, and would keep a listener alive until it executes.
+//! Test processes run in parallel. Each owns blocks of ports, and a block belongs to the process that listens on its
+//! first port. The other ports are only bound to check that they are free, never listened on: a child being spawned
+//! inherits open sockets and would keep a listener alive until it calls exec.
 
 use std::net::{Ipv4Addr, SocketAddrV4, TcpListener};
 
@@ -25,12 +25,12 @@ struct Block {
 /// The blocks of this process; ports are given out from the newest.
 static OWNED: Mutex<Vec<Block>> = Mutex::new(Vec::new());
 
-/// A port that nobody listens on, and that no test process gives out again while this one lives.
+/// Returns a free port that no test process allocates again while this one lives.
 pub fn free() -> Result<u16> {
     consecutive(1)
 }
 
-/// The first of `count` such ports in a row.
+/// Allocates `count` consecutive free ports and returns the first.
 pub fn consecutive(count: u16) -> Result<u16> {
     let mut owned = OWNED.lock();
     loop {
@@ -71,7 +71,7 @@ fn claim() -> Result<Block> {
     bail!("all {BLOCKS} blocks of ports from {FIRST} on are taken")
 }
 
-/// Whether nobody listens on the port: a bound socket that does not listen disturbs no one who will.
+/// Returns true if nothing listens on the port. Binding without listening does not block a later listener.
 fn is_free(port: u16) -> bool {
     let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
     Socket::new(Domain::IPV4, Type::STREAM, None)
@@ -85,7 +85,8 @@ mod tests {
     use std::sync::atomic::{AtomicBool, Ordering};
     use std::thread;
 
-    /// Once, a forwarder found its port taken: a child that another test was starting held the probe's listener.
+    /// Regression: a proxy found its port taken, because a child that another test was spawning held the probe's
+    /// listener.
     #[test]
     fn a_free_port_can_be_listened_on_while_other_threads_start_processes() {
         let stop = AtomicBool::new(false);

@@ -1,8 +1,8 @@
-//! Cuts in user space: a forwarder in front of a listener, and the set of links that are cut.
+//! Network partitions in user space: a proxy in front of each listener, and the set of partitioned links.
 //!
-//! A connection belongs to the node whose process made it, so one forwarder per listener serves every link.
-//! While a link is cut its bytes are held, as by a network that drops packets: nothing is closed, new
-//! connections hang, and what is held arrives after the join. It must never look into the bytes.
+//! A connection belongs to the node whose process opened it, so one proxy per listener serves every link. A partitioned
+//! link holds its bytes, like a network that drops packets: nothing is closed, new connections hang, and the held bytes
+//! arrive after healing. The proxy must never look into the bytes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Write};
@@ -22,7 +22,7 @@ struct State {
     stopped: bool,
 }
 
-/// Which links are cut, shared by all forwarders of a cluster.
+/// The partitioned links, shared by all proxies of a cluster.
 #[derive(Default)]
 pub struct Links {
     state: Mutex<State>,
@@ -38,12 +38,12 @@ impl Links {
         self.state.lock().expect("no holder of this lock panics")
     }
 
-    /// Holds everything between the two nodes, in both directions.
+    /// Holds all traffic between the two nodes, in both directions.
     pub fn partition(&self, one: NodeId, other: NodeId) {
         self.state().partitioned.insert(link(one, other));
     }
 
-    /// Lets everything between the two nodes pass again.
+    /// Heals the link between the two nodes.
     pub fn heal(&self, one: NodeId, other: NodeId) {
         self.state().partitioned.remove(&link(one, other));
         self.changed.notify_all();
@@ -54,13 +54,13 @@ impl Links {
         self.state().processes.insert(node, pid);
     }
 
-    /// Ends every forwarder.
+    /// Stops every proxy.
     pub fn shut_down(&self) {
         self.state().stopped = true;
         self.changed.notify_all();
     }
 
-    /// Waits while the link is cut. False when everything is over.
+    /// Waits while the link is partitioned. Returns false after shutdown.
     fn wait_until_open(&self, from: Option<NodeId>, to: NodeId) -> bool {
         let mut state = self.state();
         while !state.stopped && from.is_some_and(|from| state.partitioned.contains(&link(from, to))) {
@@ -102,7 +102,7 @@ pub fn forward(links: &Arc<Links>, port: u16, to: NodeId, target: u16) -> Result
                 thread::spawn(move || {
                     let from = links.source_node(&stream, port);
                     if links.wait_until_open(from, to) {
-                        // A refused target closes the connection that asked for it.
+                        // If the target refuses the connection, close the client's too.
                         if let Ok(onward) = TcpStream::connect(("127.0.0.1", target)) {
                             join_streams(&links, stream, onward, from, to);
                         }

@@ -1,4 +1,4 @@
-//! A forwarder that lets a broker look like an older release: it can hide the later versions of one API.
+//! A proxy that makes a broker look like an older release by hiding the later versions of one API.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -21,7 +21,7 @@ struct Shared {
     stopped: AtomicBool,
 }
 
-/// Stands in front of one listener until it is dropped.
+/// A proxy in front of one listener, which runs until it is dropped.
 pub struct VersionProxy {
     /// Where it listens.
     pub address: String,
@@ -43,19 +43,19 @@ impl VersionProxy {
         thread::spawn(move || {
             let clients = listener.incoming().flatten();
             for client in clients.take_while(|_| !own.stopped.load(Ordering::SeqCst)) {
-                // A broker that is down closes the connection that asked for it.
+                // If the broker is down, close the client's connection.
                 let _ = TcpStream::connect(&target).and_then(|broker| connect_streams(&own, client, broker));
             }
         });
         Ok(VersionProxy { address, shared })
     }
 
-    /// From now on ApiVersions tells of no later version, and a later one ends its connection.
+    /// Caps the version that ApiVersions advertises. A request with a later version closes its connection.
     pub fn set_max_version(&self, version: i16) {
         self.shared.max_version.store(version, Ordering::SeqCst);
     }
 
-    /// The versions of the requests that came since this was last asked.
+    /// Returns the request versions seen since the last call.
     pub fn take_seen_versions(&self) -> Vec<i16> {
         std::mem::take(&mut self.shared.seen.lock())
     }

@@ -1,4 +1,4 @@
-//! A worker of Kafka Connect, and a source for it that counts into the topic `counted`.
+//! A Kafka Connect worker, and a source connector that counts into the topic `counted`.
 
 use std::fs;
 use std::path::Path;
@@ -14,7 +14,7 @@ use crate::{clients, kafka, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// Where a worker keeps all that it knows.
+/// The topics in which a worker keeps its state.
 pub const TOPICS: [&str; 3] = ["connect-configs", "connect-offsets", "connect-status"];
 
 /// A worker in distributed mode.
@@ -25,7 +25,7 @@ pub struct Worker {
 }
 
 impl Worker {
-    /// Starts it with these further lines of properties.
+    /// Starts a worker with the extra property lines in `more`.
     pub fn start(cluster: &Cluster, more: &str) -> Result<Worker> {
         let (dir, port) = (cluster.dir(), ports::free()?);
         let [configs, offsets, status] = TOPICS;
@@ -46,7 +46,7 @@ impl Worker {
         Ok(Worker { process, port })
     }
 
-    /// Asks its REST interface, until it has an answer that is no error.
+    /// Calls the worker's REST API, retrying until it succeeds.
     pub fn request(&self, method: &str, path: &str, body: &Value) -> Result<Value> {
         wait::until(&format!("{method} {path}"), TIMEOUT, || {
             let mut curl = Command::new("curl");
@@ -59,21 +59,21 @@ impl Worker {
         })
     }
 
-    /// Lets a connector count up to there, and waits until that is its offset.
+    /// Makes a connector count to `upto`, and waits for that offset.
     pub fn count_up_to(&self, name: &str, upto: i64) -> Result<()> {
         let config = json!({ "connector.class": "Counter", "upto": upto.to_string() });
         self.request("PUT", &format!("/{name}/config"), &config)?;
         wait::until_equal("its offset", TIMEOUT, json!(upto), || self.offset(name))
     }
 
-    /// How far a connector has counted, by its stored offset.
+    /// Returns a connector's stored offset.
     pub fn offset(&self, name: &str) -> Result<Value> {
         let offsets = self.request("GET", &format!("/{name}/offsets"), &Value::Null)?;
         Ok(offsets["offsets"][0]["offset"]["last"].clone())
     }
 }
 
-/// Puts `Counter` where workers of the cluster in this folder look for plugins.
+/// Compiles `Counter` into the plugin directory of the cluster in `dir`.
 pub fn compile_connector(dir: &Path) -> Result<()> {
     let source = dir.join("Counter.java");
     fs::write(&source, include_str!("Counter.java"))?;

@@ -1,30 +1,30 @@
-//! How long nothing was acknowledged. A gap is counted for each partition by itself: while one broker is gone,
-//! the partitions of the others must not hide it.
+//! Gaps between acknowledgements. They are measured per partition, so that the partitions of healthy brokers do not
+//! hide an outage.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-/// When each partition acknowledged, in order.
+/// The time and partition of each acknowledgement, in order.
 #[derive(Clone, Debug, Default)]
 pub struct Acknowledgements(Vec<(Instant, i32)>);
 
 impl Acknowledgements {
-    /// One acknowledgement of `partition`, now.
+    /// Records an acknowledgement.
     pub fn record(&mut self, at: Instant, partition: i32) {
         self.0.push((at, partition));
     }
 
-    /// How many there are.
+    /// Returns the number of acknowledgements.
     pub fn count(&self) -> usize {
         self.0.len()
     }
 
-    /// How many came between two moments.
+    /// Returns the number of acknowledgements between two times.
     pub fn count_between(&self, from: Instant, to: Instant) -> usize {
         self.0.iter().filter(|(at, _)| (from..to).contains(at)).count()
     }
 
-    /// How many partitions have acknowledged something since then.
+    /// Returns the number of partitions with an acknowledgement at or after `since`.
     pub fn partitions_since(&self, since: Instant) -> usize {
         let recent = self.0.iter().rev().take_while(|(at, _)| *at >= since);
         recent
@@ -33,8 +33,8 @@ impl Acknowledgements {
             .len()
     }
 
-    /// The longest time without an acknowledgement, over partitions, of gaps that touch the time between `from`
-    /// and `to`. A gap that begins before `from` or ends after `to` counts whole, as far as it is known.
+    /// Returns the longest gap in any partition that overlaps `from..to`. A gap that extends beyond that range counts
+    /// in full, as far as it is known.
     pub fn longest_gap(&self, from: Instant, to: Instant) -> Duration {
         let mut last: BTreeMap<i32, Instant> = BTreeMap::new();
         let mut longest = Duration::ZERO;
@@ -44,7 +44,7 @@ impl Acknowledgements {
                 longest = longest.max(*at - before);
             }
         }
-        // A partition that fell silent is in a gap that has no end yet.
+        // A stalled partition has a gap that has not ended yet.
         let stalled = last.values().filter(|at| **at < to).map(|at| to - *at);
         longest.max(stalled.max().unwrap_or_default())
     }

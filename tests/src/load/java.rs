@@ -1,4 +1,4 @@
-//! Kafka's own verifiable producer beside the load: a stock Java client that says of every record how it ended.
+//! Kafka's verifiable producer as a second load: a stock Java client that reports the outcome of every record.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
@@ -19,17 +19,17 @@ use crate::{kafka, wait};
 const KEYS: &str = "96";
 /// Records a second.
 const RECORDS_PER_SECOND: &str = "1200";
-/// How long the last acknowledgements may take after it was asked to end.
+/// Timeout for the last acknowledgements after SIGTERM.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What it has said.
+/// The outcomes that the producer has reported.
 #[derive(Clone, Debug, Default)]
 pub struct ProducerReport {
     /// Acknowledged records.
     pub acknowledgements: Acknowledgements,
-    /// What they were and where they are, by the number that is their value.
+    /// The partition and offset of each acknowledged record, by its numeric value.
     acknowledged: BTreeMap<u64, (i32, i64)>,
-    /// Records that the client gave up, each with the error that it surfaced.
+    /// The error of each record that failed.
     pub errors: Vec<String>,
 }
 
@@ -42,13 +42,13 @@ pub struct JavaLoad {
 }
 
 impl JavaLoad {
-    /// Starts it with the client's defaults: idempotent, acks=all, retries without end. (The tool itself would switch
-    /// retries off.)
+    /// Starts the producer with the client's defaults: idempotent, acks=all, unlimited retries. The tool itself would
+    /// disable retries.
     pub fn start(client_config: impl Into<ConnectionConfig>, topic: &str) -> Result<JavaLoad> {
         JavaLoad::start_with(client_config, topic, &[])
     }
 
-    /// The same with further keys.
+    /// Starts the producer with extra settings.
     pub fn start_with(
         client_config: impl Into<ConnectionConfig>,
         topic: &str,
@@ -82,12 +82,12 @@ impl JavaLoad {
         })
     }
 
-    /// Everything so far.
+    /// Returns the outcomes so far.
     pub fn report(&self) -> ProducerReport {
         self.report.lock().expect("no holder panics").clone()
     }
 
-    /// How many records have been acknowledged so far.
+    /// Returns the number of acknowledged records so far.
     pub fn acknowledged(&self) -> usize {
         self.report
             .lock()
@@ -96,7 +96,7 @@ impl JavaLoad {
             .count()
     }
 
-    /// Waits for so many further acknowledgements.
+    /// Waits for `count` more acknowledgements.
     pub fn wait_for_more(&self, count: usize, timeout: Duration) -> Result<()> {
         let expected = self.acknowledged() + count;
         wait::until(
@@ -110,13 +110,13 @@ impl JavaLoad {
         )
     }
 
-    /// Asks it to end, which it does when everything that it sent has ended.
+    /// Stops the producer after all its sends have completed, and returns the report.
     pub fn finish(mut self) -> Result<ProducerReport> {
         self.stop()?;
         Ok(self.report())
     }
 
-    /// The same where an end that fails is a figure too: it stands among the errors.
+    /// Like `finish`, but adds a failure to stop to the report's errors.
     pub fn finish_lenient(mut self) -> ProducerReport {
         let stopped = self.stop();
         let mut report = self.report();
@@ -142,7 +142,7 @@ impl JavaLoad {
 
 impl Drop for JavaLoad {
     fn drop(&mut self) {
-        // It may have ended already.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

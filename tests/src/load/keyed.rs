@@ -1,4 +1,4 @@
-//! Records with keys, written and read through librdkafka: what compaction is judged by.
+//! Keyed records, written and read through librdkafka, for checking compaction.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -16,19 +16,16 @@ use crate::wait;
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// A key and its value; nothing is a tombstone.
+/// A key and its value. `None` is a tombstone.
 pub type KeyValue = (String, Option<String>);
 
-/// A record where it lies.
+/// A record with its position in a topic.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KeyedRecord {
-    /// Its partition.
     pub partition: i32,
-    /// Its offset.
     pub offset: i64,
     /// Milliseconds.
     pub timestamp: Option<i64>,
-    /// What it says.
     pub pair: KeyValue,
 }
 
@@ -47,12 +44,12 @@ impl KeyedRecord {
     }
 }
 
-/// So many keys, each with a value that tells the round.
+/// Generates `keys` pairs whose values name the round.
 pub fn round(keys: usize, round: usize) -> impl Iterator<Item = KeyValue> {
     (0..keys).map(move |key| (format!("key-{key}"), Some(format!("value {round} of key {key}"))))
 }
 
-/// The newest record of each key, tombstones too, in the order of the logs: what a cleaning leaves.
+/// Returns the latest record of each key, including tombstones, in log order. This is what compaction leaves.
 pub fn latest_per_key(records: &[KeyedRecord]) -> Vec<KeyedRecord> {
     let mut sorted: Vec<&KeyedRecord> = records.iter().collect();
     sorted.sort();
@@ -77,12 +74,12 @@ pub fn expect_same(read: &[KeyedRecord], expected: &[KeyedRecord]) -> Result<()>
     }
 }
 
-/// Everything in a topic with so many partitions, what transactions aborted too.
+/// Reads a whole topic, including records of aborted transactions.
 pub fn read(bootstrap: &str, topic: &str, partitions: i32) -> Result<Vec<KeyedRecord>> {
     read_with_isolation(bootstrap, (topic, partitions), "read_uncommitted")
 }
 
-/// The same with this `isolation.level`.
+/// Reads a whole topic with this `isolation.level`.
 pub fn read_with_isolation(bootstrap: &str, all: (&str, i32), isolation: &str) -> Result<Vec<KeyedRecord>> {
     let (mut records, mut last) = (Vec::new(), BTreeMap::new());
     let settings = [("isolation.level", isolation)];
@@ -131,7 +128,7 @@ impl ProducerContext for DeliveryReports {
 pub struct KeyedProducer(BaseProducer<DeliveryReports>);
 
 impl KeyedProducer {
-    /// With these further settings.
+    /// Creates a producer with extra settings.
     pub fn new(bootstrap: &str, settings: &[(&str, &str)]) -> Result<KeyedProducer> {
         let mut config = ConnectionConfig::from(bootstrap).rdkafka_config();
         config.set("enable.idempotence", "true");
@@ -146,7 +143,7 @@ impl KeyedProducer {
         Ok(KeyedProducer(producer))
     }
 
-    /// Gives the records as they were acknowledged.
+    /// Writes the pairs and returns the records as acknowledged.
     pub fn write(&self, topic: &str, pairs: impl IntoIterator<Item = KeyValue>) -> Result<Vec<KeyedRecord>> {
         for (key, value) in pairs {
             let mut record = BaseRecord::<str, str>::to(topic).key(&key);
@@ -168,7 +165,7 @@ impl KeyedProducer {
         Ok(written)
     }
 
-    /// The same in one transaction, which is committed or aborted.
+    /// Writes the pairs in one transaction, then commits or aborts it.
     pub fn write_in_txn(
         &self,
         topic: &str,

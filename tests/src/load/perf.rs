@@ -1,12 +1,12 @@
-//! The records that `kafka-producer-perf-test` writes, known beforehand: it draws capital letters from Java's
-//! `SplittableRandom` with seed 0, so a reader can be held to every byte.
+//! Reproduces the records of `kafka-producer-perf-test`, which generates capital letters from Java's `SplittableRandom`
+//! with seed 0, so that a reader can verify every byte.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use anyhow::{Context, Result, ensure};
 
-/// What seed 0 adds to the state for every draw.
+/// The state increment for each generated number.
 const GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Java's `SplittableRandom`, as far as `nextInt(26)` needs it.
@@ -20,7 +20,7 @@ impl Letters {
     }
 
     fn letter(&mut self) -> u8 {
-        // Draws from the incomplete last stretch of 31 bits would favour the first letters and are drawn again.
+        // Reject values from the incomplete last range of 31 bits, which would favor the first letters.
         loop {
             let random = self.next_32() >> 1;
             if random - random % 26 <= (1 << 31) - 26 {
@@ -30,13 +30,13 @@ impl Letters {
     }
 }
 
-/// Payload number `index`, for `index` from 0 on, each `size` bytes long.
+/// Returns the payloads in order, each `size` bytes long.
 pub fn payloads(size: usize) -> impl Iterator<Item = Vec<u8>> {
     let mut letters = Letters(0);
     std::iter::repeat_with(move || (0..size).map(|_| letters.letter()).collect())
 }
 
-/// Every record that must be read, ticked off one by one.
+/// Tracks which of the expected records have been read.
 pub struct PayloadVerifier {
     pending: HashMap<(u64, u64), u32>,
     last_index: BTreeMap<i32, u32>,
@@ -64,7 +64,7 @@ impl PayloadVerifier {
         }
     }
 
-    /// One record that was read from `partition`: fails unless it is owed, and sent after all read before it.
+    /// Checks a record from `partition`: it must be expected, unread, and sent after the previous one.
     pub fn read(&mut self, partition: i32, payload: &[u8]) -> Result<()> {
         let index = self.pending.remove(&digest(payload));
         let index =
@@ -78,7 +78,7 @@ impl PayloadVerifier {
         Ok(())
     }
 
-    /// Fails unless everything has been read; gives how much that was.
+    /// Fails unless every record has been read, and returns the count.
     pub fn finish(self) -> Result<usize> {
         ensure!(
             self.pending.is_empty(),

@@ -1,4 +1,4 @@
-//! Reading through librdkafka, without a group: everything to the end, or along with the load.
+//! Reads through librdkafka without a group, either to the end of a topic or alongside a load.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use rdkafka::{ClientContext, Offset, TopicPartitionList};
 use crate::client_config::ConnectionConfig;
 use crate::oracle::{Partition, Read, Reader};
 
-/// How long one poll waits.
+/// The timeout of one poll.
 const POLL: Duration = Duration::from_millis(100);
 
 /// Keeps the client's log lines off the terminal; errors come back from the polls.
@@ -84,7 +84,7 @@ pub fn read_all(
     Ok(reads)
 }
 
-/// Gives every record of a topic with so many partitions, from the start of each partition to its end.
+/// Calls `on_record` for every record of a topic, from the start of each partition to its end.
 pub fn for_each_record(
     client_config: impl Into<ConnectionConfig>,
     all: (&str, i32),
@@ -94,7 +94,7 @@ pub fn for_each_record(
     for_each_record_with(&client_config.into(), &[], all, timeout, on_record)
 }
 
-/// The same by a client with these further settings.
+/// Like `for_each_record`, with extra client settings.
 pub fn for_each_record_with(
     client_config: &ConnectionConfig,
     settings: &[(&str, &str)],
@@ -112,7 +112,7 @@ pub fn for_each_record_with(
             None => {}
             Some(Ok(message)) => on_record(&message)?,
             Some(Err(KafkaError::PartitionEOF(partition))) => drop(ended.insert(partition)),
-            // A broker that is away is asked again by the client itself.
+            // The client retries an unavailable broker by itself.
             Some(Err(KafkaError::MessageConsumption(code))) => {
                 ensure!(!is_fatal(code), "reading {topic}: {code}");
             }
@@ -130,7 +130,7 @@ fn is_fatal(code: rdkafka::types::RDKafkaErrorCode) -> bool {
     )
 }
 
-/// A reader that follows the load while the cluster is broken under it.
+/// A reader that follows the load while faults are injected.
 pub struct TailReader {
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<Vec<Read>>>,
@@ -159,7 +159,7 @@ impl TailReader {
         })
     }
 
-    /// Stops, and gives everything that was read.
+    /// Stops the reader and returns everything that it read.
     pub fn finish(mut self) -> Result<Vec<Read>> {
         self.stop.store(true, Ordering::Relaxed);
         let thread = self.thread.take().context("a tail finishes once")?;

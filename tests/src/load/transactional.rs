@@ -1,6 +1,6 @@
-//! A transactional producer that is moved step by step, so that a test can break things between any two requests.
+//! A transactional producer driven step by step, so that a test can inject a fault between any two requests.
 //!
-//! Like a stock client it asks again after what Kafka calls retriable, and after nothing else.
+//! Like a stock client, it retries only the errors that Kafka calls retriable.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 /// A timeout that no test reaches.
 pub const LONG_TIMEOUT_MS: i32 = 600_000;
 
-/// The version of transactions, which the versions of the requests decide.
+/// The transaction protocol version, which the request versions select.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TxnVersion {
     /// The client adds partitions, and keeps its epoch.
@@ -28,15 +28,15 @@ pub enum TxnVersion {
 }
 
 impl TxnVersion {
-    /// Both.
+    /// Both versions.
     pub const BOTH: [TxnVersion; 2] = [TxnVersion::First, TxnVersion::Second];
 
-    /// Of Produce.
+    /// Returns the Produce version.
     pub fn produce_version(self) -> i16 {
         self.either(11, 12)
     }
 
-    /// Of TxnOffsetCommit and EndTxn.
+    /// Returns the TxnOffsetCommit and EndTxn version.
     pub fn end_version(self) -> i16 {
         self.either(4, 5)
     }
@@ -49,7 +49,7 @@ impl TxnVersion {
     }
 }
 
-/// The first answer that is not retriable.
+/// Retries a request and returns the first response that is not retriable.
 pub fn retry_until_final<T>(
     what: &str,
     mut request: impl FnMut() -> Result<(ErrorCode, T)>,
@@ -61,14 +61,14 @@ pub fn retry_until_final<T>(
     })
 }
 
-/// The same, which must be no error.
+/// Like `retry_until_final`, but the response must be a success.
 pub fn retry_until_ok<T>(what: &str, request: impl FnMut() -> Result<(ErrorCode, T)>) -> Result<T> {
     let (code, response) = retry_until_final(what, request)?;
     ensure!(code == ErrorCode::NONE, "{what}: {code}");
     Ok(response)
 }
 
-/// The coordinator of a transactional id, as the first broker that answers says.
+/// Finds the coordinator of a transactional ID through the first broker that responds.
 pub fn coordinator(bootstrap: &str, name: &str) -> Result<(NodeId, Connection)> {
     retry_until_ok("a coordinator", || {
         let mut asked = bootstrap
@@ -87,17 +87,17 @@ pub fn group_coordinator(bootstrap: &str, group: &str) -> Result<Connection> {
     Connection::open(&queries::coordinator(bootstrap, group)?.1)
 }
 
-/// What a group has committed, once no transaction has a say in it any more.
+/// Returns a group's committed offset once no open transaction can change it.
 pub fn stable_offset(bootstrap: &str, group: &str, partition: TopicPartition<'_>) -> Result<i64> {
     retry_until_ok("a stable offset", || {
         group_coordinator(bootstrap, group)?.fetch_offset(group, partition, IsolationLevel::Committed)
     })
 }
 
-/// One producer.
+/// A transactional producer.
 #[derive(Clone, Debug)]
 pub struct TxnProducer {
-    /// Who it is now.
+    /// The current transactional ID, producer ID and epoch.
     pub identity: TxnIdentity,
     bootstrap: String,
     txn_version: TxnVersion,
@@ -105,12 +105,12 @@ pub struct TxnProducer {
 }
 
 impl TxnProducer {
-    /// The next one with this transactional id.
+    /// Initializes a new producer for this transactional ID.
     pub fn start(bootstrap: &str, name: &str, txn_version: TxnVersion) -> Result<TxnProducer> {
         TxnProducer::with_timeout(bootstrap, name, txn_version, LONG_TIMEOUT_MS)
     }
 
-    /// The same with this `transaction.timeout.ms`.
+    /// Like `start`, with this `transaction.timeout.ms`.
     pub fn with_timeout(
         bootstrap: &str,
         name: &str,
@@ -125,7 +125,7 @@ impl TxnProducer {
         Ok(TxnProducer::resume(bootstrap, identity, txn_version))
     }
 
-    /// One that knows nothing but who it is.
+    /// Creates a producer from an existing identity, with no other state.
     pub fn resume(bootstrap: &str, identity: TxnIdentity, txn_version: TxnVersion) -> TxnProducer {
         TxnProducer {
             identity,
@@ -168,7 +168,7 @@ impl TxnProducer {
         Ok(())
     }
 
-    /// Sends one batch, and tells the coordinator nothing.
+    /// Sends one batch without registering the partition with the coordinator.
     pub fn send(&mut self, partition: TopicPartition<'_>, values: &[&str]) -> Result<ErrorCode> {
         let sequence = self
             .sequences
@@ -204,7 +204,7 @@ impl TxnProducer {
         self.send_offset(group, partition, offset)
     }
 
-    /// Sends an offset, and tells the coordinator of the transaction nothing.
+    /// Sends an offset without registering the group with the transaction coordinator.
     pub fn send_offset(&self, group: &str, partition: TopicPartition<'_>, offset: i64) -> Result<()> {
         retry_until_ok("TxnOffsetCommit", || {
             let mut coordinator = group_coordinator(&self.bootstrap, group)?;
@@ -220,7 +220,7 @@ impl TxnProducer {
         })
     }
 
-    /// Ends the transaction. Its markers may still be on their way.
+    /// Ends the transaction. Its markers may still be in flight.
     pub fn end(&mut self, end: TxnResult) -> Result<()> {
         let next = retry_until_ok("EndTxn", || {
             self.coordinator()?
@@ -233,13 +233,13 @@ impl TxnProducer {
         Ok(())
     }
 
-    /// Ends it, and waits until its markers are written.
+    /// Ends the transaction and waits until its markers are written.
     pub fn complete(&mut self, end: TxnResult) -> Result<()> {
         self.end(end)?;
         self.wait_for_state(&format!("Complete{end:?}"))
     }
 
-    /// Fails unless its commit is refused because there is a successor or its time was up.
+    /// Fails unless a commit is rejected because a successor or a timeout fenced the producer.
     pub fn expect_fenced(&self) -> Result<()> {
         let (code, _) = retry_until_final("EndTxn", || {
             self.coordinator()?.end_txn(4, &self.identity, TxnResult::Commit)
@@ -252,7 +252,7 @@ impl TxnProducer {
         Ok(())
     }
 
-    /// The state of its transaction, as Kafka calls it.
+    /// Returns the transaction's state, by Kafka's name.
     pub fn state(&self) -> Result<String> {
         retry_until_ok("DescribeTransactions", || {
             let response = self
@@ -262,7 +262,7 @@ impl TxnProducer {
         })
     }
 
-    /// Waits for that state.
+    /// Waits until the transaction is in `state`.
     pub fn wait_for_state(&self, state: &str) -> Result<()> {
         wait::until_equal(&self.identity.transactional_id, TIMEOUT, state.to_owned(), || {
             self.state()

@@ -1,4 +1,4 @@
-//! Something is done to a cluster while a client writes, and must not be noticed.
+//! Runs a drill while a client writes, and checks that the client sees no error.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ use crate::{librdkafka_metadata, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(240);
 
-/// Writes to a new topic throughout a drill, as a client that was told nothing but to be idempotent. Gives the verdict.
+/// Writes to a new topic throughout a drill, with default settings plus idempotence. Returns the verdict.
 pub fn run(
     client_config: &ConnectionConfig,
     topic: &str,

@@ -1,4 +1,5 @@
-//! A paced producer: librdkafka, idempotent, acks=all, in a thread of its own. Every send and its end is kept.
+//! A rate-limited librdkafka producer, idempotent with acks=all, in its own thread. It records every send and its
+//! outcome.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -17,13 +18,13 @@ use crate::client_config::ConnectionConfig;
 use crate::oracle::{Outcome, Partition, Send};
 use crate::wait;
 
-/// How often the producer catches up with its pace.
+/// Interval at which the producer catches up with its rate.
 const TICK_INTERVAL: Duration = Duration::from_millis(5);
 
-/// How long the last acknowledgements may take after the load has stopped.
+/// Timeout for the last acknowledgements after the load has stopped.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// librdkafka's own values of what a load sets otherwise.
+/// librdkafka's defaults for the settings that a load overrides.
 const DEFAULTS: &[(&str, &str)] = &[
     ("linger.ms", "5"),
     ("queue.buffering.max.messages", "100000"),
@@ -33,16 +34,15 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("reconnect.backoff.max.ms", "10000"),
 ];
 
-/// What to send, where, and how fast.
+/// The target, rate and record size of a load.
 #[derive(Clone, Debug)]
 pub struct LoadConfig {
     /// `bootstrap.servers`.
     pub bootstrap: String,
     /// The topic, which exists.
     pub topic: String,
-    /// How many partitions it has; they are written in turn.
+    /// The number of partitions, which are written round-robin.
     pub partitions: i32,
-    /// The pace.
     pub records_per_second: u32,
     /// Bytes of each value.
     pub payload_bytes: usize,
@@ -66,7 +66,7 @@ impl LoadConfig {
         }
     }
 
-    /// The same by a client that was told nothing but to be idempotent.
+    /// Uses the client's default settings, plus idempotence.
     pub fn with_defaults(mut self) -> LoadConfig {
         let defaults = DEFAULTS.iter();
         self.settings
@@ -74,7 +74,7 @@ impl LoadConfig {
         self
     }
 
-    /// The same by a client that comes in so.
+    /// Uses these connection settings.
     pub fn with_connection(mut self, client_config: &ConnectionConfig) -> LoadConfig {
         let settings = client_config.librdkafka_settings().into_iter();
         self.settings
@@ -83,14 +83,14 @@ impl LoadConfig {
     }
 }
 
-/// What was sent and how each send ended.
+/// Every send and its outcome.
 #[derive(Clone, Debug, Default)]
 pub struct SendHistory {
     /// Every send, in order.
     pub sends: Vec<Send>,
-    /// When it was acknowledged.
+    /// The time of each acknowledgement.
     pub acknowledgements: Acknowledgements,
-    /// Errors of the client that it calls fatal, and errors of single sends.
+    /// Fatal client errors, and errors of individual sends.
     pub errors: Vec<String>,
 }
 
@@ -171,7 +171,7 @@ impl Load {
         })
     }
 
-    /// What has been acknowledged so far.
+    /// Returns the acknowledgements so far.
     pub fn acknowledgements(&self) -> Acknowledgements {
         self.history
             .lock()
@@ -180,7 +180,7 @@ impl Load {
             .clone()
     }
 
-    /// How many records have been acknowledged so far.
+    /// Returns the number of acknowledged records so far.
     pub fn acknowledged(&self) -> usize {
         self.history
             .lock()
@@ -189,7 +189,7 @@ impl Load {
             .count()
     }
 
-    /// Waits for so many further acknowledgements.
+    /// Waits for `count` more acknowledgements.
     pub fn wait_for_more(&self, count: usize, timeout: Duration) -> Result<()> {
         let expected = self.acknowledged() + count;
         wait::until(&format!("{count} further acknowledgements"), timeout, || {
@@ -199,13 +199,13 @@ impl Load {
         })
     }
 
-    /// Stops sending, waits for the last acknowledgements, and gives everything.
+    /// Stops sending, waits for the last acknowledgements, and returns the history.
     pub fn finish(mut self) -> Result<SendHistory> {
         self.stop()?;
         Ok(self.take_history())
     }
 
-    /// The same where an end that fails is a figure too: it stands among the errors.
+    /// Like `finish`, but adds a failure to stop to the history's errors.
     pub fn finish_lenient(mut self) -> SendHistory {
         let stopped = self.stop();
         let mut history = self.take_history();
@@ -235,7 +235,7 @@ impl Drop for Load {
     }
 }
 
-/// A value that says who sent it, and fills up with bytes that differ from record to record.
+/// Builds a value that names its producer and index, padded with bytes that differ between records.
 pub fn payload(producer: u32, index: usize, bytes: usize) -> Vec<u8> {
     let mut value = format!("{producer}:{index}:").into_bytes();
     let mut state = (index as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1;

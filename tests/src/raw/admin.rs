@@ -1,4 +1,4 @@
-//! Requests of administrators, sent by hand, in the last versions before the compact encoding.
+//! Hand-encoded admin requests, in the last versions before the compact encoding.
 
 use anyhow::{Context, Result};
 
@@ -13,12 +13,10 @@ pub mod resource {
     pub const BROKER: i8 = 4;
 }
 
-/// What happens to a key.
+/// An operation on a configuration key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConfigOp<'a> {
-    /// It gets this value.
     Set(&'a str),
-    /// It loses its value.
     Delete,
 }
 
@@ -27,7 +25,7 @@ pub enum ConfigOp<'a> {
 pub struct ConfigEntry {
     /// Its value; empty where there is none.
     pub value: String,
-    /// Where the value comes from, as Kafka numbers it.
+    /// The source of the value, as Kafka numbers it.
     pub source: i8,
 }
 
@@ -167,7 +165,7 @@ impl Connection {
         })?;
         reader.string()?;
         reader.i32()?;
-        // One topic: what follows its error does not matter.
+        // There is only one topic, so ignore everything after its error code.
         reader.i32()?;
         reader.i16()
     }

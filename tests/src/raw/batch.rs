@@ -1,4 +1,4 @@
-//! Record batches, format 2, uncompressed: written with any lie in the header that a test wants, and read back.
+//! Uncompressed record batches in format 2. A test can write any value into the header, and read batches back.
 
 use anyhow::{Result, ensure};
 
@@ -7,10 +7,10 @@ use super::bytes::{Reader, put_varint};
 /// Bytes of a batch before its records.
 pub const HEADER_BYTES: usize = 61;
 
-/// Where the checksum stands.
+/// Byte position of the checksum.
 const CRC_AT: usize = 17;
 
-/// Where the bytes that the checksum covers begin.
+/// Byte position at which the checksummed data starts.
 const CRC_COVERS_FROM: usize = 21;
 
 /// A batch to write. `Batch::new` fills in what a client would; every field may be changed before `bytes`.
@@ -36,9 +36,8 @@ pub struct Batch {
     pub producer_epoch: i16,
     /// −1 without idempotence.
     pub base_sequence: i32,
-    /// What the header says about how many records follow.
+    /// The record count in the header.
     pub count: i32,
-    /// The records.
     pub records: Vec<Record>,
 }
 
@@ -49,9 +48,9 @@ pub struct Record {
     pub offset_delta: i64,
     /// From the base timestamp, milliseconds.
     pub timestamp_delta: i64,
-    /// Nothing is a null key.
+    /// `None` is a null key.
     pub key: Option<Vec<u8>>,
-    /// Nothing is a null value.
+    /// `None` is a null value.
     pub value: Option<Vec<u8>>,
 }
 
@@ -62,7 +61,7 @@ pub fn now_ms() -> i64 {
 }
 
 impl Batch {
-    /// An honest batch with these values, stamped now.
+    /// Creates a valid batch with these values and the current time.
     pub fn new(values: &[&[u8]]) -> Batch {
         let records = values.iter().zip(0..).map(|(value, offset_delta)| Record {
             offset_delta,
@@ -88,7 +87,7 @@ impl Batch {
         }
     }
 
-    /// The same batch, as an idempotent producer numbers it.
+    /// Sets the fields of an idempotent producer.
     pub fn with_producer(mut self, id: i64, epoch: i16, base_sequence: i32) -> Batch {
         (self.producer_id, self.producer_epoch, self.base_sequence) = (id, epoch, base_sequence);
         self
@@ -141,20 +140,19 @@ pub fn with_length_and_crc(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-/// A record as it was read: where it stands, when it was stamped, and what it says.
+/// A record read from a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredRecord {
-    /// Its offset.
     pub offset: i64,
     /// Milliseconds.
     pub timestamp: i64,
-    /// Who wrote it, −1 without idempotence.
+    /// −1 without idempotence.
     pub producer_id: i64,
     /// Its value, empty where it is null.
     pub value: Vec<u8>,
 }
 
-/// The records of whole, uncompressed batches; a batch that was cut off at the end is left out.
+/// Decodes the records of uncompressed batches, ignoring a truncated last batch.
 pub fn decode_records(bytes: &[u8]) -> Result<Vec<StoredRecord>> {
     let mut found = Vec::new();
     let mut rest = bytes;

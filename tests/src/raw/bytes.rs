@@ -12,7 +12,7 @@ impl Writer {
         Writer::default()
     }
 
-    /// What has been written.
+    /// Returns the bytes written.
     pub fn bytes(&self) -> &[u8] {
         &self.0
     }
@@ -58,14 +58,14 @@ impl Writer {
         self.count(value.len()).raw(value)
     }
 
-    /// Bytes as they are.
+    /// Writes raw bytes.
     pub fn raw(&mut self, value: &[u8]) -> &mut Writer {
         self.0.extend_from_slice(value);
         self
     }
 }
 
-/// Takes a body apart.
+/// Reads a body field by field.
 pub struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
@@ -74,12 +74,12 @@ impl<'a> Reader<'a> {
         Reader(bytes)
     }
 
-    /// What has not been read yet.
+    /// Returns the unread bytes.
     pub fn rest(&self) -> &'a [u8] {
         self.0
     }
 
-    /// So many bytes.
+    /// Reads `length` raw bytes.
     pub fn raw(&mut self, length: usize) -> Result<&'a [u8]> {
         let (taken, rest) = self
             .0
@@ -119,7 +119,7 @@ impl<'a> Reader<'a> {
         Ok(String::from_utf8(self.raw(length)?.to_vec())?)
     }
 
-    /// A string, or nothing where it is null.
+    /// Reads a string, or `None` if it is null.
     pub fn nullable_string(&mut self) -> Result<Option<String>> {
         let length = self.i16()?;
         if length < 0 {
@@ -141,7 +141,7 @@ impl<'a> Reader<'a> {
         (0..count).map(|_| element(self)).collect()
     }
 
-    /// A base-128 number with its sign folded in, as records hold it.
+    /// Reads a zigzag varint, as used in records.
     pub fn varint(&mut self) -> Result<i64> {
         let mut zigzag = 0_u64;
         for shift in (0..64).step_by(7) {
@@ -161,7 +161,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Appends a base-128 number with its sign folded in.
+/// Appends a zigzag varint.
 pub fn put_varint(out: &mut Vec<u8>, value: i64) {
     let mut zigzag = ((value << 1) ^ (value >> 63)).cast_unsigned();
     while zigzag >= 0x80 {

@@ -1,4 +1,4 @@
-//! What the tests ask of group coordinators.
+//! Hand-encoded requests to group coordinators.
 
 use anyhow::{Context, Result, ensure};
 
@@ -12,31 +12,26 @@ pub(super) const JOIN_GROUP: i16 = 11;
 const HEARTBEAT: i16 = 12;
 pub(super) const SYNC_GROUP: i16 = 14;
 
-/// A committed offset as one broker tells it.
+/// A committed offset from an OffsetFetch response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CommittedOffset {
-    /// Of which partition.
     pub partition: i32,
     /// −1 if there is none.
     pub offset: i64,
-    /// Why it is not told.
     pub error: i16,
 }
 
-/// A committed offset with all that its committer said.
+/// A committed offset with its leader epoch and metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetAndMetadata {
-    /// Of which topic.
     pub topic: String,
-    /// Of which partition.
     pub partition: i32,
     /// −1 if there is none.
     pub offset: i64,
-    /// Leader epoch of the record before; only versions from 5 on tell it.
+    /// The leader epoch of the previous record, from version 5 on.
     pub leader_epoch: Option<i32>,
-    /// Nothing where it is null.
+    /// `None` if it is null.
     pub metadata: Option<String>,
-    /// Why it is not told.
     pub error: i16,
 }
 
@@ -78,7 +73,7 @@ impl Connection {
         Ok(topics.into_iter().flatten().collect())
     }
 
-    /// Commits offsets of a topic from outside of the group; gives the code of each.
+    /// Commits offsets of a topic as a non-member, and returns each error code.
     pub fn commit(&mut self, group: &str, topic: &str, offsets: &[(i32, i64)]) -> Result<Vec<i16>> {
         let mut body = Writer::new();
         body.string(group)
@@ -102,7 +97,7 @@ impl Connection {
         Ok(codes.into_iter().flatten().collect())
     }
 
-    /// OffsetCommit v6 of one partition from outside of the group; gives its code.
+    /// Commits one offset as a non-member with OffsetCommit v6, and returns the error code.
     pub fn commit_with_metadata(
         &mut self,
         group: &str,
@@ -177,7 +172,7 @@ impl Connection {
         Ok(topics.concat())
     }
 
-    /// Joins a group as its only member and takes everything; gives the member's id and the generation.
+    /// Joins and syncs a group as its only member. Returns the member ID and the generation.
     pub fn join_alone(&mut self, group: &str, session_ms: i32) -> Result<(String, i32)> {
         let mut body = Writer::new();
         body.string(group).i32(session_ms).string("").string("consumer");
@@ -198,7 +193,7 @@ impl Connection {
         Ok((member, generation))
     }
 
-    /// A member's sign of life; gives its code.
+    /// Sends a heartbeat and returns the error code.
     pub fn heartbeat(&mut self, group: &str, generation: i32, member: &str) -> Result<i16> {
         let mut body = Writer::new();
         body.string(group).i32(generation).string(member);

@@ -11,19 +11,16 @@ const LIST_GROUPS: i16 = 16;
 /// Longer than any test, so that no session and no rebalance ends by itself.
 const SESSION_TIMEOUT_MS: i32 = 600_000;
 
-/// Who somebody is in a group.
+/// A member's identity in a group.
 #[derive(Clone, Debug)]
 pub struct GroupMember {
-    /// The group.
     pub group: String,
-    /// The id that he was given.
     pub member: String,
-    /// The generation that he joined.
     pub generation: i32,
 }
 
 impl GroupMember {
-    /// Of somebody who only commits under this name.
+    /// Returns the identity of a client that commits without joining.
     pub fn standalone(group: &str) -> GroupMember {
         GroupMember {
             group: group.to_owned(),
@@ -32,7 +29,7 @@ impl GroupMember {
         }
     }
 
-    /// What requests of a member begin with.
+    /// Writes the common prefix of a member's requests.
     fn body(&self) -> Writer {
         let mut body = Writer::new();
         body.string(&self.group).i32(self.generation).string(&self.member);
@@ -41,7 +38,7 @@ impl GroupMember {
 }
 
 impl Connection {
-    /// JoinGroup v0 of a new consumer of a topic, without waiting for the answer.
+    /// Sends JoinGroup v0 for a new consumer of a topic, without waiting for the response.
     pub fn send_join(&mut self, group: &str, topic: &str) -> Result<()> {
         let (mut body, mut subscription) = (Writer::new(), Writer::new());
         subscription.i16(0).count(1).string(topic).i32(-1);
@@ -53,7 +50,7 @@ impl Connection {
         self.send(JOIN_GROUP, 0, body.bytes()).map(drop)
     }
 
-    /// The answer to that.
+    /// Reads the response to `send_join`.
     pub fn receive_join(&mut self, group: &str) -> Result<GroupMember> {
         let RawResponse::Frame(frame) = self.receive()? else {
             bail!("a join of {group} is not answered");
@@ -82,7 +79,7 @@ impl Connection {
         )
     }
 
-    /// OffsetCommit v2 in partition 0, to be kept for so long; −1 leaves that to the broker.
+    /// Commits an offset for partition 0 with OffsetCommit v2. A retention of −1 uses the broker's default.
     pub fn commit_with_retention(
         &mut self,
         member: &GroupMember,
@@ -109,7 +106,7 @@ impl Connection {
         Ok(names)
     }
 
-    /// Asks in version 0, whose answer begins with its code.
+    /// Sends a version 0 request whose response starts with its error code, and requires success.
     fn request_ok(&mut self, api: i16, body: &Writer) -> Result<()> {
         let error = Reader::new(&self.request(api, 0, body.bytes())?).i16()?;
         ensure!(error == 0, "API {api} was answered with error {error}");

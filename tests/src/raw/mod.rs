@@ -1,8 +1,8 @@
-//! A second, small reading of the Kafka protocol, for questions and for requests that no client would send.
+//! A second, small implementation of the Kafka protocol, for queries and for requests that no client would send.
 //!
-//! It speaks the last versions before the compact encoding, by hand, and shares no code with the broker: a
-//! mistake there cannot hide here. Only `transactions` borrows the broker's codec. It must never be used where a real
-//! client can do the same.
+//! It hand-encodes the last versions before the compact encoding and shares no code with the broker, so a bug there
+//! cannot hide here. Only `transactions` borrows the broker's codec. It must never be used where a real client can do
+//! the same.
 
 pub mod admin;
 pub mod batch;
@@ -20,23 +20,22 @@ use anyhow::{Context, Result, bail, ensure};
 
 use bytes::{Reader, Writer};
 
-/// How long an answer may take unless said otherwise: longer than anything takes on a machine whose disk is shared, so that
-/// only a fault is cut off.
+/// Default response timeout. It is long enough for a machine with a shared disk, so only a real failure times out.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Largest answer that is read, bytes.
+/// Maximum response size, in bytes.
 const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
-/// What came back for bytes that were sent.
+/// The result of waiting for a response.
 #[derive(Debug, PartialEq, Eq)]
 pub enum RawResponse {
     /// One frame, without its length.
     Frame(Vec<u8>),
     /// The peer closed the connection.
     Closed,
-    /// A fatal alert of TLS in plain text, by its number.
+    /// A fatal TLS alert in plaintext, by its number.
     Alert(u8),
-    /// Nothing within the time.
+    /// Nothing arrived before the timeout.
     TimedOut,
 }
 
@@ -62,17 +61,17 @@ impl Connection {
         Ok(connection)
     }
 
-    /// Sets how long an answer may take.
+    /// Sets the response timeout.
     pub fn set_timeout(&self, timeout: Duration) -> Result<()> {
         Ok(self.stream.set_read_timeout(Some(timeout))?)
     }
 
-    /// Sends bytes as they are.
+    /// Sends raw bytes.
     pub fn send_bytes(&mut self, bytes: &[u8]) -> Result<()> {
         Ok(self.stream.write_all(bytes)?)
     }
 
-    /// Sends a request with header version 1, and does not wait. Gives its correlation id.
+    /// Sends a request with header version 1 without waiting, and returns its correlation ID.
     pub fn send(&mut self, api: i16, version: i16, body: &[u8]) -> Result<i32> {
         self.correlation += 1;
         let mut header = Writer::new();
@@ -107,7 +106,7 @@ impl Connection {
         Ok(RawResponse::Frame(frame))
     }
 
-    /// Sends a request and gives the body of its answer (header version 0).
+    /// Sends a request and returns the response body (header version 0).
     pub fn request(&mut self, api: i16, version: i16, body: &[u8]) -> Result<Vec<u8>> {
         let sent = self.send(api, version, body)?;
         match self.receive()? {

@@ -50,9 +50,7 @@ pub type ApiVersion = (i16, i16, i16);
 /// One partition, as Metadata shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Partition {
-    /// Error code.
     pub error: i16,
-    /// Its number.
     pub index: i32,
     /// −1 without a leader.
     pub leader: i32,
@@ -60,53 +58,46 @@ pub struct Partition {
     pub leader_epoch: i32,
     /// Assigned replicas, preferred first.
     pub replicas: Vec<i32>,
-    /// Replicas in sync, sorted.
+    /// The ISR, sorted.
     pub isr: Vec<i32>,
 }
 
 /// One topic, as Metadata shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Topic {
-    /// Error code.
     pub error: i16,
-    /// Its name.
     pub name: String,
     /// Its partitions, sorted.
     pub partitions: Vec<Partition>,
 }
 
-/// The answer to Metadata.
+/// A Metadata response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Metadata {
     /// Ids and addresses of the brokers that are not fenced, sorted.
     pub brokers: Vec<(i32, String)>,
-    /// The cluster's id.
     pub cluster_id: String,
     /// The topics that were asked for.
     pub topics: Vec<Topic>,
 }
 
-/// What one partition of a Produce was answered.
+/// The Produce result of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProduceResult {
-    /// Which partition.
     pub index: i32,
-    /// Error code.
     pub error: i16,
     /// Offset of the first record, −1 with an error.
     pub base_offset: i64,
     /// −1 unless the broker stamped the records.
     pub log_append_time: i64,
-    /// The records that were refused, with the reason.
+    /// The rejected records, with the reason.
     pub record_errors: Vec<(i32, String)>,
 }
 
-/// What one partition of a Fetch was answered.
+/// The Fetch result of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchResult {
-    /// Error code.
     pub error: i16,
-    /// End of what is committed.
     pub high_watermark: i64,
     /// First offset that is still there.
     pub log_start_offset: i64,
@@ -119,7 +110,6 @@ pub struct FetchResult {
 /// A topic to create.
 #[derive(Clone, Debug)]
 pub struct NewTopic {
-    /// Its name.
     pub name: String,
     /// −1 leaves it to the broker or to `assignment`.
     pub partitions: i32,
@@ -127,12 +117,11 @@ pub struct NewTopic {
     pub replication_factor: i16,
     /// Replicas by partition; empty leaves the choice to the cluster.
     pub assignment: Vec<(i32, Vec<i32>)>,
-    /// Configurations.
     pub configs: Vec<(String, String)>,
 }
 
 impl NewTopic {
-    /// A topic with so many partitions and replicas.
+    /// Creates a topic description with these partition and replica counts.
     pub fn new(name: &str, partitions: i32, replication_factor: i16) -> NewTopic {
         NewTopic {
             name: name.to_owned(),
@@ -143,13 +132,13 @@ impl NewTopic {
         }
     }
 
-    /// With this configuration.
+    /// Adds a configuration.
     pub fn with(mut self, key: &str, value: &str) -> NewTopic {
         self.configs.push((key.to_owned(), value.to_owned()));
         self
     }
 
-    /// With these replicas, one list a partition.
+    /// Sets the replicas of each partition.
     pub fn assigned(mut self, assignment: &[(i32, &[i32])]) -> NewTopic {
         self.partitions = -1;
         self.replication_factor = -1;
@@ -166,7 +155,7 @@ fn ids(reader: &mut Reader<'_>) -> Result<Vec<i32>> {
 }
 
 impl Connection {
-    /// Metadata v8 of `topics`, of all of them where there are none. Creates nothing.
+    /// Sends Metadata v8 for `topics`, or for all topics if it is `None`. Creates nothing.
     pub fn metadata(&mut self, topics: Option<&[&str]>) -> Result<Metadata> {
         let mut body = Writer::new();
         match topics {
@@ -197,7 +186,7 @@ impl Connection {
         })
     }
 
-    /// Produce v8 of `records` to one partition, without waiting for the answer.
+    /// Sends Produce v8 to one partition without waiting for the response.
     pub fn send_produce(&mut self, topic: &str, index: i32, acks: i16, records: &[u8]) -> Result<i32> {
         self.send(0, 8, produce_body(acks, &[(topic, index, records)]).bytes())
     }
@@ -213,7 +202,7 @@ impl Connection {
         Ok(responses.remove(0))
     }
 
-    /// Produce v8 to several partitions of one topic; the answers are sorted by partition.
+    /// Sends Produce v8 to several partitions of one topic. The results are sorted by partition.
     pub fn produce_many(&mut self, acks: i16, parts: &[(&str, i32, &[u8])]) -> Result<Vec<ProduceResult>> {
         let response = self.request(0, 8, produce_body(acks, parts).bytes())?;
         let mut reader = Reader::new(&response);
@@ -267,7 +256,7 @@ impl Connection {
         self.fetch_as(&mut FetchContext::for_rack(""), parts, limits)
     }
 
-    /// The same as this fetcher, whose session goes on.
+    /// Sends Fetch v11 with this fetcher's rack and session, and advances the session.
     pub fn fetch_as(
         &mut self,
         fetcher: &mut FetchContext,
@@ -374,7 +363,7 @@ impl Connection {
             .context("no partition in the answer")
     }
 
-    /// CreateTopics v4: an error code and its message for each topic, in the order of the answer.
+    /// Sends CreateTopics v4 and returns each topic's error code and message, in response order.
     pub fn create_topics(&mut self, topics: &[NewTopic]) -> Result<Vec<(String, i16, String)>> {
         let mut body = Writer::new();
         body.count(topics.len());
@@ -438,7 +427,7 @@ impl Connection {
     }
 }
 
-/// The body of an ApiVersions v0 answer.
+/// Decodes the body of an ApiVersions v0 response.
 pub fn api_versions(response: &[u8]) -> Result<(i16, Vec<ApiVersion>)> {
     let mut reader = Reader::new(response);
     let error = reader.i16()?;
@@ -447,17 +436,17 @@ pub fn api_versions(response: &[u8]) -> Result<(i16, Vec<ApiVersion>)> {
     Ok((error, keys))
 }
 
-/// What a consumer says of itself in a Fetch.
+/// A consumer's rack and fetch session.
 #[derive(Clone, Debug)]
 pub struct FetchContext {
     rack: String,
-    /// The session that it was given; 0 is none.
+    /// The session ID, or 0 for none.
     pub session_id: i32,
     epoch: i32,
 }
 
 impl FetchContext {
-    /// One in this rack, without a session.
+    /// Creates a context in this rack, without a session.
     pub fn for_rack(rack: &str) -> FetchContext {
         FetchContext {
             rack: rack.to_owned(),
@@ -466,22 +455,22 @@ impl FetchContext {
         }
     }
 
-    /// Its next request begins a session.
+    /// Makes the next request start a session.
     pub fn with_session(self) -> FetchContext {
         FetchContext { epoch: 0, ..self }
     }
 }
 
-/// How much a Fetch may bring, and how long it may wait.
+/// The size and wait limits of a Fetch.
 #[derive(Clone, Copy, Debug)]
 pub struct FetchLimits {
     /// Longest wait for `min_bytes`.
     pub wait_ms: i32,
-    /// Fewest bytes worth an answer before the wait is over.
+    /// Minimum bytes for a response before the wait is over.
     pub min_bytes: i32,
-    /// Most bytes of the whole answer.
+    /// Maximum bytes in the response.
     pub max_bytes: i32,
-    /// Most bytes of each partition.
+    /// Maximum bytes per partition.
     pub partition_max_bytes: i32,
 }
 

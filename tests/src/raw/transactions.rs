@@ -1,7 +1,7 @@
-//! The requests of transactions, one at a time and in the version that a test chooses.
+//! Transaction requests, sent one at a time in the version that a test chooses.
 //!
-//! The second version of transactions exists only in the compact encoding, so these go through the broker's own codec.
-//! The conformance probes read the same answers without it.
+//! Transaction version 2 exists only in the compact encoding, so these requests use the broker's own codec. The
+//! conformance probes parse the same responses without it.
 
 use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
@@ -16,25 +16,23 @@ use super::batch::Batch;
 use super::bytes::{Reader, Writer};
 use super::{Connection, RawResponse};
 
-/// The bit of a batch's attributes.
+/// The transactional bit of a batch's attributes.
 const TRANSACTIONAL: i16 = 0x10;
 
-/// A topic, and one of its partitions.
+/// A topic name and partition index.
 pub type TopicPartition<'a> = (&'a str, i32);
 
-/// Who writes.
+/// The identity of a transactional producer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TxnIdentity {
-    /// The transactional id.
     pub transactional_id: String,
-    /// The producer id; −1 before there is one.
+    /// −1 until one is assigned.
     pub producer_id: i64,
-    /// Its epoch.
     pub epoch: i16,
 }
 
 impl TxnIdentity {
-    /// One that has no producer id yet.
+    /// Creates an identity that has no producer id yet.
     pub fn named(name: &str) -> TxnIdentity {
         TxnIdentity {
             transactional_id: name.to_owned(),
@@ -53,31 +51,29 @@ impl TxnIdentity {
     }
 }
 
-/// How a transaction ends.
+/// The outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "TransactionResult")]
 pub enum TxnResult {
-    /// What it wrote counts.
     Commit,
-    /// It does not.
     Abort,
 }
 
 /// `isolation.level`
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IsolationLevel {
-    /// What open transactions have written is no obstacle.
+    /// Reads past open transactions.
     Uncommitted = 0,
-    /// It is.
+    /// Stops at the first open transaction.
     Committed = 1,
 }
 
-/// What a coordinator of two phases asks for.
+/// The handling of an open transaction that a two-phase commit coordinator requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PreparedTxn {
-    /// A transaction that is open is aborted.
+    /// Abort the open transaction.
     Abort = 0,
-    /// It stays.
+    /// Keep it open.
     Keep = 1,
 }
 
@@ -89,7 +85,7 @@ fn only<T>(all: impl IntoIterator<Item = T>) -> Result<T> {
 }
 
 impl Connection {
-    /// Any request, in this version.
+    /// Sends any request in the given version and returns the response.
     pub fn call<R: Request>(&mut self, version: i16, request: &R) -> Result<R::Response> {
         let version = ApiVersion(version);
         self.send_bytes(&frame::request(version, CorrelationId(0), Some("tests"), request)?.into_bytes())?;
@@ -99,7 +95,7 @@ impl Connection {
         }
     }
 
-    /// FindCoordinator v3 of a transactional id: the code, the node and its address.
+    /// Sends FindCoordinator v3 for a transactional id. Returns the error code, node id and address.
     pub fn find_transaction_coordinator(&mut self, name: &str) -> Result<(ErrorCode, i32, String)> {
         let request = find_coordinator::FindCoordinatorRequest {
             key: name.to_owned(),
@@ -135,7 +131,7 @@ impl Connection {
         ))
     }
 
-    /// InitProducerId v6 with two-phase commit, by hand. The name is shorter than 127 bytes.
+    /// Sends a hand-encoded InitProducerId v6 with two-phase commit. `name` must be shorter than 127 bytes.
     pub fn init_two_phase(
         &mut self,
         name: &str,
@@ -143,7 +139,7 @@ impl Connection {
         open: PreparedTxn,
     ) -> Result<(ErrorCode, TxnIdentity)> {
         let mut body = Writer::new();
-        // The first and the last byte count tagged fields: the header's and the body's.
+        // The first and last bytes are the tagged field counts of the header and the body.
         body.i8(0).i8(i8::try_from(name.len() + 1)?).raw(name.as_bytes());
         body.i32(timeout_ms).i64(-1).i16(-1).i8(1).i8(open as i8).i8(0);
         let response = self.request(22, 6, body.bytes())?;
@@ -156,7 +152,7 @@ impl Connection {
         ))
     }
 
-    /// AddPartitionsToTxn v3, the last of clients.
+    /// AddPartitionsToTxn v3, the last version that clients use.
     pub fn add_partition(
         &mut self,
         identity: &TxnIdentity,
@@ -187,7 +183,7 @@ impl Connection {
         Ok(self.call(3, &request)?.error_code)
     }
 
-    /// Produce of one transactional batch, up to v12.
+    /// Produces one transactional batch. Supports versions up to 12.
     pub fn produce_txn(
         &mut self,
         version: i16,
@@ -204,7 +200,7 @@ impl Connection {
         )
     }
 
-    /// The same with a batch of the caller's making.
+    /// Like `produce_txn`, with a batch built by the caller.
     pub fn produce_txn_batch(
         &mut self,
         version: i16,
@@ -228,7 +224,7 @@ impl Connection {
         Ok(only(only(self.call(version, &request)?.responses)?.partition_responses)?.error_code)
     }
 
-    /// TxnOffsetCommit of one offset from outside of the group, up to v5.
+    /// Sends TxnOffsetCommit (up to v5) for one offset, as a non-member of the group.
     pub fn txn_offset_commit(
         &mut self,
         version: i16,
@@ -256,7 +252,7 @@ impl Connection {
         Ok(only(only(self.call(version, &request)?.topics)?.partitions)?.error_code)
     }
 
-    /// EndTxn: the code, and who goes on. That is somebody else from v5 on.
+    /// Sends EndTxn. Returns the error code and the identity for the next transaction, which changes from v5 on.
     pub fn end_txn(
         &mut self,
         version: i16,
@@ -277,7 +273,7 @@ impl Connection {
         Ok((response.error_code, next))
     }
 
-    /// OffsetFetch v7 of one partition; `Committed` asks for a stable offset.
+    /// Sends OffsetFetch v7 for one partition. `Committed` requests a stable offset.
     pub fn fetch_offset(
         &mut self,
         group: &str,
@@ -301,7 +297,7 @@ impl Connection {
         Ok((partition.error_code, partition.committed_offset))
     }
 
-    /// Fetch v12 of one partition with `read_committed`.
+    /// Sends Fetch v12 for one partition with `read_committed`.
     pub fn fetch_committed(
         &mut self,
         (topic, index): TopicPartition<'_>,
@@ -328,7 +324,7 @@ impl Connection {
         only(only(self.call(12, &request)?.responses)?.partitions)
     }
 
-    /// ListOffsets v7 of one partition; −1 asks for the latest.
+    /// Sends ListOffsets v7 for one partition. A `time` of −1 requests the latest offset.
     pub fn offset_at(
         &mut self,
         (topic, index): TopicPartition<'_>,
@@ -354,14 +350,14 @@ impl Connection {
         Ok(found.offset)
     }
 
-    /// DescribeTransactions v0 of one id.
+    /// Sends DescribeTransactions v0 for one transactional id.
     pub fn describe_transaction(&mut self, name: &str) -> Result<describe_transactions::TransactionState> {
         let transactional_ids = vec![name.to_owned()];
         let request = describe_transactions::DescribeTransactionsRequest { transactional_ids };
         only(self.call(0, &request)?.transaction_states)
     }
 
-    /// ListTransactions v0: the ids that this broker coordinates, sorted.
+    /// Sends ListTransactions v0. Returns the sorted ids that this broker coordinates.
     pub fn list_transactions(&mut self) -> Result<Vec<String>> {
         let response = self.call(0, &list_transactions::ListTransactionsRequest::default())?;
         ensure!(
@@ -375,7 +371,7 @@ impl Connection {
         Ok(names)
     }
 
-    /// DescribeProducers v0 of one partition.
+    /// Sends DescribeProducers v0 for one partition.
     pub fn describe_producers(
         &mut self,
         (topic, index): TopicPartition<'_>,

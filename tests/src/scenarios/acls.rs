@@ -1,4 +1,4 @@
-//! Rules and quotas as operators change them: BC-147, BC-157.
+//! Scenarios that change ACLs and quotas: BC-147, BC-157.
 
 use anyhow::{Context, Result, bail, ensure};
 use wire::messages::alter_client_quotas::{AlterClientQuotasRequest, EntityData, OpData, RequestEntryData};
@@ -11,15 +11,15 @@ use wire::{ApiVersion, CorrelationId, ErrorCode, Request, frame};
 use crate::cluster::Cluster;
 use crate::raw::{Connection, RawResponse};
 
-/// Kafka's number for a topic.
+/// Kafka's code for the topic resource type.
 const TOPIC: i8 = 2;
-/// For a literal name.
+/// The literal pattern type.
 const LITERAL: i8 = 3;
-/// To read.
+/// The read operation.
 const READ: i8 = 3;
-/// To be allowed.
+/// The allow permission.
 const ALLOW: i8 = 3;
-/// For any of them.
+/// Matches any value in a filter.
 const ANY: i8 = 1;
 
 fn call<R: Request>(cluster: &Cluster, request: &R) -> Result<R::Response> {
@@ -46,7 +46,6 @@ fn filter(principal: Option<&str>) -> DeleteAclsFilter {
     }
 }
 
-/// How many rules there are.
 fn count_acls(cluster: &Cluster) -> Result<usize> {
     let everything = DescribeAclsRequest {
         resource_type_filter: ANY,
@@ -66,7 +65,7 @@ fn count_acls(cluster: &Cluster) -> Result<usize> {
         .sum())
 }
 
-/// Removes rules; how many each filter found, or why it was refused.
+/// Deletes ACLs. Returns the error code, error message and match count for each filter.
 fn delete_acls(cluster: &Cluster, filters: Vec<DeleteAclsFilter>) -> Result<Vec<(ErrorCode, String, usize)>> {
     let response = call(cluster, &DeleteAclsRequest { filters })?;
     let results = response.filter_results.into_iter().map(|result| {
@@ -76,7 +75,8 @@ fn delete_acls(cluster: &Cluster, filters: Vec<DeleteAclsFilter>) -> Result<Vec<
     Ok(results.collect())
 }
 
-/// BC-147: more rules than one request may remove are all described, and removed by none; fewer are.
+/// BC-147: with more ACLs than one request may delete, all are described, a request to delete them all is rejected, and
+/// smaller deletions succeed.
 pub fn too_many_acls(cluster: &Cluster) -> Result<String> {
     const USERS: [&str; 3] = ["User:one", "User:two", "User:three"];
     for user in USERS {
@@ -134,10 +134,10 @@ pub fn too_many_acls(cluster: &Cluster) -> Result<String> {
 
 type Entity = Vec<(&'static str, Option<&'static str>)>;
 
-/// An entity as it is described, and its limit.
+/// A described quota entity and its limit.
 type DescribedQuota = (Vec<(String, Option<String>)>, f64);
 
-/// Every entity with a quota, sorted.
+/// Returns every entity with a quota, sorted by limit.
 fn quotas(cluster: &Cluster) -> Result<Vec<DescribedQuota>> {
     let response = call(cluster, &DescribeClientQuotasRequest::default())?;
     let entries = response.entries.context("entries")?.into_iter().map(|entry| {
@@ -154,7 +154,8 @@ fn quotas(cluster: &Cluster) -> Result<Vec<DescribedQuota>> {
     Ok(entries)
 }
 
-/// BC-157: the default of users, of client ids and of both is a thing of its own, also after a restart of everybody.
+/// BC-157: the default user, the default client id and their combinations are distinct quota entities, also after a
+/// full restart.
 pub fn default_quota_entities(cluster: &mut Cluster) -> Result<String> {
     let entities: [Entity; 7] = [
         vec![("client-id", None)],

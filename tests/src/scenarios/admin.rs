@@ -1,4 +1,4 @@
-//! Names and assignments from hell: BC-154.
+//! Invalid topic names and replica assignments: BC-154.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use crate::queries;
 use crate::raw::Connection;
 use crate::raw::requests::{NewTopic, code};
 
-/// BC-154: topics that must not be made, and nothing outside the data directories.
+/// BC-154: invalid topics are rejected, and nothing is written outside the data directories.
 pub fn invalid_topics(cluster: &Cluster) -> Result<String> {
     let bootstrap = cluster.bootstrap();
     let outside = entries(cluster.dir())?;
@@ -73,7 +73,7 @@ pub fn invalid_topics(cluster: &Cluster) -> Result<String> {
     Ok("14 requests refused, nothing outside the data directories".to_owned())
 }
 
-/// The names right below `folder`.
+/// Returns the sorted names of the entries of `dir`.
 fn entries(dir: &Path) -> Result<Vec<String>> {
     let names = std::fs::read_dir(dir)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
     let mut names = names.collect::<Result<Vec<String>>>()?;

@@ -1,4 +1,4 @@
-//! Configurations that change while the cluster runs: what acts at once, and BC-034.
+//! Dynamic configuration scenarios: changes take effect without a restart, and BC-034.
 
 use std::time::{Duration, Instant};
 
@@ -12,10 +12,10 @@ use crate::raw::batch::Batch;
 use crate::raw::requests::{FetchLimits, NewTopic, code};
 use crate::{clients, queries, wait};
 
-/// How soon a change acts at every broker after it was answered by one.
+/// The time limit for an acknowledged change to take effect on every broker.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Topic configurations of a topic that exists act on the next batch.
+/// A config change on an existing topic applies to the next batch.
 pub fn dynamic_topic_configs(cluster: &Cluster) -> Result<String> {
     let (bootstrap, topic) = (cluster.bootstrap(), "live");
     queries::create_topic(&bootstrap, NewTopic::new(topic, 1, 1))?;
@@ -72,8 +72,8 @@ pub fn dynamic_topic_configs(cluster: &Cluster) -> Result<String> {
     Ok("5 configurations of a topic acted while it was written to".to_owned())
 }
 
-/// A value for all brokers acts on topics that have none of their own, that of one broker wins there, and both can be
-/// taken back.
+/// A cluster-wide default applies to topics without an override, a per-broker value takes precedence on that broker,
+/// and both can be deleted.
 pub fn dynamic_broker_configs(cluster: &Cluster) -> Result<String> {
     let (bootstrap, topic) = (cluster.bootstrap(), "fallen-back");
     queries::create_topic(&bootstrap, NewTopic::new(topic, 1, 1).assigned(&[(0, &[1])]))?;
@@ -106,8 +106,8 @@ pub fn dynamic_broker_configs(cluster: &Cluster) -> Result<String> {
     Ok("5 changes for one broker and for all acted, one was refused".to_owned())
 }
 
-/// BC-034: thousands of changes of configuration while snapshots are taken and the log is purged kill no controller.
-/// `seconds` of load by `connections` at once; the cluster takes a snapshot every few changes.
+/// BC-034: controllers survive thousands of config changes that race with snapshots and log purging. Runs `connections`
+/// concurrent clients for `seconds`. The cluster must snapshot every few changes.
 pub fn busy_configs(cluster: &mut Cluster, seconds: u64, connections: u32) -> Result<String> {
     let bootstrap = cluster.bootstrap();
     let until = Instant::now() + Duration::from_secs(seconds);
@@ -121,7 +121,7 @@ pub fn busy_configs(cluster: &mut Cluster, seconds: u64, connections: u32) -> Re
                     let mut connection = Connection::open(&address?)?;
                     let mut changed = 0;
                     while Instant::now() < until {
-                        // A value of a kilobyte that is another one each time.
+                        // A 1 KB value that differs each time.
                         let replicas = format!("{}:1,{}", 100_000 + changed, "1:1,".repeat(250));
                         let replicas = replicas.trim_end_matches(',');
                         let key = "leader.replication.throttled.replicas";

@@ -1,4 +1,4 @@
-//! Records that an administrator deletes, and topics that come to be by being named.
+//! DeleteRecords and topic auto-creation scenarios.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::raw::batch::Batch;
 use crate::raw::requests::{FetchLimits, NewTopic, code};
 use crate::{queries, wait};
 
-/// Deleted records are gone at every replica when the answer comes, and stay so when another replica leads.
+/// Deleted records are gone on every replica when the response arrives, and stay deleted after a failover.
 pub fn delete_records_on_all_replicas(cluster: &mut Cluster) -> Result<String> {
     let (topic, bootstrap) = ("deleted", cluster.bootstrap());
     queries::create_topic(
@@ -59,7 +59,7 @@ pub fn delete_records_on_all_replicas(cluster: &mut Cluster) -> Result<String> {
     Ok("records below 3 are gone at the leader and at its successor".to_owned())
 }
 
-/// A topic that a client names comes to be, with the defaults; one that may not be named so does not.
+/// A topic that a client requests is auto-created with the defaults, unless its name is invalid.
 pub fn auto_created_topics(cluster: &Cluster) -> Result<String> {
     let address = cluster.address(broker(1))?;
     let mut connection = Connection::open(&address)?;

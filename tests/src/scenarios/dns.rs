@@ -1,4 +1,4 @@
-//! Names that come late or move: BC-048, BC-049. The clusters must have been prepared `named`.
+//! DNS names that resolve late or change address: BC-048, BC-049. The cluster must be built with `use_hostnames`.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, broker, controller};
 use crate::raw::requests::NewTopic;
 use crate::{queries, wait};
 
-/// BC-048: a broker and a controller come back at new addresses; only their names stay.
+/// BC-048: a broker and a controller restart with the same host names but new addresses.
 pub fn new_addresses(cluster: &mut Cluster, timeout: Duration) -> Result<String> {
     let name = "bc-048";
     let other_address = cluster.address(broker(1))?;
@@ -37,7 +37,7 @@ pub fn new_addresses(cluster: &mut Cluster, timeout: Duration) -> Result<String>
     ))
 }
 
-/// BC-049: nodes start while no controller's name resolves. The cluster must only have been prepared.
+/// BC-049: nodes start while no controller name resolves. The cluster must be prepared but not started.
 pub fn delayed_dns(cluster: &mut Cluster, late: Duration, timeout: Duration) -> Result<String> {
     let (brokers, controllers) = (cluster.brokers(), cluster.controllers());
     controllers.iter().try_for_each(|id| cluster.unresolve(*id))?;

@@ -1,4 +1,4 @@
-//! Elections that somebody asked for or made possible: BC-025.
+//! Preferred and unclean leader election scenarios: BC-025.
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use crate::{queries, wait};
 const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The key that the case is about.
 const UNCLEAN_ENABLE: &str = "unclean.leader.election.enable";
 
-/// Leadership comes back to the preferred replica when somebody asks for it; the answers say what was in the way.
+/// A preferred election moves leadership back to the preferred replica. The error code tells why an election did not
+/// happen.
 pub fn preferred(cluster: &mut Cluster) -> Result<String> {
     let (topic, bootstrap) = ("preferred", cluster.bootstrap());
     queries::create_topic(
@@ -53,8 +53,8 @@ pub fn preferred(cluster: &mut Cluster) -> Result<String> {
     Ok("refused while it was down, elected when it was back".to_owned())
 }
 
-/// BC-025: a partition whose only in-sync replica is gone gets a leader as soon as an unclean election is allowed, for its
-/// topic or for all; or at once when somebody asks for one.
+/// BC-025: a partition whose only in-sync replica is down gets a leader as soon as unclean election is enabled for the
+/// topic or the cluster, or is requested explicitly.
 pub fn unclean_at_run_time(cluster: &mut Cluster) -> Result<String> {
     let bootstrap = cluster.bootstrap();
     let topics = ["bc-025-topic", "bc-025-all", "bc-025-asked", "bc-025-nobody"];
@@ -67,7 +67,7 @@ pub fn unclean_at_run_time(cluster: &mut Cluster) -> Result<String> {
         };
         queries::create_topic(&bootstrap, NewTopic::new(topic, 1, 3).assigned(&[(0, replicas)]))?;
     }
-    // Only broker 3 is in sync: the others were away while it went on.
+    // Shrink the ISR to broker 3 by killing the others.
     cluster.kill_all(&[broker(1), broker(2)])?;
     let third = cluster.address(broker(3))?;
     for topic in topics {

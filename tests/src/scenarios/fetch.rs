@@ -1,4 +1,4 @@
-//! Limits of a fetch: BC-078.
+//! Fetch size limits: BC-078.
 
 use std::time::{Duration, Instant};
 
@@ -11,10 +11,10 @@ use crate::raw::Connection;
 use crate::raw::batch::{Batch, decode_records};
 use crate::raw::requests::{FetchLimits, NewTopic, code};
 
-/// Bytes of a record that is larger than the limits.
+/// The size in bytes of a record that exceeds the limits.
 const LARGE: usize = 500 << 10;
 
-/// BC-078: request limits that wrap, or that are smaller than one batch.
+/// BC-078: fetch limits that overflow or are smaller than one batch.
 pub fn limits(cluster: &Cluster) -> Result<String> {
     let name = "bc-078";
     let assignment: [(i32, &[i32]); 3] = [(0, &[1]), (1, &[1]), (2, &[1])];
@@ -59,7 +59,7 @@ pub fn limits(cluster: &Cluster) -> Result<String> {
         filled == 1,
         "{filled} partitions were served from a budget of one batch"
     );
-    // A negative limit may be refused or taken for nothing; the broker has to live.
+    // A negative limit may be rejected or treated as zero. The broker must survive.
     let mut hostile = queries::leader(&cluster.bootstrap(), name, 0)?;
     let _ = hostile.fetch(
         name,
@@ -78,7 +78,7 @@ pub fn limits(cluster: &Cluster) -> Result<String> {
     ))
 }
 
-/// More bytes are asked for than may come: the wait ends when it has to, and not before.
+/// With `min_bytes` above `max_bytes`, the fetch returns when its wait expires and no earlier.
 fn longest_wait(leader: &mut Connection, name: &str) -> Result<Duration> {
     let defaults = FetchLimits::default();
     let started = Instant::now();

@@ -1,4 +1,4 @@
-//! Frames that no client sends: BC-075, BC-149, BC-150; connections that stay silent or want too much: BC-153.
+//! Malformed frames (BC-075, BC-149, BC-150), and idle or greedy connections (BC-153).
 
 use std::net::TcpStream;
 use std::time::Duration;
@@ -12,10 +12,10 @@ use crate::raw::bytes::{Reader, Writer};
 use crate::raw::requests::{api_versions, code};
 use crate::raw::{Connection, RawResponse};
 
-/// How much the memory of a broker may grow under hostile frames.
+/// The allowed growth of a broker's memory under malformed frames.
 const GROWTH_BYTES_MAX: u64 = 16 << 20;
 
-/// A request frame with header version 1 and no client id.
+/// Builds a request frame with header version 1 and no client id.
 fn frame(api: i16, version: i16, body: &[u8]) -> Vec<u8> {
     let mut request = Writer::new();
     request.i16(api).i16(version).i32(1).i16(-1).raw(body);
@@ -30,7 +30,7 @@ fn response_to(address: &str, bytes: &[u8]) -> Result<RawResponse> {
     connection.receive()
 }
 
-/// BC-075: ApiVersions with a version from the future, a bad client name, and unknown keys and versions.
+/// BC-075: ApiVersions with a future version or an invalid client name, and unknown API keys and versions.
 pub fn future_versions(cluster: &Cluster) -> Result<String> {
     let address = cluster.address(cluster.brokers()[0])?;
     let mut connection = Connection::open(&address)?;
@@ -44,7 +44,7 @@ pub fn future_versions(cluster: &Cluster) -> Result<String> {
         keys.iter().any(|(key, low, high)| *key == 18 && low <= high),
         "it does not list key 18: {keys:?}"
     );
-    // The header of version 3 has tagged fields, and its body begins with two compact strings: here empty ones.
+    // Version 3 has tagged fields in the header, and its body starts with two compact strings, here empty.
     connection.send_bytes(&frame(18, 3, b"\0\x01\x01\0"))?;
     let RawResponse::Frame(unnamed) = connection.receive()? else {
         bail!("an empty client name was not answered")
@@ -73,7 +73,7 @@ pub fn future_versions(cluster: &Cluster) -> Result<String> {
     ))
 }
 
-/// BC-149: 18 bytes that ask for 54 million topics.
+/// BC-149: an 18-byte request that declares 54 million topics.
 pub fn huge_counts(cluster: &Cluster) -> Result<String> {
     let id = cluster.brokers()[0];
     let address = cluster.address(id)?;
@@ -97,8 +97,8 @@ pub fn huge_counts(cluster: &Cluster) -> Result<String> {
     Ok(format!("{closed} of 1000 closed, memory +{} KiB", grown >> 10))
 }
 
-/// Every array, string and byte count of many requests set to absurd values: the largest number, −2, one too
-/// many. Each frame must be answered or closed, and never cost memory.
+/// Sends absurd array, string and byte lengths to many APIs: the maximum, −2, one too many. Each frame must get a
+/// response or a closed connection, without memory growth.
 pub fn absurd_lengths(cluster: &Cluster) -> Result<String> {
     let id = cluster.brokers()[0];
     let address = cluster.address(id)?;
@@ -111,7 +111,7 @@ pub fn absurd_lengths(cluster: &Cluster) -> Result<String> {
                 let mut connection = Connection::open(&address)?;
                 connection.set_timeout(Duration::from_millis(300))?;
                 connection.send_bytes(&frame(api, version, &body))?;
-                // Some bodies are valid requests that wait; what counts is that the broker lives and stays small.
+                // Some bodies are valid requests that block. Only liveness and memory use matter here.
                 connection.receive()?;
                 frames += 1;
             }
@@ -140,10 +140,10 @@ fn absurd_bodies() -> Vec<Vec<u8>> {
     bodies
 }
 
-/// What a client that speaks TLS understands: `protocol_version`.
+/// The `protocol_version` alert, which a TLS client understands.
 const TLS_PROTOCOL_ALERT: RawResponse = RawResponse::Alert(70);
 
-/// BC-150: lengths that a frame may not have, and protocols that are not Kafka's; one at a time, and many at once.
+/// BC-150: invalid frame lengths and non-Kafka protocols, first one at a time and then concurrently.
 pub fn bad_lengths(cluster: &Cluster) -> Result<String> {
     let address = cluster.address(cluster.brokers()[0])?;
     let closed = || RawResponse::Closed;
@@ -182,11 +182,11 @@ pub fn bad_lengths(cluster: &Cluster) -> Result<String> {
     ))
 }
 
-/// Hostile connections at one moment.
 const CONCURRENT_CONNECTIONS: usize = 500;
 
-/// BC-153: connections that announce much and send nothing, more of them than one address may have, and one that asks for
-/// more than it can be answered. The cluster must have `max.connections.per.ip` and `connections.max.idle.ms` set so.
+/// BC-153: connections that declare a large frame and send nothing, connections above the per-IP limit, and one that
+/// pipelines more requests than can be served. The cluster's `max.connections.per.ip` and `connections.max.idle.ms`
+/// must match the arguments.
 pub fn greedy_connections(cluster: &Cluster, max_per_ip: usize, idle: Duration) -> Result<String> {
     let id: NodeId = cluster.brokers()[0];
     let address = cluster.address(id)?;
@@ -199,11 +199,11 @@ pub fn greedy_connections(cluster: &Cluster, max_per_ip: usize, idle: Duration) 
         connection.send_bytes(&[0x06, 0x40, 0, 0, 1])?;
         greedy.push(connection);
     }
-    // Connections are taken in the order in which they come: these are one too many, each.
+    // Connections are accepted in order, so each of these exceeds the limit.
     for _ in 0..max_per_ip {
         let mut surplus = Connection::open(&address)?;
         surplus.set_timeout(idle / 2)?;
-        // It may be closed before it has said anything.
+        // The broker may close it before the write.
         let _ = surplus.send_bytes(&[0]);
         let actual = surplus.receive()?;
         ensure!(actual == RawResponse::Closed, "{actual:?} for one too many");
@@ -231,17 +231,17 @@ pub fn greedy_connections(cluster: &Cluster, max_per_ip: usize, idle: Duration) 
     ))
 }
 
-/// Requests sent without waiting for an answer.
+/// The number of requests sent without waiting for a response.
 const PIPELINED: usize = 2_000;
 
-/// The body of a Fetch v4 of nothing, which waits for half a minute.
+/// Returns the body of an empty Fetch v4 that waits for 30 seconds.
 fn waiting_fetch() -> Vec<u8> {
     let mut body = Writer::new();
     body.i32(-1).i32(30_000).i32(1).i32(1 << 20).i8(0).count(0);
     body.bytes().to_vec()
 }
 
-/// So many connections that say nothing, half of a length, or half of a frame, while others are served.
+/// Other clients are served while `count` connections have sent nothing, a partial length or a partial frame.
 pub fn idle_connections(cluster: &Cluster, count: usize) -> Result<String> {
     let id: NodeId = cluster.brokers()[0];
     let address = cluster.address(id)?;

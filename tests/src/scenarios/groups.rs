@@ -1,4 +1,4 @@
-//! Coordinators that come back, and what they tell of a commit: BC-005, BC-076.
+//! Group coordinator recovery and OffsetFetch responses: BC-005, BC-076.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -13,21 +13,21 @@ use crate::raw::requests::{NewTopic, code};
 use crate::{queries, wait};
 
 const TOPIC: &str = "bc-005";
-/// A group with a member, beside those that only have offsets.
+/// A group with a member. The other groups have only offsets.
 const WITH_MEMBER: &str = "bc-005-member";
-/// Loading, not available, not the coordinator: a client asks again.
+/// COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE and NOT_COORDINATOR.
 const RETRIABLE: [i16; 3] = [14, 15, 16];
-/// How long a coordinator may take until it serves again.
+/// The time limit for a coordinator to serve again.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
-/// Longer than all of it, so that no session ends by itself.
+/// Longer than the scenario, so that no session expires.
 const SESSION_TIMEOUT_MS: i32 = 120_000;
 
 fn name(group: usize) -> String {
     format!("bc-005-{group}")
 }
 
-/// BC-005: after its broker was killed a coordinator is silent until it knows everything again. Each of `groups` groups
-/// commits `commits` times before.
+/// BC-005: after its broker is killed, a coordinator returns only retriable errors until its state is fully loaded.
+/// Each of `groups` groups first commits `commits` times.
 pub fn state_survives_kill(cluster: &mut Cluster, groups: usize, commits: usize) -> Result<String> {
     let replicas = i16::try_from(cluster.brokers().len())?;
     queries::create_topic(&cluster.bootstrap(), NewTopic::new(TOPIC, 1, replicas))?;
@@ -68,7 +68,7 @@ pub fn state_survives_kill(cluster: &mut Cluster, groups: usize, commits: usize)
             progress.summary(groups)
         );
         for id in cluster.brokers() {
-            // A broker that is away says nothing wrong.
+            // An unreachable broker cannot give a wrong response.
             if let Ok(mut connection) = Connection::open(&cluster.address(id)?) {
                 progress.check_offsets(&mut connection, groups, commits)?;
                 progress.check_heartbeat(&mut connection, &member, generation)?;
@@ -83,8 +83,8 @@ pub fn state_survives_kill(cluster: &mut Cluster, groups: usize, commits: usize)
     ))
 }
 
-/// BC-076: what a commit says comes back as clients expect it: an empty text where there was none, the epoch or −1, −1
-/// without an error for what was never committed, and everything where nothing is named.
+/// BC-076: OffsetFetch returns commits as clients expect: empty metadata for null, the leader epoch or −1, offset −1
+/// without an error if never committed, and all offsets if no topic is named.
 pub fn offset_fetch_matches_commit(cluster: &Cluster) -> Result<String> {
     let (topic, group) = ("bc-076", "bc-076-group");
     queries::create_topic(&cluster.bootstrap(), NewTopic::new(topic, 5, 1))?;
@@ -156,7 +156,7 @@ impl RecoveryProgress {
 
     fn check_offsets(&mut self, connection: &mut Connection, groups: usize, commits: usize) -> Result<()> {
         for group in 0..groups {
-            // The connection may break with its broker.
+            // The connection may break when its broker is killed.
             let Ok(committed) = connection.committed(&name(group), TOPIC, 1) else {
                 return Ok(());
             };

@@ -1,7 +1,7 @@
-//! Known failures of brokers in the field, by their number in the list of bug cases: each a function that does
-//! to a cluster what hurt somebody, and says what it saw. A breach is an error that names what was expected.
+//! Known production failures of brokers, numbered as in the list of bug cases. Each function reproduces one on a
+//! cluster and returns a summary of what it observed. A violation is an error that states what was expected.
 //!
-//! Shared by the end-to-end tests and by `cargo show`, so that both mean the same by a case.
+//! The end-to-end tests and `cargo show` share these functions, so both run the same cases.
 
 pub mod acls;
 pub mod admin;
@@ -28,7 +28,7 @@ pub mod voters;
 
 use anyhow::{Result, ensure};
 
-/// Fails unless `got` is one of `allowed`.
+/// Fails unless `actual` is one of `allowed`.
 fn expect(what: &str, actual: i16, allowed: &[i16]) -> Result<()> {
     ensure!(
         allowed.contains(&actual),
@@ -37,7 +37,7 @@ fn expect(what: &str, actual: i16, allowed: &[i16]) -> Result<()> {
     Ok(())
 }
 
-/// Fails unless something has failed with these words.
+/// Fails unless `outcome` is an error that contains `message`.
 fn expect_failure(outcome: Result<String>, message: &str) -> Result<()> {
     let output = format!("{outcome:?}");
     ensure!(

@@ -1,4 +1,4 @@
-//! Offsets and groups that are forgotten in time, and not before: BC-117.
+//! Offsets and groups expire on time and no earlier: BC-117.
 
 use std::io::Write as _;
 use std::time::{Duration, Instant};
@@ -20,10 +20,10 @@ const OTHER_TOPIC: &str = "refunds";
 const EXPIRATIONS: &str = "kafka_server_group_coordinator_metrics_offset_expiration_count_total";
 const TIMEOUT: Duration = Duration::from_secs(60);
 const HOUR_MS: i64 = 3_600_000;
-/// Their tombstones take several times what the cluster allows a batch.
+/// The tombstones for this many offsets are several times the cluster's batch size limit.
 const MANY: i32 = 5_000;
 
-/// One broker with one coordinator, which keeps offsets for so many minutes and looks at them often.
+/// Starts one broker with one coordinator that retains offsets for `minutes` and checks for expiry often.
 fn cluster(minutes: i32) -> Result<Cluster> {
     let cluster = Cluster::builder()
         .set("offsets.topic.replication.factor", 1)
@@ -48,14 +48,15 @@ fn coordinator(cluster: &Cluster) -> Result<Connection> {
     })
 }
 
-/// What is committed in partition 0; −1 is nothing.
+/// Returns the committed offset of partition 0, or −1 if there is none.
 fn offset(connection: &mut Connection, group: &str, topic: &str) -> Result<i64> {
     let committed = connection.committed(group, topic, 1)?[0];
     expect("a committed offset", committed.error, &[code::NONE])?;
     Ok(committed.offset)
 }
 
-/// Waits until the coordinator has looked at everything that is committed by now: an offset without any time is gone then.
+/// Waits for an expiry check that covers all commits so far, by committing an offset with zero retention and waiting
+/// for it to expire.
 fn wait_for_expiry_check(connection: &mut Connection) -> Result<()> {
     connection.commit_with_retention(&GroupMember::standalone("witness"), TOPIC, 1, 0)?;
     wait::until_equal("the witness is gone", TIMEOUT, -1, || {
@@ -63,8 +64,8 @@ fn wait_for_expiry_check(connection: &mut Connection) -> Result<()> {
     })
 }
 
-/// BC-117: offsets whose time is over stay while their topic is read and while their group rebalances, and go with the
-/// last member.
+/// BC-117: offsets past their retention are kept while the group subscribes to their topic or rebalances, and expire
+/// when the last member leaves.
 pub fn retained_while_in_use() -> Result<String> {
     let (cluster, group) = (cluster(10_080)?, "bc-117");
     let (mut first, mut second) = (coordinator(&cluster)?, coordinator(&cluster)?);
@@ -113,7 +114,7 @@ pub fn retained_while_in_use() -> Result<String> {
     )
 }
 
-/// Times count on from what the log says, by `offsets.retention.minutes` as it is now.
+/// Expiry uses the timestamps in the log and the current `offsets.retention.minutes`.
 pub fn expires_by_log_timestamps() -> Result<String> {
     let (mut cluster, node) = (cluster(i32::MAX)?, broker(1));
     wait_for_expiry_check(&mut coordinator(&cluster)?)?;
@@ -155,8 +156,8 @@ pub fn expires_by_log_timestamps() -> Result<String> {
     ))
 }
 
-/// The shortest retention by the clock, which takes a minute and a half: it counts from the member's leaving, and through a
-/// restart.
+/// Tests the minimum retention in real time (about 90 seconds). Retention starts when the member leaves and continues
+/// across a restart.
 pub fn expires_after_a_minute() -> Result<String> {
     let (mut cluster, group, pause) = (cluster(1)?, "minute", Duration::from_secs(15));
     let mut connection = coordinator(&cluster)?;
@@ -175,15 +176,15 @@ pub fn expires_after_a_minute() -> Result<String> {
         offset(&mut connection, group, TOPIC)
     })?;
     let kept = left.elapsed().as_secs_f64();
-    // Times in records are whole milliseconds.
+    // Record timestamps are whole milliseconds.
     ensure!(59.99 <= kept, "gone {kept:.1} s after the member left");
     Ok(format!("gone {kept:.1} s after the member left"))
 }
 
-/// The key and the value of a record of the coordinator's.
+/// The key and value of a group coordinator record.
 type CoordinatorRecord = (Writer, Writer);
 
-/// Offset 7, as it was committed then.
+/// Builds a commit of offset 7 with timestamp `at_ms`.
 fn offset_commit_record(group: &str, partition: i32, at_ms: i64) -> CoordinatorRecord {
     let (mut key, mut value) = (Writer::new(), Writer::new());
     key.i16(1).string(group).string(TOPIC).i32(partition);
@@ -191,7 +192,7 @@ fn offset_commit_record(group: &str, partition: i32, at_ms: i64) -> CoordinatorR
     (key, value)
 }
 
-/// A group that its last member left then.
+/// Builds the record of a group that became empty at `at_ms`.
 fn empty_group_record(group: &str, at_ms: i64) -> CoordinatorRecord {
     let (mut key, mut value) = (Writer::new(), Writer::new());
     key.i16(2).string(group);
@@ -200,7 +201,8 @@ fn empty_group_record(group: &str, at_ms: i64) -> CoordinatorRecord {
     (key, value)
 }
 
-/// No client may write there, and no clock can be set back: the records are put into the file of a broker that was killed.
+/// Kills the broker, appends the records to its segment file and restarts it. Clients cannot write to the offsets
+/// topic, and the clock cannot be set back.
 fn append_while_down(cluster: &mut Cluster, records: Vec<CoordinatorRecord>) -> Result<()> {
     let (_, _, end) = queries::leader(&cluster.bootstrap(), OFFSETS, 0)?.list_offset(OFFSETS, 0, -1)?;
     cluster.kill(broker(1))?;

@@ -1,4 +1,4 @@
-//! Positions in a partition that clients go by: BC-068 to BC-071, BC-077.
+//! Partition offsets as clients see them: BC-068 to BC-071, BC-077.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,7 +20,7 @@ use crate::raw::requests::{FetchLimits, NewTopic, code};
 use crate::{queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// What ListOffsets calls the latest offset, the earliest, and that of the newest record.
+/// The ListOffsets timestamps for the latest offset, the earliest offset and the maximum timestamp.
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
@@ -31,7 +31,7 @@ fn append(leader: &mut Connection, topic: &str, acks: i16, records: usize) -> Re
     expect("a batch", actual.error, &[code::NONE])
 }
 
-/// BC-068: an offset that exists and is not committed yet is no offset out of range.
+/// BC-068: an offset between the high watermark and the log end is not out of range.
 pub fn fetch_above_high_watermark(cluster: &mut Cluster) -> Result<String> {
     let name = "bc-068";
     let expected = NewTopic::new(name, 1, 3).assigned(&[(0, &[1, 2, 3])]);
@@ -67,11 +67,11 @@ pub fn fetch_above_high_watermark(cluster: &mut Cluster) -> Result<String> {
     Ok("10, 12 and 15 of 10 committed and 5 others are nothing yet, 16 is out of range".to_owned())
 }
 
-/// Records and commits of BC-069.
+/// The record count and committed offset for BC-069.
 const RECORDS: i64 = 1_000;
 const COMMITTED: i64 = 900;
 const GROUP: &str = "bc-069-group";
-/// What a client asks again after.
+/// Errors that a client retries.
 const RETRIABLE: [i16; 7] = [
     code::LEADER_NOT_AVAILABLE,
     code::NOT_LEADER_OR_FOLLOWER,
@@ -82,8 +82,8 @@ const RETRIABLE: [i16; 7] = [
     code::NOT_COORDINATOR,
 ];
 
-/// BC-069: while leaders and coordinators change, an offset is the right one or an error, never a zero. `kills` brokers
-/// are killed one after the other.
+/// BC-069: during leader and coordinator changes, an offset request returns the correct offset or an error, never a
+/// false zero. Kills `kills` brokers in turn.
 pub fn no_false_zero(cluster: &mut Cluster, kills: usize) -> Result<String> {
     let (name, bootstrap) = ("bc-069", cluster.bootstrap());
     let expected = NewTopic::new(name, 1, 3).with("min.insync.replicas", "2");
@@ -123,7 +123,7 @@ pub fn no_false_zero(cluster: &mut Cluster, kills: usize) -> Result<String> {
     ))
 }
 
-/// Kills the leader and the coordinator in turn.
+/// Alternately kills the leader and the coordinator.
 fn kill_in_turn(cluster: &mut Cluster, name: &str, kills: usize) -> Result<()> {
     for kill in 0..kills {
         let bootstrap = cluster.bootstrap();
@@ -140,7 +140,7 @@ fn kill_in_turn(cluster: &mut Cluster, name: &str, kills: usize) -> Result<()> {
     Ok(())
 }
 
-/// Asks one broker all the time: how many answers were right, and how many put off.
+/// Polls one broker until `stop` is set. Returns the counts of correct responses and retriable errors.
 fn poll_offsets(address: &str, name: &str, stop: &AtomicBool) -> Result<[usize; 2]> {
     let (mut correct, mut retriable) = (0, 0);
     let mut check = |what: &str, (error, actual): (i16, i64), expected: i64| -> Result<()> {
@@ -158,7 +158,7 @@ fn poll_offsets(address: &str, name: &str, stop: &AtomicBool) -> Result<[usize; 
     };
     while !stop.load(Ordering::Relaxed) {
         wait::sleep(Duration::from_millis(5));
-        // A broker that is away says nothing wrong, nor does one that goes away meanwhile.
+        // A broker that is down, or goes down meanwhile, cannot give a wrong response.
         let Ok(mut connection) = Connection::open(address) else {
             continue;
         };
@@ -176,7 +176,7 @@ fn poll_offsets(address: &str, name: &str, stop: &AtomicBool) -> Result<[usize; 
     Ok([correct, retriable])
 }
 
-/// BC-070: the first record at or after a time, in the order of offsets.
+/// BC-070: a lookup by time returns the first record, in offset order, at or after that time.
 pub fn list_offsets_by_time(cluster: &Cluster) -> Result<String> {
     let name = "bc-070";
     queries::create_topic(&cluster.bootstrap(), NewTopic::new(name, 1, 1))?;
@@ -227,7 +227,7 @@ pub fn list_offsets_by_time(cluster: &Cluster) -> Result<String> {
     ))
 }
 
-/// BC-071: where a leadership ended, and not what the present one is.
+/// BC-071: OffsetForLeaderEpoch returns the end of the requested epoch, not the current one.
 pub fn epoch_end_offsets(cluster: &mut Cluster) -> Result<String> {
     let name = "bc-071";
     let bootstrap = cluster.bootstrap();
@@ -272,8 +272,8 @@ pub fn epoch_end_offsets(cluster: &mut Cluster) -> Result<String> {
     Ok(format!("epochs {epochs:?} end at 10, 20 and 25"))
 }
 
-/// BC-077, as far as there are no transactions: a consumer sees the end of its partition, commits it, and goes on from
-/// there after the broker has come back.
+/// BC-077, without transactions: a consumer reaches the end of its partition, commits it, and resumes there after a
+/// broker restart.
 pub fn end_of_partition(cluster: &mut Cluster) -> Result<String> {
     let (name, bootstrap) = ("bc-077", cluster.bootstrap());
     queries::create_topic(&bootstrap, NewTopic::new(name, 1, 1))?;
@@ -285,7 +285,7 @@ pub fn end_of_partition(cluster: &mut Cluster) -> Result<String> {
             .set("enable.partition.eof", "true")
             .set("enable.auto.commit", "false")
             .set("isolation.level", "read_committed")
-            // Whoever is out of range would begin anew, and be seen to.
+            // An out-of-range consumer would restart from the beginning, which the test detects.
             .set("auto.offset.reset", "earliest")
             .create()?;
         let mut assignment = TopicPartitionList::new();
@@ -304,7 +304,7 @@ pub fn end_of_partition(cluster: &mut Cluster) -> Result<String> {
     })?;
     let (_, _, latest) = queries::leader(&bootstrap, name, 0)?.list_offset(name, 0, LATEST)?;
     ensure!(latest == 10, "the partition ends at {latest}");
-    // The list holds on to what it names, and the client does not end before.
+    // The list holds partition references that block the client's shutdown.
     drop(position);
     drop(first);
 
@@ -320,7 +320,7 @@ pub fn end_of_partition(cluster: &mut Cluster) -> Result<String> {
     Ok("the end is seen, committed at 10, and seen again after a restart".to_owned())
 }
 
-/// Reads until the client says that there is no more; the offsets that it read.
+/// Reads until the client reports the end of the partition. Returns the offsets read.
 fn read_to_end(consumer: &BaseConsumer) -> Result<Vec<i64>> {
     let mut read = Vec::new();
     wait::until("the end of the partition", TIMEOUT, || {
@@ -328,7 +328,7 @@ fn read_to_end(consumer: &BaseConsumer) -> Result<Vec<i64>> {
             match consumer.poll(Duration::from_millis(100)) {
                 Some(Ok(message)) => read.push(message.offset()),
                 Some(Err(KafkaError::PartitionEOF(_))) => return Ok(()),
-                // The client says so of a broker that is away for the moment.
+                // The client reports a temporarily unavailable broker this way.
                 Some(Err(other)) => anyhow::bail!("{other}"),
                 None => anyhow::bail!("nothing yet, {} records read", read.len()),
             }

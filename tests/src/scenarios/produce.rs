@@ -1,4 +1,4 @@
-//! What a leader must refuse to store: BC-056 to BC-061, BC-063.
+//! Produce validation scenarios: BC-056 to BC-061, BC-063.
 
 use std::time::Duration;
 
@@ -11,15 +11,15 @@ use crate::raw::requests::{FetchLimits, NewTopic, code};
 use crate::raw::{Connection, RawResponse};
 use crate::{queries, wait};
 
-/// Attribute bits of a batch.
+/// Batch attribute bits.
 const LOG_APPEND_TIME: i16 = 8;
 const TRANSACTIONAL: i16 = 16;
 const CONTROL: i16 = 32;
 
-/// Where a batch holds its largest timestamp.
+/// The position of the max timestamp in a batch.
 const MAX_TIMESTAMP: std::ops::Range<usize> = 35..43;
 
-/// A fresh topic of two partitions and its leader.
+/// Creates a topic with two partitions and connects to its leader.
 fn topic(cluster: &Cluster, name: &str, configs: &[(&str, &str)]) -> Result<Connection> {
     let new_topic = NewTopic::new(name, 2, 1).assigned(&[(0, &[1]), (1, &[1])]);
     let new_topic = configs
@@ -35,7 +35,7 @@ fn end_offset(leader: &mut Connection, topic: &str) -> Result<i64> {
     Ok(offset)
 }
 
-/// BC-056: a header that says n records over a body of m.
+/// BC-056: a batch header whose record count does not match the body.
 pub fn wrong_record_counts(cluster: &Cluster) -> Result<String> {
     let name = "bc-056";
     let mut leader = topic(cluster, name, &[])?;
@@ -99,7 +99,7 @@ pub fn wrong_record_counts(cluster: &Cluster) -> Result<String> {
     ))
 }
 
-/// BC-057: things that only brokers may write.
+/// BC-057: batch fields that only brokers may set.
 pub fn broker_only_fields(cluster: &Cluster) -> Result<String> {
     let name = "bc-057";
     let mut leader = topic(cluster, name, &[])?;
@@ -165,7 +165,7 @@ pub fn broker_only_fields(cluster: &Cluster) -> Result<String> {
     ))
 }
 
-/// BC-058: damaged bytes.
+/// BC-058: corrupt batches.
 pub fn corrupt_batches(cluster: &Cluster) -> Result<String> {
     let name = "bc-058";
     let mut leader = topic(cluster, name, &[])?;
@@ -204,7 +204,7 @@ pub fn corrupt_batches(cluster: &Cluster) -> Result<String> {
     Ok("3 damages refused, the leader epoch overwritten".to_owned())
 }
 
-/// BC-059: a record without a key in a compacted topic is named, and none is stored.
+/// BC-059: a compacted topic rejects the whole batch if a record has no key, and the response identifies that record.
 pub fn keyless(cluster: &Cluster) -> Result<String> {
     let name = "bc-059";
     let mut leader = topic(cluster, name, &[("cleanup.policy", "compact")])?;
@@ -224,7 +224,7 @@ pub fn keyless(cluster: &Cluster) -> Result<String> {
     Ok("record 2 of 5 named, nothing stored".to_owned())
 }
 
-/// BC-060, what one broker shows: acks values, and acks=0 that fails.
+/// BC-060 on one broker: invalid acks values, and a failed produce with acks=0.
 pub fn acks_values(cluster: &Cluster) -> Result<String> {
     let name = "bc-060";
     let mut leader = topic(cluster, name, &[])?;
@@ -260,7 +260,7 @@ pub fn acks_values(cluster: &Cluster) -> Result<String> {
     Ok("acks 2 and −2 refused; a failing acks=0 closes".to_owned())
 }
 
-/// BC-060, what a replicated partition shows: too few in sync, before and after the append.
+/// BC-060 on a replicated partition: the ISR is below the minimum before or after the append.
 pub fn below_min_isr(cluster: &mut Cluster) -> Result<String> {
     let name = "bc-060-few";
     let new_topic = NewTopic::new(name, 1, 2)
@@ -313,7 +313,7 @@ pub fn below_min_isr(cluster: &mut Cluster) -> Result<String> {
     Ok(format!("after the append: error {after}; before it: {before}"))
 }
 
-/// BC-061: timestamps.
+/// BC-061: timestamp validation and LogAppendTime.
 pub fn timestamps(cluster: &Cluster) -> Result<String> {
     let name = "bc-061";
     let mut leader = topic(cluster, name, &[])?;
@@ -363,8 +363,8 @@ pub fn timestamps(cluster: &Cluster) -> Result<String> {
     Ok("a late record named, LogAppendTime carried".to_owned())
 }
 
-/// BC-063: an idempotent producer that was idle longer than its id is remembered. The cluster must have
-/// `producer.id.expiration.ms` set to `expiration`.
+/// BC-063: an idempotent producer that is idle until its id expires. The cluster's `producer.id.expiration.ms` must
+/// equal `expiration`.
 pub fn idle_producer(cluster: &Cluster, expiration: Duration) -> Result<String> {
     let name = "bc-063";
     let mut leader = topic(cluster, name, &[])?;
@@ -391,7 +391,7 @@ pub fn idle_producer(cluster: &Cluster, expiration: Duration) -> Result<String> 
     Ok("accepted after the pause, its retry stored once".to_owned())
 }
 
-/// Sequence numbers in order: a duplicate is answered with its first offset, a gap is refused.
+/// A duplicate sequence number returns the original offset, and a gap is rejected.
 pub fn sequences(cluster: &Cluster) -> Result<String> {
     let name = "sequences";
     let mut leader = topic(cluster, name, &[])?;

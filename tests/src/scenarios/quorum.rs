@@ -1,4 +1,4 @@
-//! What the controllers must survive: BC-027, BC-034.
+//! Controller quorum failure scenarios: BC-027, BC-034.
 
 use std::time::{Duration, Instant};
 
@@ -10,10 +10,10 @@ use crate::raw::Connection;
 use crate::raw::requests::{NewTopic, code};
 use crate::{queries, wait};
 
-/// How long admin calls may fail in total while the active controller is cut off.
+/// The total time for which admin calls may fail while the active controller is isolated.
 const FAILING_MAX: Duration = Duration::from_secs(8);
 
-/// One attempt to create a topic through a broker.
+/// Makes one attempt to create a topic through a broker.
 fn create(address: &str, name: &str) -> Result<()> {
     let mut connection = Connection::open(address)?;
     connection.set_timeout(Duration::from_secs(2))?;
@@ -26,14 +26,14 @@ fn create(address: &str, name: &str) -> Result<()> {
     Ok(())
 }
 
-/// Waits until every controller has applied the same end, with one of them active.
+/// Waits until one controller is active and all have applied its log.
 pub fn wait_for_convergence(cluster: &Cluster, timeout: Duration) -> Result<()> {
     wait::until("the controllers agree", timeout, || {
         let leader = status(&cluster.address(active(cluster)?)?)?;
         for id in cluster.controllers() {
             let own = status(&cluster.address(id)?)?;
             ensure!(own.term == leader.term, "controller {id} is in term {}", own.term);
-            // A no-op is written twice a second, so two answers a moment apart need not be equal.
+            // A no-op is written twice a second, so two responses a moment apart may differ.
             let behind = leader.committed_end - own.applied_end;
             ensure!(behind.abs() <= 4, "controller {id} is {behind} behind");
         }
@@ -41,8 +41,8 @@ pub fn wait_for_convergence(cluster: &Cluster, timeout: Duration) -> Result<()> 
     })
 }
 
-/// BC-027: the active controller is cut off from the other two, but not from the brokers. The cluster must have
-/// been started `cuttable`.
+/// BC-027: the active controller is partitioned from the other two but not from the brokers. The cluster must be built
+/// with `partitionable`.
 pub fn isolated_leader(cluster: &mut Cluster, isolate_for: Duration) -> Result<String> {
     let old = active(cluster)?;
     let address = cluster.address(cluster.brokers()[0])?;
@@ -94,7 +94,7 @@ pub fn isolated_leader(cluster: &mut Cluster, isolate_for: Duration) -> Result<S
     ))
 }
 
-/// BC-034: snapshots and purges race with a busy log; then everybody is killed and must come back. The cluster
+/// BC-034: snapshots and purges race with a busy log, then all controllers are killed and must recover. The cluster
 /// must have a small `metadata.log.max.record.bytes.between.snapshots`.
 pub fn purge_races(cluster: &mut Cluster, busy_for: Duration) -> Result<String> {
     let address = cluster.address(cluster.brokers()[0])?;

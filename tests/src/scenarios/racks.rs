@@ -1,4 +1,4 @@
-//! Consumers that read at a replica in their own rack (KIP-392). Broker 1 leads; broker n stands in `rack-n`.
+//! Fetching from a follower in the consumer's rack (KIP-392). Broker 1 is the leader, and broker n is in `rack-n`.
 
 use std::process::Command;
 use std::time::Duration;
@@ -18,21 +18,21 @@ use crate::{http_probe, kafka, queries, wait};
 const TOPIC: &str = "orders";
 const RACK_AWARE: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// Longer than anybody waits here: what is answered at all was not answered because a wait ended.
+/// Longer than any timeout here, so a response never results from an expired fetch wait.
 const NEVER_MS: i32 = 600_000;
 
-/// A stock consumer.
+/// An unmodified consumer client.
 #[derive(Clone, Copy, Debug)]
 pub enum RackClient {
-    /// kcat. Its librdkafka is old, and stays with a follower that is dead for minutes.
+    /// Its librdkafka is old and keeps using a dead follower for minutes.
     Kcat,
-    /// The librdkafka that is linked here.
+    /// The librdkafka linked into this crate.
     Librdkafka,
     /// `kafka-console-consumer`
     Console,
 }
 
-/// So many brokers with this selector, and one partition on all of them.
+/// Starts `brokers` brokers with this replica selector, and one partition replicated on all of them.
 fn cluster(builder: ClusterBuilder, brokers: i32, selector: &str) -> Result<Cluster> {
     let builder = builder.brokers(brokers.cast_unsigned());
     let mut cluster = builder.set("replica.selector.class", selector).prepare()?;
@@ -54,7 +54,7 @@ fn produce(cluster: &Cluster, value: &str) -> Result<()> {
     expect("a record", produced.error, &[code::NONE])
 }
 
-/// One fetch that would wait for ever; nothing where the answer leaves the partition out.
+/// Sends one fetch with a practically unlimited wait. Returns `None` if the response omits the partition.
 fn fetch(at: &mut Connection, fetcher: &mut FetchContext, offset: i64) -> Result<Option<FetchResult>> {
     let limits = FetchLimits {
         wait_ms: NEVER_MS,
@@ -63,7 +63,7 @@ fn fetch(at: &mut Connection, fetcher: &mut FetchContext, offset: i64) -> Result
     Ok(at.fetch_as(fetcher, &[(TOPIC, 0, offset)], limits)?.pop())
 }
 
-/// The code, the replica that is named, the watermark, and how many records there are.
+/// Returns the error code, preferred read replica, high watermark and record count.
 fn summarize(fetched: Option<FetchResult>) -> Result<(i16, i32, i64, usize)> {
     let fetched = fetched.ok_or_else(|| anyhow::anyhow!("the partition is left out"))?;
     let records = decode_records(&fetched.records)?.len();
@@ -75,8 +75,8 @@ fn summarize(fetched: Option<FetchResult>) -> Result<(i16, i32, i64, usize)> {
     ))
 }
 
-/// Who is sent where (F-44, F-45), in a session too (F-19), and that a follower serves what is committed without waiting for
-/// more (F-14).
+/// Checks the choice of preferred read replica (F-44, F-45), also in a fetch session (F-19), and that a follower serves
+/// committed records without waiting for more (F-14).
 pub fn preferred_read_replica() -> Result<String> {
     let builder = Cluster::builder()
         .set("replica.fetch.wait.max.ms", NEVER_MS)
@@ -125,7 +125,7 @@ pub fn preferred_read_replica() -> Result<String> {
     )
 }
 
-/// A class that cannot run here is told of, and consumers read at the leader.
+/// An unsupported selector class is logged as a warning, and consumers read from the leader.
 pub fn unknown_selector() -> Result<String> {
     let cluster = cluster(Cluster::builder(), 2, "com.example.Nearest")?;
     produce(&cluster, "first")?;
@@ -140,8 +140,8 @@ pub fn unknown_selector() -> Result<String> {
     Ok("a warning, and the record from the leader".to_owned())
 }
 
-/// One consumer in the rack of broker 2 and one in that of broker 3 get their bytes there, and go on at the leader when the
-/// one is cut off from it and the other is killed.
+/// Consumers in the racks of brokers 2 and 3 read from those brokers. They fall back to the leader when broker 2 is
+/// partitioned from it and broker 3 is killed.
 pub fn consumers_fall_back_to_leader(clients: [RackClient; 2]) -> Result<String> {
     let builder = Cluster::builder()
         .partitionable()
@@ -176,7 +176,7 @@ pub fn consumers_fall_back_to_leader(clients: [RackClient; 2]) -> Result<String>
     cluster.partition(broker(1), broker(2));
     cluster.kill(broker(3))?;
     wait::until_equal("the leader is alone in sync", TIMEOUT, vec![1], || {
-        // A follower that has everything is in sync, however silent it is.
+        // A caught-up follower stays in the ISR even if it stops fetching.
         let mut leader = Connection::open(&cluster.address(broker(1))?)?;
         leader.produce(TOPIC, 0, 1, &Batch::new(&[b"more"]).bytes())?;
         Ok(queries::partitions(&cluster.address(broker(1))?, TOPIC)?
@@ -190,17 +190,17 @@ pub fn consumers_fall_back_to_leader(clients: [RackClient; 2]) -> Result<String>
     ))
 }
 
-/// Bytes that a broker has given to consumers.
+/// Returns the bytes that a broker has sent to consumers.
 fn bytes_out(cluster: &Cluster, number: u32) -> Result<f64> {
     let scrape = http_probe::scrape(&cluster.metrics_address(broker(number))?)?;
     http_probe::value(&scrape.body, "kafka_server_brokertopicmetrics_bytesout_total")
 }
 
-/// A consumer at work, which ends when this is dropped. Gives everything that it has read so far.
+/// A running consumer that stops when dropped. Each call returns everything read so far.
 type Consumer = Box<dyn FnMut() -> Result<String>>;
 
 impl RackClient {
-    /// Reads the partition from its start.
+    /// Starts consuming the partition from the beginning.
     fn start(self, cluster: &Cluster, rack: &str) -> Result<Consumer> {
         let bootstrap = cluster.bootstrap();
         let (mut command, line) = match self {

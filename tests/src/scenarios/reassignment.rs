@@ -1,4 +1,4 @@
-//! Brokers that come and go, and replicas that move between them. Each case starts the cluster that it needs.
+//! Partition reassignment, balance and drain scenarios. Each starts its own cluster.
 
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,7 @@ use crate::{kafka, queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// How many replicas and leaders of a topic a broker has.
+/// Returns the numbers of a topic's replicas and leaders on a broker.
 fn replica_and_leader_counts(bootstrap: &str, topic: &str, id: i32) -> Result<(i32, i32)> {
     let all = queries::partitions(bootstrap, topic)?;
     let replicas = all.iter().map(|one| i32::from(one.replicas.contains(&id))).sum();
@@ -38,7 +38,7 @@ fn expect_no_throttle(bootstrap: &str, topic: &str) -> Result<()> {
     })
 }
 
-/// 3 → 5 → 3 under load.
+/// Scales from 3 brokers to 5 and back under load.
 pub fn scale_out_and_in(partitions: i32) -> Result<String> {
     let mut cluster = Cluster::builder()
         .brokers(5)
@@ -107,7 +107,8 @@ fn write(bootstrap: &str, bytes: usize) -> Result<()> {
     )
 }
 
-/// Two brokers, and 6 MB on the first in a topic whose minimum is more than its one replica.
+/// Starts two brokers and writes 6 MB to a single-replica topic on broker 1. `min.insync.replicas` exceeds its replica
+/// count.
 fn cluster_with_big_partition() -> Result<(Cluster, String)> {
     let cluster = Cluster::builder()
         .brokers(2)
@@ -119,7 +120,7 @@ fn cluster_with_big_partition() -> Result<(Cluster, String)> {
     Ok((cluster, bootstrap))
 }
 
-/// `kafka-reassign-partitions`, and each of its two throttles alone.
+/// Runs `kafka-reassign-partitions` and checks the leader and follower throttles separately.
 pub fn with_kafka_tool() -> Result<String> {
     let (cluster, bootstrap) = cluster_with_big_partition()?;
     let file = cluster.dir().join("plan.json");
@@ -156,7 +157,7 @@ pub fn with_kafka_tool() -> Result<String> {
             &format!("config set brokers {end}.replication.throttled.rate=1000000"),
         )?;
         wait_for_replicas(&bootstrap, &[to])?;
-        // Load can only make it longer. A second's worth is saved up, and the last fetch is paid later.
+        // Load can only make this longer. The throttle allows a one-second burst and charges the last fetch afterwards.
         ensure!(
             Duration::from_secs(4) <= started.elapsed(),
             "the {end} is not throttled"
@@ -176,7 +177,7 @@ pub fn with_kafka_tool() -> Result<String> {
     ))
 }
 
-/// A drain is killed halfway, given up, killed again, and finished after a restart of everything.
+/// A drain is killed midway, cancelled, killed again, and completed after a full cluster restart.
 pub fn drain_interrupted() -> Result<String> {
     let (mut cluster, bootstrap) = cluster_with_big_partition()?;
     let log = cluster.dir().join("drain.log");
@@ -224,7 +225,7 @@ pub fn drain_interrupted() -> Result<String> {
     Ok(output)
 }
 
-/// The only replica of what groups have committed moves, and their coordinator with it.
+/// Draining moves the only replica of the offsets topic, and the group coordinator with it.
 pub fn drain_coordinator() -> Result<String> {
     let mut cluster = Cluster::builder()
         .brokers(2)
@@ -249,7 +250,7 @@ pub fn drain_coordinator() -> Result<String> {
     Ok(output)
 }
 
-/// A broker that is gone for good is drained from the other replicas.
+/// A permanently failed broker is drained by copying from the other replicas.
 pub fn drain_dead_broker() -> Result<String> {
     let mut cluster = Cluster::builder().brokers(3).start()?;
     let bootstrap = cluster.address(broker(1))?;
@@ -262,7 +263,7 @@ pub fn drain_dead_broker() -> Result<String> {
     Ok(output)
 }
 
-/// BC-044: a second process under a broker's id is refused until it gives up, and costs the first nothing.
+/// BC-044: a second process with a broker's id is rejected until it exits, and does not affect the first.
 pub fn duplicate_id() -> Result<String> {
     let mut cluster = Cluster::builder().brokers(2).start()?;
     let bootstrap = cluster.bootstrap();
@@ -283,7 +284,7 @@ pub fn duplicate_id() -> Result<String> {
         "the partition has changed"
     );
     write(&bootstrap, 10)?;
-    // Only the epoch that it began with is let go.
+    // A graceful shutdown is released only if the broker still has its original epoch.
     ensure!(cluster.terminate(broker(1))?.success() && cluster.log(broker(1))?.contains("cause=Released"));
     Ok(format!(
         "the twin ended with {ended}; the first kept its lead, and was let go in order"

@@ -1,4 +1,4 @@
-//! What replicas may show and keep: BC-024, epochs, and truncation after a leader was lost.
+//! Replication scenarios: BC-024, leader epochs, and truncation after a leader failure.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::raw::batch::{Batch, decode_records};
 use crate::raw::requests::{FetchLimits, NewTopic, code};
 use crate::{queries, wait};
 
-/// BC-024: the watermark never moves while fewer than min.insync.replicas are in sync.
+/// BC-024: the high watermark does not advance while the ISR is smaller than `min.insync.replicas`.
 pub fn high_watermark_below_min_isr(cluster: &mut Cluster) -> Result<String> {
     let name = "bc-024";
     let expected = NewTopic::new(name, 1, 3)
@@ -61,7 +61,7 @@ pub fn high_watermark_below_min_isr(cluster: &mut Cluster) -> Result<String> {
     Ok("5 records hidden with one in sync, visible with two".to_owned())
 }
 
-/// Waits for a leader other than `old`, and gives it with its epoch.
+/// Waits for a leader other than `old`. Returns its id and leader epoch.
 fn wait_for_new_leader(address: &str, topic: &str, old: i32) -> Result<(i32, i32)> {
     wait::until("another leader", Duration::from_secs(60), || {
         let partition = &queries::partitions(address, topic)?[0];
@@ -70,7 +70,7 @@ fn wait_for_new_leader(address: &str, topic: &str, old: i32) -> Result<(i32, i32
     })
 }
 
-/// Every new leader leads in a new epoch: an old one could not be told from it otherwise.
+/// Every leader change bumps the leader epoch. Otherwise a stale leader could not be detected.
 pub fn new_leader_bumps_epoch(cluster: &mut Cluster) -> Result<String> {
     let name = "new-epoch";
     queries::create_topic(
@@ -99,7 +99,7 @@ pub fn new_leader_bumps_epoch(cluster: &mut Cluster) -> Result<String> {
     Ok(format!("epoch {old}, then {epoch}"))
 }
 
-/// A leader that wrote what nobody else has is killed; when it is back, it holds what the others hold, byte for byte.
+/// A leader with unreplicated records is killed. After it restarts, its log is byte-identical to the others.
 pub fn diverged_leader_truncates(cluster: &mut Cluster) -> Result<String> {
     let name = "diverged";
     let expected = NewTopic::new(name, 1, 3)
@@ -113,7 +113,7 @@ pub fn diverged_leader_truncates(cluster: &mut Cluster) -> Result<String> {
 
     cluster.pause(broker(2))?;
     cluster.pause(broker(3))?;
-    // One batch a record: truncation is by batches, and one too many has to be one that is there.
+    // One record per batch: truncation removes whole batches, so an off-by-one error must hit an existing batch.
     let mut alone = Connection::open(&address)?;
     for value in [b"lost 1", b"lost 2", b"lost 3"] {
         expect(

@@ -1,4 +1,4 @@
-//! Brokers that leave and come back: BC-002, BC-008 to BC-010, BC-012, BC-013.
+//! Broker shutdown and restart scenarios: BC-002, BC-008 to BC-010, BC-012, BC-013.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -16,7 +16,7 @@ use crate::raw::requests::{NewTopic, code};
 use crate::verified_load::{self, PARTITIONS, VerifiedLoad};
 use crate::{http_probe, queries, wait};
 
-/// How soon a broker that was stopped in order must be back.
+/// The time limit for a broker to rejoin after a graceful shutdown.
 pub const RESTART_TIMEOUT: Duration = Duration::from_secs(5);
 
 fn other_broker(cluster: &Cluster, than: NodeId) -> Result<String> {
@@ -34,7 +34,7 @@ fn expect_listed(address: &str, id: NodeId) -> Result<()> {
     Ok(())
 }
 
-/// TERM, start at once; how long until another broker lists it again.
+/// Sends SIGTERM and restarts immediately. Returns the time until another broker lists the broker again.
 fn timed_restart(cluster: &mut Cluster, id: NodeId, timeout: Duration) -> Result<Duration> {
     let other_address = other_broker(cluster, id)?;
     cluster.terminate(id)?;
@@ -46,7 +46,8 @@ fn timed_restart(cluster: &mut Cluster, id: NodeId, timeout: Duration) -> Result
     Ok(started.elapsed())
 }
 
-/// BC-002: a broker that was stopped in order may come back at once; a second live process with its id may not.
+/// BC-002: a broker can rejoin immediately after a graceful shutdown, but a second live process with its id cannot
+/// join.
 pub fn quick_restart(cluster: &mut Cluster, id: NodeId, timeout: Duration) -> Result<String> {
     let elapsed = timed_restart(cluster, id, timeout)?;
     let other_address = other_broker(cluster, id)?;
@@ -68,7 +69,7 @@ pub fn quick_restart(cluster: &mut Cluster, id: NodeId, timeout: Duration) -> Re
     Ok(format!("back after {} ms; its twin {end}", elapsed.as_millis()))
 }
 
-/// BC-009: a broker is unfenced although the metadata log never stands still.
+/// BC-009: a broker is unfenced although the metadata log keeps growing.
 pub fn busy_metadata(cluster: &mut Cluster, id: NodeId) -> Result<String> {
     let other_address = other_broker(cluster, id)?;
     let (stop, created) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
@@ -97,7 +98,7 @@ pub fn busy_metadata(cluster: &mut Cluster, id: NodeId) -> Result<String> {
     ))
 }
 
-/// BC-013: a broker that has just started never shows less than the cluster. `rounds` full rolls.
+/// BC-013: a broker that has just started never returns incomplete metadata. Performs `rounds` rolling restarts.
 pub fn metadata_complete_at_startup(cluster: &mut Cluster, rounds: usize) -> Result<String> {
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("bc-013", 3, 3))?;
     let all = cluster.brokers();
@@ -153,12 +154,12 @@ pub fn metadata_complete_at_startup(cluster: &mut Cluster, rounds: usize) -> Res
     ))
 }
 
-/// Fewer changes are no flood.
+/// The minimum number of changes that counts as a flood.
 const FLOOD_MIN: usize = 100;
 const ROLLS_MAX: u32 = 10;
 
-/// BC-008: brokers that take in a flood of metadata still say that they live. Every broker is stopped and started in
-/// turn, without a pause, while configurations change all the time. The cluster needs short sessions for it to matter.
+/// BC-008: brokers keep sending heartbeats while they apply a flood of metadata. Restarts every broker in turn without
+/// pausing while configs change constantly. The cluster needs short sessions for this to be meaningful.
 pub fn heartbeats_under_metadata_flood(cluster: &mut Cluster, partitions: i32) -> Result<String> {
     let name = "bc-008";
     queries::create_topic(&cluster.bootstrap(), NewTopic::new(name, partitions, 3))?;
@@ -181,10 +182,10 @@ pub fn heartbeats_under_metadata_flood(cluster: &mut Cluster, partitions: i32) -
     ))
 }
 
-/// How long a roll of all brokers may take.
+/// The time limit for a rolling restart of all brokers.
 const ROLL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Changes a configuration of a topic all the time, through whichever broker answers; how often.
+/// Keeps changing a topic config through any available broker, and counts the changes in `changes`.
 fn flood(
     addresses: Vec<String>,
     topic: &'static str,
@@ -194,7 +195,7 @@ fn flood(
     std::thread::spawn(move || {
         while !stop.load(Ordering::Relaxed) {
             for address in &addresses {
-                // A broker that is away, or on its way, changes nothing.
+                // Skip a broker that is down or shutting down.
                 let Ok(mut connection) = Connection::open(address) else {
                     continue;
                 };
@@ -212,7 +213,7 @@ fn flood(
     })
 }
 
-/// Rolls again and again until `enough` happened meanwhile; how often, and how long the longest took.
+/// Repeats rolling restarts until `enough` returns true. Returns their number and the longest duration.
 fn roll_until(cluster: &mut Cluster, enough: impl Fn() -> bool) -> Result<(u32, Duration)> {
     let mut longest = Duration::ZERO;
     for rolls in 1..=ROLLS_MAX {
@@ -247,8 +248,8 @@ fn rolling_restart(cluster: &mut Cluster) -> Result<Duration> {
     Ok(elapsed)
 }
 
-/// BC-010: leaders come back, after a stop in order or none, and take their leadership again; what followers know of
-/// producers must be what leaders knew, or an idempotent producer gives up.
+/// BC-010: leaders restart after a graceful shutdown or a kill and regain leadership. Followers must have the same
+/// producer state as leaders, or an idempotent producer fails.
 pub fn leadership_returns(cluster: Cluster) -> Result<String> {
     let mut load = VerifiedLoad::start(cluster, Duration::from_secs(1))?;
     let all = load.cluster.brokers();
@@ -285,7 +286,8 @@ pub fn leadership_returns(cluster: Cluster) -> Result<String> {
 
 const PREFERRED: i8 = 0;
 
-/// BC-012: a broker with the only replica of something stops all the same, and nobody takes its place meanwhile.
+/// BC-012: a broker that holds the only replica of a partition still shuts down, and no other broker becomes its leader
+/// meanwhile.
 pub fn only_replica_leaves(cluster: &mut Cluster, id: NodeId) -> Result<String> {
     let (alone, shared) = ("bc-012-alone", "bc-012-shared");
     let (bootstrap, me) = (cluster.bootstrap(), id.0.cast_signed());

@@ -1,4 +1,4 @@
-//! Controllers that come, go and move. Each case starts the cluster that it needs.
+//! Adding, removing and moving controllers. Each scenario starts its own cluster.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -16,7 +16,8 @@ use crate::{http_probe, kafka, queries, quorum, wait};
 const TIMEOUT: Duration = Duration::from_secs(90);
 const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
 
-/// From its next start on a node has no static voters, and the first so many controllers for bootstrap servers.
+/// Replaces a node's static voters with the first `first` controllers as bootstrap servers. Takes effect at its next
+/// start.
 fn use_bootstrap_servers(cluster: &Cluster, id: NodeId, first: u32) -> Result<()> {
     let servers: Vec<String> = (1..=first)
         .map(|n| cluster.address(controller(n)))
@@ -38,7 +39,7 @@ fn directory_id(cluster: &Cluster, id: NodeId) -> Result<String> {
     Ok(found.context("no directory.id")?.to_owned())
 }
 
-/// Waits until just these have a vote, on the disks that they have now, and are ready.
+/// Waits until exactly these controllers are voters, with their current directory ids, and are ready.
 fn wait_for_voters(cluster: &Cluster, expected: impl IntoIterator<Item = u32>) -> Result<()> {
     let expected: Vec<NodeId> = expected.into_iter().map(controller).collect();
     wait::until(&format!("{expected:?} vote"), TIMEOUT, || {
@@ -52,7 +53,7 @@ fn wait_for_voters(cluster: &Cluster, expected: impl IntoIterator<Item = u32>) -
     })
 }
 
-/// Waits until a controller has followed for two seconds, which is long enough to be given a vote, and has none.
+/// Waits until a controller has replicated for two seconds, long enough to be promoted, and is still an observer.
 fn expect_observer(cluster: &Cluster, id: NodeId) -> Result<()> {
     let from = wait::until("a leader", TIMEOUT, || status(cluster))?.committed_end;
     wait::until(&format!("{id} observes"), TIMEOUT, || {
@@ -77,7 +78,8 @@ fn lose_disk(cluster: &mut Cluster, n: u32, among: u32) -> Result<()> {
     cluster.start(id)
 }
 
-/// 1 → 3 → 5 → 3 under load, and each loses its disk once. The brokers are told of the first alone, which goes in the end.
+/// Scales the quorum 1 → 3 → 5 → 3 under load, and each controller loses its disk once. The brokers are configured with
+/// only the first controller, which is eventually removed.
 pub fn scale_out_and_in() -> Result<String> {
     let all = Cluster::builder().controllers(5).brokers(3);
     let mut cluster = all.set("min.insync.replicas", 2).prepare()?;
@@ -123,7 +125,8 @@ pub fn scale_out_and_in() -> Result<String> {
     })
 }
 
-/// BC-030, by Kafka's tool: the active one is removed, and stays out though it is a static voter and asks to join.
+/// BC-030, with Kafka's tool: the active controller is removed, and stays out although it is a static voter with
+/// auto-join enabled.
 pub fn removed_stays_out() -> Result<String> {
     let mut cluster = Cluster::builder().controllers(3).start()?;
     wait_for_voters(&cluster, 1..=3)?;
@@ -168,7 +171,7 @@ pub fn removed_stays_out() -> Result<String> {
     ))
 }
 
-/// BC-031: a follower starts beside a leader that has more listeners than the voters name.
+/// BC-031: a follower starts while the leader has more listeners than the voter list names.
 pub fn more_listeners() -> Result<String> {
     let mut cluster = Cluster::builder().controllers(3).start()?;
     wait_for_voters(&cluster, 1..=3)?;
@@ -198,7 +201,8 @@ pub fn more_listeners() -> Result<String> {
     ))
 }
 
-/// BC-051: every name in the log is gone at once; then one after the other moves again, and nobody else is told.
+/// BC-051: all host names in the log stop resolving at once. Then each controller moves again in turn, without
+/// reconfiguring the other nodes.
 pub fn renamed() -> Result<String> {
     let mut cluster = Cluster::builder().controllers(3).use_hostnames().start()?;
     let bootstrap = cluster.bootstrap();
@@ -212,7 +216,7 @@ pub fn renamed() -> Result<String> {
     cluster.start_all()?;
     for id in cluster.controllers() {
         wait_for_voters(&cluster, 1..=3)?;
-        // The broker must have heard of each move before its last known address goes.
+        // The broker must learn of each move before its last known address disappears.
         queries::create_topic(&bootstrap, NewTopic::new(&format!("while-{id}"), 1, 1))?;
         cluster.terminate(id)?;
         cluster.move_to(id, "127.0.0.2")?;
@@ -232,7 +236,7 @@ pub fn renamed() -> Result<String> {
             .context("not yet")
     })?;
     queries::create_topic(&bootstrap, NewTopic::new("meanwhile", 1, 1))?;
-    // No configuration names where they are now.
+    // No config file contains their current addresses.
     cluster.kill_all(&cluster.controllers())?;
     cluster.start_all()?;
     wait_for_voters(&cluster, 1..=3)?;
@@ -241,7 +245,8 @@ pub fn renamed() -> Result<String> {
     Ok("all at once and one by one, without a command".to_owned())
 }
 
-/// Three static voters, of the programs in `founded_by` if given, are rolled to bootstrap servers under load; then one is exchanged.
+/// Three static voters, running `initial_binaries` if given, are rolled to bootstrap servers under load. Then one is
+/// replaced.
 pub fn static_to_dynamic_quorum(initial_binaries: Option<PathBuf>) -> Result<String> {
     let all = Cluster::builder().controllers(4).brokers(3);
     let mut cluster = initial_binaries

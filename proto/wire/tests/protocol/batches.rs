@@ -1,4 +1,4 @@
-//! Batches: golden bytes of Kafka 4.4's own, agreement with another implementation, and hostile bytes.
+//! Record batches: golden bytes from Kafka 4.4, agreement with another implementation, and malformed input.
 
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
@@ -57,7 +57,7 @@ fn parse(bytes: Vec<u8>) -> Result<Batch, BatchError> {
     Batch::parse(&Bytes::from(bytes))
 }
 
-/// The same records as in `BY_KAFKA`.
+/// Builds the same records as in `KAFKA_GOLDEN`.
 fn built(codec: Codec) -> Bytes {
     let mut builder = BatchBuilder::new(codec).producer(ProducerState {
         id: 7,
@@ -344,7 +344,7 @@ fn log_append_time_is_in_the_header_and_leaves_the_deltas() {
     );
 }
 
-/// A record as the properties make it: time, key, value, headers.
+/// A generated record: timestamp, key, value, headers.
 type GeneratedRecord = (
     i64,
     Option<Vec<u8>>,
@@ -413,7 +413,7 @@ proptest! {
             prop_assert_eq!(their.timestamp, *time);
             prop_assert_eq!(their.key.as_deref(), key.as_deref());
             prop_assert_eq!(their.value.as_deref(), value.as_deref());
-            // Theirs are a map: a key that is given twice counts once.
+            // The other implementation keeps headers in a map, so a repeated key counts once.
             let keys: std::collections::BTreeSet<_> = headers.iter().map(|(key, _)| key.clone()).collect();
             prop_assert_eq!(their.headers.len(), keys.len());
         }
@@ -427,13 +427,13 @@ proptest! {
     ) {
         let mut bytes = build(Codec::from_id(codec).unwrap(), &records).to_vec();
         for (at, value) in damage {
-            // Magic and length stay, or nothing behind them would be read.
+            // Keep the magic and length intact, or the rest would never be read.
             let at = 17 + at.index(bytes.len() - 17);
             bytes[at] = value;
         }
         let batch = parse(bytes).unwrap();
         let (result, peak) = measure_peak(|| batch.body(1 << 16).map(|body| batch.records(&body).count()));
-        // The LZ4 decoder of a block of 4 MiB, as a header may say, takes the most.
+        // The worst case is the LZ4 decoder with a header that declares 4 MiB blocks.
         prop_assert!(peak < 12 << 20, "{peak} bytes of memory");
         if let Ok(count) = result {
             prop_assert!(count <= 1 + (1 << 16));

@@ -1,4 +1,4 @@
-//! Codecs: framings that others write, budgets, and bodies that are broken.
+//! Codecs: framings written by other implementations, budgets, and corrupt input.
 
 use wire::codec::{Codec, CodecError, compress, decompress};
 
@@ -72,7 +72,7 @@ fn truncated_input_is_corrupt() {
         let stored = compress(codec, None, &text(3000));
         for size in 0..stored.len() {
             let result = decompress(codec, &stored[..size], 1 << 20);
-            // A snappy stream may end behind any block, so its bare header is an empty one, and zstd's is none at all.
+            // A snappy stream may end after any block, so a bare header is valid. So is empty zstd input.
             let whole_prefix = matches!((codec, size), (Codec::Snappy, 16) | (Codec::Zstd, 0));
             assert_eq!(
                 is_corrupt(&result),

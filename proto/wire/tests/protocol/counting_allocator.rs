@@ -1,4 +1,4 @@
-//! Counts what a thread allocates, so that tests can say how much memory some bytes may cost.
+//! Counts each thread's allocations, so that tests can bound the memory used for an input.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -14,7 +14,7 @@ static ALLOCATOR: CountingAllocator = CountingAllocator;
 struct CountingAllocator;
 
 fn add(size: isize) {
-    // A thread that ends may free after its counters are gone; nobody measures there.
+    // An exiting thread may free memory after its counters are destroyed. No test measures that.
     let _ = LIVE.try_with(|live| {
         live.set(live.get() + size);
         let _ = PEAK.try_with(|peak| peak.set(peak.get().max(live.get())));
@@ -40,7 +40,7 @@ unsafe impl GlobalAlloc for CountingAllocator {
     }
 }
 
-/// The most bytes that were allocated at one time while `work` ran, beyond what was before.
+/// Runs `work` and returns its result and its peak additional allocation, in bytes.
 pub fn measure_peak<T>(work: impl FnOnce() -> T) -> (T, usize) {
     let before = LIVE.get();
     PEAK.set(before);

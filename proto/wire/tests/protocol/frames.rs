@@ -241,7 +241,7 @@ fn slots_become_separate_parts_and_count_toward_lengths() {
     assert_eq!(all.len(), size);
     assert_eq!(all[..4], (size as i32 - 4).to_be_bytes());
 
-    // Read as a client does, it is the same response with the bytes in place of the slot.
+    // A client decodes the same response, with the bytes in place of the slot.
     let frame = Bytes::from(all).slice(frame::PREFIX..);
     let (_, read) = frame::parse_response::<wire::messages::FetchRequest>(ApiVersion(17), frame).unwrap();
     let in_memory = vec![

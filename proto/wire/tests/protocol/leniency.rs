@@ -82,7 +82,7 @@ fn tagged_fields_may_be_unknown_out_of_order_or_given_twice() {
     let request: ApiVersionsRequest = read(3, "02 61 02 62 | 03 09 01 ff 04 00 09 02 0102").unwrap();
     assert_eq!(request.client_software_version, "b");
 
-    // A known tag of FetchRequest v12 (the cluster id) twice, an unknown one before: the last value counts.
+    // An unknown tag, then a known tag of FetchRequest v12 (the cluster ID) twice. The last value wins.
     let body = "ffffffff 00000000 00000000 00000000 00 00000000 00000000 01 01 01";
     let tags = "03 | 0b 01 00 | 00 02 02 78 | 00 02 02 79";
     let request: wire::messages::FetchRequest = read(12, &format!("{body}{tags}")).unwrap();

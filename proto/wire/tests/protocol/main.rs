@@ -1,4 +1,4 @@
-//! The wire protocol from outside: agreement with other implementations, golden bytes, hostile bytes, batches.
+//! Black-box tests of the wire protocol: agreement with other implementations, golden bytes, malformed input, batches.
 
 mod batches;
 mod codecs;

@@ -1,4 +1,4 @@
-//! Bytes that are no messages: they are refused without a panic and without more memory than they are worth.
+//! Malformed messages are rejected without a panic and with memory proportional to their size.
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -12,12 +12,12 @@ use crate::schema::Api;
 /// Messages per API, version and direction.
 const SAMPLES: u64 = 12;
 
-/// The most memory that one byte of input may cost: a struct of a few empty fields is far larger in memory.
+/// Maximum memory per input byte. A struct of a few empty fields is far larger in memory than on the wire.
 const COST_MAX: usize = 160;
-/// What a message of no bytes may cost, such as an error.
+/// Memory allowed for empty input, for example to build the error.
 const COST_BASE: usize = 4096;
 
-/// Lengths that lie, in both notations.
+/// Invalid lengths, in both the classic and the compact encoding.
 const BAD_LENGTHS: [&[u8]; 8] = [
     &[0x7f, 0xff, 0xff, 0xff],
     &[0x80, 0, 0, 0],
@@ -29,7 +29,7 @@ const BAD_LENGTHS: [&[u8]; 8] = [
     &[0x7f, 0xff],
 ];
 
-/// What came of the attempts.
+/// Outcomes of the decoding attempts.
 #[derive(Default)]
 struct DecodeCounts {
     decoded: usize,
@@ -53,7 +53,7 @@ impl DecodeCounts {
         }
     }
 
-    /// A valid message, damaged in every way.
+    /// Decodes valid messages after corrupting them in several ways.
     fn decode_corrupted<M: Message>(&mut self, message: &crate::schema::Message) {
         for version in message.versions.first..=message.versions.last {
             for seed in 0..SAMPLES {
@@ -114,7 +114,7 @@ fn corrupt_messages_do_not_panic_and_use_bounded_memory() {
     assert!(counts.rejected > 10_000, "only {} were refused", counts.rejected);
 }
 
-/// Decodes as whatever the header says, as a broker would.
+/// Decodes the API and version that the header names, as a broker would.
 fn receive(frame: Bytes) {
     let mut reader = Reader::new(frame);
     let Ok(header) = RequestHeader::decode(&mut reader) else {

@@ -1,4 +1,4 @@
-//! Seeded randomness: the same seed gives the same throws.
+//! Seeded randomness: the same seed gives the same sequence.
 
 /// A generator (splitmix64); good enough to vary tests, nothing more.
 #[derive(Debug, Clone)]
@@ -26,7 +26,7 @@ impl Rng {
         self.below(sides) == 0
     }
 
-    /// Any 64 bits, with the extremes far more often than chance would give them.
+    /// Returns any 64-bit value, biased toward the extremes.
     pub fn integer(&mut self) -> u64 {
         match self.below(6) {
             0 => 0,

@@ -1,4 +1,4 @@
-//! Random valid messages as bytes, made from the schema files alone: no code of the crate under test has a part in it.
+//! Random valid messages as bytes, generated from the schema files without using the crate under test.
 
 use crate::rng::Rng;
 use crate::schema::{Api, Field, Item, Message, RecordKind, Versions, parse, parse_record};
@@ -32,7 +32,7 @@ pub fn body(message: &Message, version: i16, rng: &mut Rng) -> Vec<u8> {
     sampler.out
 }
 
-/// What to put into fields.
+/// The kind of values to generate for fields.
 #[derive(Clone, Copy, PartialEq)]
 enum Choice {
     Random,

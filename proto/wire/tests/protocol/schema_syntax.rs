@@ -1,4 +1,4 @@
-//! The notation of the schema files: what it means, and that mistakes are found with their line.
+//! Schema file syntax: its meaning, and errors with line numbers.
 
 use crate::schema::{Item, Versions, parse};
 

@@ -1,4 +1,4 @@
-//! Records read while their batch is decompressed: the same as from a whole body, for little memory.
+//! Streaming decompression yields the same records as a whole body, in bounded memory.
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -9,7 +9,7 @@ use crate::counting_allocator::measure_peak;
 use crate::hex;
 
 const MIB: usize = 1 << 20;
-/// A block of LZ4 may be of 4 MiB, and a window of zstd is of 2 MiB by default.
+/// An LZ4 block can be 4 MiB, and the default zstd window is 2 MiB.
 const MEMORY_LIMIT: usize = 6 * MIB;
 
 fn batch(codec: Codec, values: &[&[u8]]) -> Batch {
@@ -61,7 +61,7 @@ fn streaming_records_uses_memory_for_the_largest_only() {
             sizes
         });
         assert_eq!(sizes, 30 * MIB, "{codec}");
-        // The record, the piece that it ends in, and room to grow.
+        // The record, its last chunk, and spare capacity.
         assert!(peak < 2 * MEMORY_LIMIT, "{codec}: {peak} bytes of memory");
     }
 }

@@ -1,4 +1,4 @@
-//! The log cleaner of this broker: one cleaning at a time, with everything else going on between its steps.
+//! The simulated log cleaner: one compaction pass at a time, interleaved with all other work.
 
 use std::ops::ControlFlow;
 use std::time::Duration;
@@ -13,13 +13,13 @@ use crate::coverage::Mark;
 use crate::node::{Output, SimTime};
 use crate::observation::Observation;
 
-/// `log.cleaner.backoff.ms`, at most.
+/// Upper bound of `log.cleaner.backoff.ms`.
 const BACKOFF_MAX: Duration = Duration::from_millis(600);
-/// How long a step takes beyond its write, at most.
+/// Maximum duration of a step, excluding its write.
 const STEP_MAX: Duration = Duration::from_millis(30);
 
 impl Broker {
-    /// The cleaner's turn.
+    /// Runs one cleaner step and schedules the next.
     pub(super) fn clean(&mut self, at: SimTime, out: &mut Vec<Output>) {
         if self.cleaner_run.is_none() && !self.cleaner_paused {
             self.cleaner_run = self.start_cleaning(at, out);
@@ -34,10 +34,10 @@ impl Broker {
         self.tasks.schedule(next, Task::Clean);
     }
 
-    /// The process cleans until its disks have made so many changes, and is then at the point where it is to end. Tells the
-    /// change that was not made any more.
+    /// Compacts until the disks have made `changes` changes, which is where the process is to crash. Returns the first
+    /// change that was not made.
     pub fn clean_until(&mut self, at: SimTime, disks: &[SimDisk], changes: u32) -> Option<DiskOp> {
-        // Nobody hears of it any more.
+        // The process is about to crash, so its output is discarded.
         let out = &mut Vec::new();
         let mut cleaner_run = self.cleaner_run.take().or_else(|| self.start_cleaning(at, out));
         disks.iter().for_each(|disk| disk.fail_after(changes));
@@ -50,7 +50,7 @@ impl Broker {
     fn start_cleaning(&mut self, at: SimTime, out: &mut Vec<Output>) -> Option<CleanerRun> {
         let (now, limits) = (Self::wall(at), self.config.cleaner?);
         let mut partitions: Vec<PartitionId> = self.partitions.keys().copied().collect();
-        // One that cannot be cleaned keeps no other from it.
+        // Start at a random partition, so that an uncleanable log cannot block the others.
         let first = self.rng.below(partitions.len().max(1) as u64);
         partitions.rotate_left(usize::try_from(first).expect("few"));
         for partition in partitions {
@@ -84,7 +84,7 @@ impl Broker {
                 .is_some_and(LocalPartition::is_served)
     }
 
-    /// One step; the cleaning comes back unless it is over.
+    /// Runs one step. Returns the pass unless it has finished.
     fn step_cleaning(&mut self, mut cleaner_run: CleanerRun, out: &mut Vec<Output>) -> Option<CleanerRun> {
         let partition = cleaner_run.partition;
         let stepped = match cleaner_run.written.take() {
@@ -140,12 +140,12 @@ impl Broker {
         }
     }
 
-    /// Tells the judges all that a compacted log holds.
+    /// Reports the full contents of a compacted log to the checkers.
     pub(super) fn report_compacted_log(&self, partition: PartitionId, out: &mut Vec<Output>) {
         out.extend(self.compacted_log(partition).map(Output::Observe));
     }
 
-    /// Nothing of a log that is not compacted.
+    /// Returns the contents of a log, or `None` if it is not compacted.
     pub fn compacted_log(&self, partition: PartitionId) -> Option<Observation> {
         let local = self
             .partitions

@@ -1,4 +1,4 @@
-//! The log of a post: its writes as batches, and what they add up to when they are read again.
+//! The log of a coordinator partition: builds batches from writes, and replays them on load.
 //!
 //! Must not: append, or decide.
 
@@ -16,7 +16,7 @@ use super::coordinator_state::{LoadedShard, WriteBatch};
 use super::partition::LocalPartition;
 use crate::observation::OffsetKey;
 
-/// A decompressed batch of this simulation is far smaller.
+/// Far above the size of any decompressed batch in the simulation.
 const BODY_BYTES_MAX: usize = 1 << 20;
 
 pub(super) fn epoch_policy(version: TransactionVersion) -> EpochPolicy {
@@ -39,7 +39,8 @@ pub(super) fn marker_batch(marker: TxnMarker, wall_ms: i64) -> (Batch, TxnAppend
     )
 }
 
-/// Records that follow each other share a batch: a write is in the log with all of its records or with none.
+/// Builds batches from writes. Consecutive plain writes share a batch, and each write reaches the log whole or not at
+/// all.
 pub(super) fn batches(outgoing: &[(WriteId, WriteEntry)], wall_ms: i64) -> Vec<WriteBatch> {
     let is_plain = |(_, entry): &(WriteId, WriteEntry)| matches!(entry, WriteEntry::Records(_));
     let runs = outgoing.chunk_by(|one, next| is_plain(one) && is_plain(next));
@@ -90,7 +91,7 @@ fn build_batch(run: &[(WriteId, WriteEntry)], wall_ms: i64) -> WriteBatch {
     }
 }
 
-/// Of what a record holds a committed offset, and the commit's own name.
+/// Returns the key and the unique name of the offset commit in a record, if it holds one.
 fn committed_offset(record: &Record) -> Option<(OffsetKey, String)> {
     let Record::Group(broker_core::group::Record::Offset {
         group,
@@ -109,16 +110,16 @@ fn committed_offset(record: &Record) -> Option<(OffsetKey, String)> {
     Some((OffsetKey { group, partition }, value.metadata.clone()))
 }
 
-/// Why a log was not read to its end.
+/// The reason that a log could not be read to its end.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum LoadError {
-    /// The disk does not answer.
+    /// A read failed.
     Disk,
-    /// It holds something else than was written.
+    /// The log differs from what was written.
     Corrupt,
 }
 
-/// Reads the log of a post up to where it must be committed.
+/// Replays a coordinator partition up to the offset that must be committed before it serves.
 pub(super) fn load(
     local: &LocalPartition,
     kind: CoordinatorType,
@@ -136,7 +137,7 @@ pub(super) fn load(
         let slice = match slice {
             Err(ReadError::Fault(LogFault::Io { .. })) => return Err(LoadError::Disk),
             Err(_) => return Err(LoadError::Corrupt),
-            // Compaction has left nothing of the rest.
+            // Compaction removed the rest.
             Ok(None) => break,
             Ok(Some(slice)) => slice,
         };
@@ -146,7 +147,7 @@ pub(super) fn load(
     Ok(LoadedShard { shard, end })
 }
 
-/// Takes in whole batches; gives the offset behind them.
+/// Replays whole batches and returns the offset after them.
 fn replay(bytes: Bytes, kind: CoordinatorType, shard: &mut Shard) -> Option<ids::Offset> {
     let mut end = None;
     for batch in Batches::new(bytes) {

@@ -1,4 +1,4 @@
-//! What the coordinators of a process hold: their posts, what they wait for, and what is on its way to their logs.
+//! The coordinator state of a broker process: its partitions, waiting callers and pending writes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,22 +19,22 @@ use crate::message::CallKey;
 use crate::observation::OffsetKey;
 use crate::rng::Rng;
 
-/// How the coordinator is configured.
+/// Coordinator configuration.
 #[derive(Clone, Debug)]
 pub struct CoordinatorConfig {
     /// For every shard.
     pub settings: Settings,
     /// `offsets.commit.timeout.ms`
     pub write_timeout: Duration,
-    /// Where its delays come from.
+    /// Seed for scheduling delays.
     pub seed: u64,
 }
 
-/// The coordinator's part of a process.
+/// All coordinators of one broker process.
 pub(super) struct Coordinators {
     pub config: CoordinatorConfig,
     pub contexts: CoordinatorContexts,
-    /// The image that was last looked at for posts.
+    /// The last image checked for coordinator partitions.
     pub last_image: Arc<Image>,
     pub runtimes: BTreeMap<PartitionId, CoordinatorRuntime>,
     pub appends: BTreeMap<WaiterId, PendingAppend>,
@@ -44,42 +44,41 @@ pub(super) struct Coordinators {
     pub rng: Rng,
 }
 
-/// A partition that this broker leads.
+/// A coordinator partition that this broker leads.
 pub(super) struct CoordinatorRuntime {
     pub kind: CoordinatorType,
     pub context: CoordinatorContext,
     pub loading: Option<LoadedShard>,
     pub waiting: BTreeMap<ReplyId, Caller>,
-    /// What is to be appended.
+    /// Writes waiting to be appended.
     pub outgoing: Vec<(WriteId, WriteEntry)>,
-    /// What is in the log, and nobody waits for any longer.
+    /// Appends that are in the log but have timed out.
     pub overdue: Vec<PendingAppend>,
 }
 
-/// A log that is read, and not known to be committed.
+/// A replayed log that is not yet known to be committed.
 pub(super) struct LoadedShard {
     pub shard: Shard,
     pub end: Offset,
 }
 
-/// Who waits for a post.
+/// A caller waiting for a coordinator's reply.
 pub(super) enum Caller {
     Client(RequestKey, ReplyAudit),
-    /// A partition's, for a verification.
+    /// A partition leader, for a verification.
     Leader(CallKey),
-    /// A transaction's, for a marker.
+    /// A transaction coordinator, for a marker.
     Coordinator(CallKey),
 }
 
-/// What judges are told of an answer.
+/// The details of a reply to report to the checkers.
 pub(super) enum ReplyAudit {
-    /// Nothing.
     Skip,
     Commit(Vec<(OffsetKey, String)>),
     Fetch(Vec<OffsetKey>),
 }
 
-/// An append of a post.
+/// A coordinator append that awaits replication.
 pub(super) struct PendingAppend {
     pub partition: PartitionId,
     pub leader_epoch: LeaderEpoch,
@@ -87,16 +86,17 @@ pub(super) struct PendingAppend {
     pub end: Offset,
 }
 
-/// A batch of whole writes on its way to the log.
+/// A batch of whole writes, ready to append.
 pub(super) struct WriteBatch {
     pub batch: Batch,
     pub transaction: Option<TxnAppend>,
     pub writes: Vec<WriteId>,
-    /// Committed offsets among its records: which record, of what, and the commit's own name.
+    /// The offset commits in the batch: record index, key, and unique commit name.
     pub offsets: Vec<(i64, OffsetKey, String)>,
 }
 
 impl Coordinators {
+    /// Creates the state with no coordinator partitions.
     pub fn new(config: CoordinatorConfig, process: &str) -> Self {
         Self {
             contexts: CoordinatorContexts::default(),
@@ -111,7 +111,7 @@ impl Coordinators {
         }
     }
 
-    /// When a post looks at the time.
+    /// Returns the earliest timer of any coordinator.
     pub fn next_tick(&self) -> Option<Moment> {
         self.runtimes
             .values()
@@ -119,7 +119,7 @@ impl Coordinators {
             .min()
     }
 
-    /// The post at this place, where it still is that of this leadership.
+    /// Returns the runtime of a partition if it is still in this leader epoch.
     pub fn runtime_at(
         &mut self,
         partition: PartitionId,

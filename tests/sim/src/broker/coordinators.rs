@@ -1,4 +1,4 @@
-//! The coordinators: carries out what the posts of [`broker_core::coordinator`] want, over the logs of the internal topics.
+//! Executes the effects of [`broker_core::coordinator`] against the logs of the internal topics.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,9 +28,9 @@ use crate::message::{NodeResponse, ResponseBody};
 use crate::node::{Output, SimTime};
 use crate::observation::{Incarnation, Observation};
 
-/// A thread that has something to do begins within this.
+/// Maximum delay before a scheduled task starts.
 const SCHEDULE_DELAY_MAX: Duration = Duration::from_millis(2);
-/// The longest pause between two looks at the time.
+/// Maximum interval between ticks.
 const TICK_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Broker {
@@ -48,12 +48,12 @@ impl Broker {
         }
     }
 
-    /// Every lane has carried out an image: whoever looks after the posts hears of it.
+    /// Schedules a coordinator update once every lane has applied an image.
     pub(super) fn notify_coordinators(&mut self, at: SimTime) {
         self.schedule_soon(at, Task::UpdateCoordinators);
     }
 
-    /// Takes up the posts that this broker leads now, leaves others, and tells of topics that are no more.
+    /// Loads the coordinator partitions that this broker now leads, resigns from others, and reports deleted topics.
     pub(super) fn update_coordinators(&mut self, at: SimTime, out: &mut Vec<Output>) {
         let image = Arc::clone(self.image());
         let (local, me) = (&self.partitions, self.config.me);
@@ -125,7 +125,7 @@ impl Broker {
         self.schedule_soon(at, Task::LoadCoordinator(partition, leader_epoch));
     }
 
-    /// Whoever waits is told that it is coordinated elsewhere.
+    /// Resigns from a partition and fails its waiting callers with `NotCoordinator`.
     fn on_resignation(&mut self, at: SimTime, id: PartitionId, out: &mut Vec<Output>) {
         let left = self
             .coordinators
@@ -136,7 +136,7 @@ impl Broker {
         }
     }
 
-    /// Reads the log of a post.
+    /// Replays the log of a coordinator partition.
     pub(super) fn load_coordinator(
         &mut self,
         at: SimTime,
@@ -174,7 +174,7 @@ impl Broker {
         }
     }
 
-    /// The watermark or the role of a partition moved: what waits to be committed looks again.
+    /// Rechecks pending loads and appends after a partition's high watermark or role changed.
     pub(super) fn check_pending_commits(
         &mut self,
         at: SimTime,
@@ -224,8 +224,8 @@ impl Broker {
         self.apply_coordinator_effects(at, partition, effects, out);
     }
 
-    /// Carries out what a post wants. What is to be appended stands in its line, and judges know every answer, before the
-    /// first answer leads to something else.
+    /// Executes a coordinator's effects. All appends are queued and all replies observed before the first response can
+    /// trigger further work.
     fn apply_coordinator_effects(
         &mut self,
         at: SimTime,
@@ -273,7 +273,7 @@ impl Broker {
         }
     }
 
-    /// Sends off what was decided since.
+    /// Schedules the append of all queued writes.
     pub(super) fn send_writes(&mut self, at: SimTime, partition: PartitionId, leader_epoch: LeaderEpoch) {
         let slot = self
             .coordinators
@@ -289,7 +289,7 @@ impl Broker {
         }
     }
 
-    /// A batch of a post reaches the log.
+    /// Appends a coordinator's batch to the log.
     pub(super) fn append_writes(
         &mut self,
         at: SimTime,
@@ -333,7 +333,7 @@ impl Broker {
         self.await_coordinator_append(at, partition, waiter, end, out);
     }
 
-    /// Appends for a coordinator, perhaps only under one leadership. Gives the first offset, and the one behind the last.
+    /// Appends for a coordinator, optionally only in one leader epoch. Returns the first offset and the end offset.
     pub(super) fn append_as_coordinator(
         &mut self,
         at: SimTime,
@@ -384,7 +384,7 @@ impl Broker {
         }
     }
 
-    /// Lets what was appended so wait for the in-sync replicas.
+    /// Waits for the ISR to replicate a coordinator's append.
     pub(super) fn await_coordinator_append(
         &mut self,
         at: SimTime,
@@ -407,7 +407,7 @@ impl Broker {
         self.apply_effects(at, partition, effects, out);
     }
 
-    /// The wait of a write for the in-sync replicas is over.
+    /// Handles the end of a write's wait for the ISR.
     pub(super) fn on_write_completed(
         &mut self,
         at: SimTime,
@@ -445,7 +445,7 @@ impl Broker {
         }
     }
 
-    /// Nobody waits for a write any longer; it counts all the same when it is committed.
+    /// Times out a write. It still takes effect if it commits later.
     pub(super) fn on_write_timeout(&mut self, at: SimTime, waiter: WaiterId, out: &mut Vec<Output>) {
         let append = self
             .coordinators
@@ -476,7 +476,7 @@ impl Broker {
         self.apply_coordinator_effects(at, id, effects, out);
     }
 
-    /// What became of markers that a post asked for.
+    /// Passes the result of marker writes to the coordinator that requested them.
     pub(super) fn on_marker_result(
         &mut self,
         at: SimTime,
@@ -495,7 +495,7 @@ impl Broker {
         }
     }
 
-    /// Asks the post of a partition, if the image gives one to this broker.
+    /// Submits a request to a coordinator partition, if the image assigns it to this broker.
     pub(super) fn submit_to_coordinator(
         &mut self,
         at: SimTime,
@@ -512,7 +512,7 @@ impl Broker {
         let reply = ReplyId(coordinators.next_reply);
         coordinators.next_reply += 1;
         let Some(slot) = coordinators.runtimes.get_mut(&id) else {
-            // The image says that it is here: it is about to be loaded.
+            // The image assigns the partition here, so it is about to load.
             return self.reply_unavailable(at, caller, CoordinatorUnavailable::LoadInProgress, out);
         };
         match slot.context.handle_request(reply, request, now) {
@@ -541,7 +541,7 @@ impl Broker {
         }
     }
 
-    /// Gives a post that is about to be asked a producer id, if it needs one.
+    /// Supplies a producer ID to a coordinator if the next request needs one.
     fn provide_producer_id(
         &mut self,
         at: SimTime,
@@ -566,13 +566,13 @@ impl Broker {
         }
     }
 
-    /// Members that are silent for too long go, unless it was this process that stood still.
+    /// Runs the coordinators' timers, which expire unresponsive members.
     pub(super) fn tick_coordinators(&mut self, at: SimTime, out: &mut Vec<Output>) {
         let now = self.coordinator_now(at);
         self.for_each_coordinator(at, out, |context| context.tick(now));
     }
 
-    /// Time in which this process did not run is nobody's silence.
+    /// Postpones timers by the time that this process was paused, so that no member expires because of it.
     pub(super) fn compensate_pause(&mut self, at: SimTime) {
         let now = self.now(at);
         let Some(coordinators) = &mut self.coordinators else {
@@ -600,7 +600,7 @@ fn node_response(reply: coordinator::Reply) -> NodeResponse {
     }
 }
 
-/// What judges are told of an answer, and the answer.
+/// Reports a reply to the checkers and converts it to a client response.
 fn client_response(
     by: Incarnation,
     epoch: LeaderEpoch,

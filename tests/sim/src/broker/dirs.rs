@@ -1,4 +1,4 @@
-//! The log directories of a broker, each on a disk of its own: where each log lies, and which of them still work.
+//! A broker's log directories, each on its own disk: where each log is stored, and which directories are online.
 //!
 //! Must not: decide what a failed directory means; [`broker_core::lifecycle`] and [`broker_core::replica`] do.
 
@@ -13,7 +13,7 @@ use partition_log::{
     TopicPartition,
 };
 
-/// Place of a directory in the configured list.
+/// Index of a directory in the configured list.
 pub(super) type DirIndex = usize;
 
 struct Dir {
@@ -22,16 +22,17 @@ struct Dir {
     failed: bool,
 }
 
-/// All of them, open and locked.
+/// All log directories, open and locked.
 pub(super) struct LogDirs {
     all: Vec<Dir>,
     locations: BTreeMap<TopicPartition, DirIndex>,
 }
 
-/// What is written down about each log, and how.
+/// A function that writes one kind of checkpoint file.
 type CheckpointWriter = fn(&mut LogDir, &[(TopicPartition, Offset)]) -> Result<(), LogFault>;
 
 impl LogDirs {
+    /// Opens one log directory on each disk.
     pub fn open(disks: Vec<SimDisk>, entropy: u64, owner: &DirOwner) -> Result<Self, LogDirError> {
         let entropy = Arc::new(SeededEntropy::new(entropy));
         let (mut all, mut locations) = (Vec::new(), BTreeMap::new());
@@ -49,7 +50,7 @@ impl LogDirs {
                 failed: false,
             });
         }
-        // All of them can be used: from here on something is changed.
+        // Change nothing until every directory is known to be usable.
         for dir in &mut all {
             dir.log_dir.clear_clean_shutdown()?;
             for path in dir.log_dir.pending_deletions()? {
@@ -59,47 +60,51 @@ impl LogDirs {
         Ok(Self { all, locations })
     }
 
+    /// Returns the IDs of all directories.
     pub fn ids(&self) -> Vec<DirectoryId> {
         (0..self.all.len()).map(|index| self.id(index)).collect()
     }
 
+    /// Returns the ID of a directory.
     pub fn id(&self, index: DirIndex) -> DirectoryId {
         self.all[index].log_dir.id()
     }
 
-    /// A directory does not work any more; whether that is news.
+    /// Marks a directory as failed. Returns true if it was online.
     pub fn fail(&mut self, index: DirIndex) -> bool {
         !std::mem::replace(&mut self.all[index].failed, true)
     }
 
+    /// Returns true if any directory has failed.
     pub fn any_failed(&self) -> bool {
         self.all.iter().any(|dir| dir.failed)
     }
 
+    /// Returns true if every directory has failed.
     pub fn all_failed(&self) -> bool {
         self.all.iter().all(|dir| dir.failed)
     }
 
-    /// Those that work.
+    /// Returns the online directories.
     pub fn online(&self) -> Vec<DirIndex> {
         (0..self.all.len())
             .filter(|index| !self.all[*index].failed)
             .collect()
     }
 
-    /// The mark that an orderly stop left in all of them; nothing if one lacks it or has another.
+    /// Returns the clean shutdown marker if all directories have the same one.
     pub fn clean_shutdown(&self) -> Option<&CleanShutdown> {
         let first = self.all.first()?.log_dir.clean_shutdown()?;
         let has_marker = |dir: &Dir| dir.log_dir.clean_shutdown() == Some(first);
         self.all.iter().all(has_marker).then_some(first)
     }
 
-    /// Whether an orderly stop had left its mark there.
+    /// Returns true if the directory had a clean shutdown marker.
     pub fn was_clean(&self, index: DirIndex) -> bool {
         self.all[index].log_dir.clean_shutdown().is_some()
     }
 
-    /// The partitions that lie there.
+    /// Returns the partitions stored in a directory.
     pub fn partitions_in(&self, index: DirIndex) -> impl Iterator<Item = &TopicPartition> {
         let in_dir = self
             .locations
@@ -108,21 +113,22 @@ impl LogDirs {
         in_dir.map(|(name, _)| name)
     }
 
+    /// Writes the clean shutdown marker to a directory.
     pub fn mark_clean(&mut self, index: DirIndex, mark: &CleanShutdown) -> Result<(), LogFault> {
         self.all[index].log_dir.write_clean_shutdown(mark)
     }
 
-    /// The partitions that lie on the disks.
+    /// Returns the partitions stored on all disks.
     pub fn partitions(&self) -> Vec<TopicPartition> {
         self.locations.keys().cloned().collect()
     }
 
-    /// Where a log lies, if there is one.
+    /// Returns the directory that holds a log.
     pub fn dir_of(&self, name: &TopicPartition) -> Option<DirIndex> {
         self.locations.get(name).copied()
     }
 
-    /// Where a new log goes: to the assigned directory, else to the one with the fewest.
+    /// Chooses the directory for a new log: the assigned one, or else the one with the fewest logs.
     pub fn choose(&self, assigned: DirectoryId) -> DirIndex {
         let load = |index: &DirIndex| {
             self.locations
@@ -148,6 +154,7 @@ impl LogDirs {
         }
     }
 
+    /// Opens an existing log.
     pub fn open_log(
         &mut self,
         name: &TopicPartition,
@@ -160,6 +167,7 @@ impl LogDirs {
         Log::open(&dir.host, &path, config, options, now)
     }
 
+    /// Creates an empty log.
     pub fn create_log(
         &mut self,
         name: &TopicPartition,
@@ -176,7 +184,7 @@ impl LogDirs {
         Ok(log)
     }
 
-    /// Renames a partition's directory, so that its name is free; where it is then.
+    /// Renames a partition's directory to free its name, and returns the new location.
     pub fn rename_log(
         &mut self,
         name: &TopicPartition,
@@ -198,10 +206,12 @@ impl LogDirs {
         }
     }
 
+    /// Removes a partition from a directory's checkpoints.
     pub fn forget(&mut self, name: &TopicPartition, index: DirIndex) -> Result<(), LogFault> {
         self.all[index].log_dir.remove_from_checkpoints(name)
     }
 
+    /// Lowers a partition's checkpointed recovery point.
     pub fn lower_recovery_point(
         &mut self,
         name: &TopicPartition,
@@ -211,6 +221,7 @@ impl LogDirs {
         self.all[index].log_dir.lower_recovery_point(name, to)
     }
 
+    /// Writes one checkpoint file of a directory.
     pub fn write_checkpoint(
         &mut self,
         index: DirIndex,

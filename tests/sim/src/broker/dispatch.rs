@@ -1,4 +1,4 @@
-//! The turns of a broker's process: each input, and whatever is due, goes to the part that it is for.
+//! The broker's event loop: dispatches each input and each due task.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::partition::LocalPartition;
 use super::{Broker, Task};
 use crate::node::{Input, Output, Process, SimTime};
 
-/// More than any honest moment needs: what goes on for ever within one is a failure, and takes no memory before it is one.
+/// Far more steps than one instant needs. Turns an endless loop into a failure before it exhausts memory.
 const STEPS_MAX: usize = 100_000;
 
 impl Broker {
@@ -113,7 +113,7 @@ impl Process for Broker {
         if !self.stopped {
             self.send_due(at, &mut out);
         }
-        // A process that has ended says nothing more.
+        // Drop any output after the process has exited.
         if let Some(exit) = out.iter().position(|output| matches!(output, Output::Exit(_))) {
             out.truncate(exit + 1);
         }

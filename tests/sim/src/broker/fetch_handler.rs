@@ -1,4 +1,4 @@
-//! Reads: of consumers up to the watermark, of followers up to the log's end, and the wait for more.
+//! Fetch handling: consumers read up to the high watermark, followers up to the log end, and both may wait for more.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -23,13 +23,13 @@ use crate::message::{
 };
 use crate::node::{Output, SimTime};
 
-/// A fetch waits at most so long for records.
+/// Maximum time that a fetch waits for records.
 const FETCH_WAIT_MAX: Duration = Duration::from_millis(400);
-/// Most bytes of one partition in an answer: small, so that batches of several answers make up a log.
+/// Maximum bytes per partition in a response. Small, so that copying a log takes several responses.
 const PARTITION_BYTES_MAX: u32 = 1024;
 
 impl Broker {
-    /// Lets the fetches that wait for this look again.
+    /// Retries the delayed fetches that wait for this event.
     pub(super) fn wake_fetches(
         &mut self,
         at: SimTime,
@@ -288,7 +288,7 @@ impl Broker {
     }
 }
 
-/// Whole batches, at least one; a read that fails gives none, and is tried again.
+/// Returns at least one whole batch, or `None` if the read fails and is to be retried.
 fn slice(view: &partition_log::ReadView, from: Offset, up_to: Offset) -> Option<FileSlice> {
     view.read(from, up_to, PARTITION_BYTES_MAX, FirstBatch::Always)
         .ok()?

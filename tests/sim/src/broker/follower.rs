@@ -1,4 +1,4 @@
-//! What fetchers want done to the logs of followed partitions.
+//! Applies the replica fetchers' appends and truncations to follower logs.
 
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::replica_fetcher::{self, Effect, LogWriteOutcome};
@@ -12,7 +12,7 @@ use crate::coverage::Mark;
 use crate::node::{Output, SimTime};
 
 impl Broker {
-    /// Follows a leader from now on, and nobody else.
+    /// Starts fetching a partition from `leader`, replacing any previous fetcher.
     pub(super) fn start_fetching(
         &mut self,
         at: SimTime,
@@ -40,7 +40,7 @@ impl Broker {
             .for_each(|fetcher| fetcher.remove_partition(partition));
     }
 
-    /// Puts down what a fetcher wants done to logs; `batches` go with an append. Questions are asked by the caller.
+    /// Schedules a fetcher's log writes. `batches` belongs to an append. The caller sends any requests.
     pub(super) fn schedule_log_writes(
         &mut self,
         at: SimTime,
@@ -164,12 +164,12 @@ impl Broker {
         self.lower_checkpoints(partition, to.0)?;
         let local = self.partitions.get_mut(&partition).expect("the caller has it");
         let truncated = local.log.truncate_to(to.0);
-        // However far that came, the replica knows where the log ends.
+        // Update the replica's log end even if the truncation failed partway.
         let end = local.log.log_end();
         local.replica.on_truncated(LogEnd(end));
         self.on_truncated(partition, out);
         let sync = truncated?;
-        // Whole batches go.
+        // Truncation removes whole batches, so the end may be below the target.
         self.lower_checkpoints(partition, end)?;
         self.sync_as_needed(at, partition, sync, out);
         Ok(self.done_outcome(partition))
@@ -192,8 +192,7 @@ impl Broker {
         Ok(self.done_outcome(partition))
     }
 
-    /// Before a log is cut back to an offset: what is appended there is not durable, and the checkpoints must not say that
-    /// it is.
+    /// Lowers the checkpoints before a truncation, so that they do not claim that later appends are durable.
     fn lower_checkpoints(&mut self, partition: PartitionId, to: ids::Offset) -> Result<(), LogFault> {
         if !self.owns_log_dir(partition) {
             return Ok(());

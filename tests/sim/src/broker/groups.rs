@@ -1,4 +1,4 @@
-//! What members ask of the coordinator of their group.
+//! Routes group members' requests to their coordinator.
 
 use std::sync::Arc;
 
@@ -17,13 +17,13 @@ use crate::node::{Output, SimTime};
 use crate::observation::OffsetKey;
 
 impl Broker {
-    /// Who coordinates a group, as far as the image says.
+    /// Returns a group's coordinator according to the image.
     pub(super) fn coordinator_of(&self, group: &str) -> Option<ids::BrokerId> {
         coordinator::coordinator_partition(self.image(), CoordinatorType::Groups, group)
             .and_then(|(_, partition)| partition.leader)
     }
 
-    /// A client asks the coordinator of a group.
+    /// Handles a client's request to a group coordinator.
     pub(super) fn on_group_request(
         &mut self,
         at: SimTime,
@@ -50,7 +50,7 @@ impl Broker {
     }
 }
 
-/// What a client asks for, as the shard takes it: partitions that are not there are left out.
+/// Converts a client request to a shard request, dropping unknown partitions.
 fn to_shard_request(
     image: &Image,
     name: String,

@@ -1,4 +1,4 @@
-//! The broker's life: carries out what [`broker_core::lifecycle`] wants.
+//! Executes the effects of [`broker_core::lifecycle`].
 
 use broker_core::lifecycle::{
     CleanShutdownMarker, DesiredState, Effect, Event, Fencing, HeartbeatResult, LifecycleRefusal, StopCause,
@@ -35,7 +35,7 @@ impl Broker {
         match effect {
             Effect::OpenSession(prefer) => self.open_session(prefer, out),
             Effect::CloseSession => self.close_session(out),
-            // Those of a plan are cut off or crash, and come back.
+            // In a plan, controllers are only partitioned or crashed, and always return.
             Effect::ProbeControllers => {}
             Effect::Register => {
                 let message = StreamMessage::Register(Box::new(self.registration()));
@@ -60,7 +60,7 @@ impl Broker {
                 });
                 self.send_to_controller(message, out);
             }
-            // The lanes open and recover their logs with the first image; only then is anything applied.
+            // The lanes open and recover their logs with the first image, before anything counts as applied.
             Effect::RecoverLogs => return Some(Event::LogsRecovered),
             Effect::Serve | Effect::Fenced(Fencing::Unfenced) => {}
             Effect::Fenced(Fencing::Fenced) => out.push(Output::Mark(Mark::BrokerFenced)),
@@ -122,7 +122,7 @@ impl Broker {
         }
     }
 
-    /// The mark of a clean shutdown that this process found.
+    /// Returns the clean shutdown marker found at startup.
     fn clean_shutdown(&self) -> Option<CleanShutdownMarker> {
         let marker = self.dirs.clean_shutdown()?;
         Some(CleanShutdownMarker {
@@ -149,7 +149,7 @@ impl Broker {
         out.push(Output::Exit(Exit::Stopped(format!("{cause:?}"))));
     }
 
-    /// Closes every log of a directory, writes its checkpoints and the mark of a clean shutdown (R1.15, L-24).
+    /// Closes every log of a directory, then writes its checkpoints and the clean shutdown marker (R1.15, L-24).
     fn close_logs(&mut self, dir: DirIndex) -> Result<(), LogFault> {
         let owners = &self.owners;
         for (partition, local) in &mut self.partitions {
@@ -161,11 +161,11 @@ impl Broker {
                 local.log.finish_sync(synced);
             }
         }
-        // The checkpoints tell of logs that were not opened, too.
+        // The existing checkpoints also cover logs that were not opened.
         if !self.partitions.is_empty() {
             self.checkpoint(dir)?;
         }
-        // What was never opened was never recovered.
+        // A log that was never opened was never recovered.
         let all_opened = self
             .dirs
             .partitions_in(dir)
@@ -185,7 +185,7 @@ impl Broker {
         Ok(())
     }
 
-    /// Writes the checkpoints of every directory that works.
+    /// Writes the checkpoints of every online directory.
     pub(super) fn checkpoint_all(&mut self, out: &mut Vec<Output>) {
         for dir in self.dirs.online() {
             match self.checkpoint(dir) {
@@ -219,7 +219,7 @@ impl Broker {
             .write_checkpoint(dir, LogDir::write_high_watermarks, &high_watermarks)
     }
 
-    /// A disk would not do something. A full one is no failure; with any other fault its directory is out of service.
+    /// Handles a disk fault. A full disk stays online; an I/O error takes its directory offline.
     pub(super) fn on_disk_fault(&mut self, dir: DirIndex, fault: &LogFault, out: &mut Vec<Output>) {
         match fault {
             LogFault::DiskFull { .. } | LogFault::Exhausted { .. } => {
@@ -238,7 +238,8 @@ impl Broker {
         }
     }
 
-    /// What lies in a failed directory is served no more, and the controller is told (R1.14, L-55). So it is of full ones.
+    /// Takes the replicas of failed directories offline, and reports failed and full directories to the controller
+    /// (R1.14, L-55).
     pub(super) fn report_directories(&mut self, at: SimTime, out: &mut Vec<Output>) {
         if self.full != self.reported_full {
             self.reported_full.clone_from(&self.full);
@@ -281,7 +282,7 @@ impl Broker {
                 ControllerRefusal::DuplicateBrokerRegistration { .. } => {
                     LifecycleRefusal::DuplicateRegistration
                 }
-                // A level was finalised while a process of the older release was on its way.
+                // A feature level was finalized while a process of the older release was starting.
                 ControllerRefusal::UnsupportedVersion { .. }
                     if self.config.levels != metadata::feature::supported_features() =>
                 {

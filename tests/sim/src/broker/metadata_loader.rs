@@ -1,4 +1,4 @@
-//! The metadata on its way in: carries out what [`broker_core::follow`] and [`broker_core::lanes`] want.
+//! Metadata loading: executes the effects of [`broker_core::metadata_loader`] and [`broker_core::replica_changes`].
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::message::{StreamKey, StreamMessage, StreamPurpose};
 use crate::node::{Output, SimTime};
 use crate::observation::Observation;
 
-/// A lane takes this long to carry out a change, at most.
+/// Maximum time that a lane takes to apply a change.
 const LANE_DELAY_MAX: Duration = Duration::from_millis(3);
 
 impl Broker {

@@ -1,7 +1,6 @@
-//! A broker's process: the shipped step machines over the shipped log, with everything between them that its shell
-//! would carry.
+//! A simulated broker process: the production state machines and log, with the glue that the real shell provides.
 //!
-//! Must not: decide anything. What an event means is asked of `broker-core`, what bytes mean of `partition-log`.
+//! Must not: decide anything. `broker-core` interprets events, and `partition-log` interprets bytes.
 
 mod cleaner;
 mod coordinator_log;
@@ -61,43 +60,38 @@ use crate::node::{Exit, Output, SimTime};
 use crate::observation::{Incarnation, Observation};
 use crate::rng::Rng;
 
-/// The cluster of every run.
+/// The cluster ID of every run.
 pub const CLUSTER: &str = "sim-cluster";
 
-/// How a broker is configured.
+/// Broker configuration.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Its id.
     pub me: BrokerId,
-    /// What its release runs.
+    /// The feature levels that its release supports.
     pub levels: metadata::feature::SupportedFeatures,
-    /// The controllers that it knows.
     pub controllers: Vec<ControllerId>,
     /// `replica.lag.time.max.ms`.
     pub lag_max: Duration,
-    /// Whether it watches its neighbours, and leaves a controller that is replaced.
+    /// If set, the broker probes its neighbours and leaves a controller that has been replaced.
     pub is_witness: bool,
-    /// The times of its life.
+    /// Lifecycle timeouts and intervals.
     pub timing: LifecycleConfig,
     /// `metadata.max.idle.interval.ms`.
     pub idle_interval: Duration,
-    /// What its logs are configured with.
     pub log: LogConfig,
-    /// What compacted logs are configured with, in a run that has some.
+    /// Configuration of compacted logs, if the run has any.
     pub compacted_log: Option<LogConfig>,
-    /// What their cleaner may take.
     pub cleaner: Option<CleanerLimits>,
-    /// Between two checkpoints.
     pub checkpoint_interval: Duration,
-    /// How long a write takes at most while the disk is well.
+    /// Maximum duration of a write on a healthy disk.
     pub write_max: Duration,
-    /// How it coordinates groups and transactions, where there are any.
+    /// Group and transaction coordinator settings, if the run uses them.
     pub coordinators: Option<CoordinatorConfig>,
 }
 
-/// What is to be done inside the process a little later.
+/// Deferred work inside the process.
 enum Task {
-    /// A lane takes in an image.
+    /// A lane applies an image.
     Lane(usize, Arc<Image>),
     /// A produced batch reaches the log.
     Produce(RequestKey, Option<VerificationGuard>),
@@ -105,25 +99,25 @@ enum Task {
     FollowerWrite(FollowerWrite),
     /// A log is synced.
     Sync(PartitionId, SyncJob),
-    /// A log that found no room is tried again.
+    /// Retries opening a log after a full disk.
     RetryOpen(PartitionId),
     /// Checkpoints are written.
     Checkpoint,
     /// The log cleaner takes a step.
     Clean,
-    /// The coordinators look for posts.
+    /// Updates the coordinators from the latest image.
     UpdateCoordinators,
-    /// The log of a post is read.
+    /// Replays the log of a coordinator partition.
     LoadCoordinator(PartitionId, LeaderEpoch),
-    /// What a post decided is sent off.
+    /// Batches a coordinator's queued writes.
     SendWrites(PartitionId, LeaderEpoch),
-    /// It reaches the log.
+    /// Appends a coordinator's batch.
     AppendWrites(PartitionId, LeaderEpoch, Box<WriteBatch>),
-    /// A post has waited long enough for the in-sync replicas.
+    /// A coordinator's wait for the ISR times out.
     WriteTimeout(WaiterId),
     /// A marker reaches the log.
     AppendMarker(CallKey, PartitionId, TxnMarker),
-    /// A post hears of markers that went to nobody.
+    /// Notifies a coordinator of markers that were not sent to any broker.
     MarkerResult((PartitionId, LeaderEpoch), MarkerResult),
 }
 
@@ -135,9 +129,9 @@ pub struct Broker {
     started: Duration,
     rng: Rng,
     dirs: LogDirs,
-    /// Directories that failed, and of which nobody was told yet.
+    /// Failed directories that have not been reported yet.
     failed: Vec<dirs::DirIndex>,
-    /// Directories whose disks have no room, and of which of them the controllers are told.
+    /// Directories whose disks are full. `reported_full` is the set last reported.
     full: BTreeSet<dirs::DirIndex>,
     reported_full: BTreeSet<dirs::DirIndex>,
     lifecycle: BrokerLifecycle,
@@ -145,15 +139,15 @@ pub struct Broker {
     loader: MetadataLoader,
     witness: Witness,
     witness_reports: Vec<WitnessReport>,
-    /// The image that each lane has carried out.
+    /// The image that each lane has applied.
     lanes: Vec<Arc<Image>>,
-    /// The last one that all of them had.
+    /// The last image that all lanes have applied.
     applied: Arc<Image>,
-    /// When each lane is free to take in the next.
+    /// The time at which each lane can apply its next image.
     lanes_free_at: Vec<Duration>,
     partitions: BTreeMap<PartitionId, LocalPartition>,
     owners: LogOwners<TopicPartition>,
-    /// Partitions whose log found no room, and what the image said of them.
+    /// Partitions whose log could not be opened on a full disk, with their assignment and image.
     unopened: BTreeMap<PartitionId, (ReplicaAssignment, Arc<Image>)>,
     fetchers: BTreeMap<BrokerId, ReplicaFetcher>,
     alter_partition: AlterPartitionManager,
@@ -167,37 +161,37 @@ pub struct Broker {
     active: Option<ControllerId>,
     connections: BTreeMap<StreamKey, Connection>,
     waiters: BTreeMap<WaiterId, RequestKey>,
-    /// Produce requests that wait for replicas, with the offset of their first record and the one behind their last.
+    /// Produce requests waiting for replication, with their first offset and end offset.
     delayed_produces: BTreeMap<RequestKey, (PendingProduce, Offset, Offset)>,
-    /// Markers that do, and who asked for them.
+    /// Markers waiting for replication, with the call that requested each.
     pending_markers: BTreeMap<WaiterId, CallKey>,
     next_waiter: u64,
     held_produces: Vec<HeldProduce>,
     delayed_fetches: VecDeque<DelayedFetch>,
     coordinators: Option<Coordinators>,
     cleaner_run: Option<CleanerRun>,
-    /// The log cleaner begins nothing.
+    /// If set, the cleaner starts no new pass.
     pub cleaner_paused: bool,
     tasks: EventQueue<Task>,
     disk_free_at: Duration,
-    /// Every write takes this much longer: the disk is slow.
+    /// Extra latency for every write, to simulate a slow disk.
     pub disk_delay: Duration,
     stopped: bool,
 }
 
-/// A cleaning that is on its way.
+/// A compaction pass in progress.
 struct CleanerRun {
     partition: PartitionId,
     cleaning: CleaningPass,
-    /// What it has written, and the log does not have yet.
+    /// Segments written but not yet swapped into the log.
     written: Option<SegmentReplacement>,
 }
 
 impl Broker {
-    /// A process that starts on its disks, one for each log directory.
+    /// Starts a process on its disks, one per log directory.
     ///
     /// # Errors
-    /// When the directory cannot be used.
+    /// A log directory cannot be used.
     pub fn start(
         config: Config,
         disks: Vec<SimDisk>,
@@ -268,7 +262,7 @@ impl Broker {
         })
     }
 
-    /// Its own moment at a moment of the world.
+    /// Converts simulation time to this process's clock.
     fn now(&self, at: SimTime) -> Moment {
         Moment::from_start(at.elapsed.saturating_sub(self.started))
     }
@@ -300,7 +294,7 @@ impl Broker {
         }
     }
 
-    /// The moment at which the next write reaches the disk; writes reach it one after the other.
+    /// Returns the time at which the next write completes. Writes are serialized.
     fn next_write_at(&mut self, at: SimTime) -> Duration {
         let cost = self.rng.duration(Duration::ZERO, self.config.write_max) + self.disk_delay;
         self.disk_free_at = self.disk_free_at.max(at.elapsed) + cost;
@@ -321,7 +315,7 @@ impl Broker {
         }
     }
 
-    /// The replicas and their logs, for the judges.
+    /// Returns the replicas and their logs, for the checkers.
     pub fn partitions(
         &self,
     ) -> impl Iterator<Item = (PartitionId, &broker_core::replica::Replica, &partition_log::Log)> {
@@ -330,22 +324,22 @@ impl Broker {
             .map(|(id, local)| (*id, &local.replica, &local.log))
     }
 
-    /// The image that it acts on.
+    /// Returns the published metadata image.
     pub fn image(&self) -> &Arc<Image> {
         self.loader.published()
     }
 
-    /// Whether a log directory does not work any more: an operator must start it again.
+    /// Returns true if a log directory has failed, which needs a restart by an operator.
     pub fn has_failed_directory(&self) -> bool {
         self.dirs.any_failed()
     }
 
-    /// Where it is in its life.
+    /// Returns the lifecycle state.
     pub fn phase(&self) -> &BrokerState {
         self.lifecycle.phase()
     }
 
-    /// The epoch of its registration.
+    /// Returns the broker epoch, once registered.
     pub fn epoch(&self) -> Option<BrokerEpoch> {
         self.lifecycle.epoch()
     }

@@ -1,4 +1,4 @@
-//! Questions to others: fetches of followers, in-sync sets, producer ids.
+//! Outbound requests: follower fetches, ISR changes and producer ID blocks.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use crate::coverage::Mark;
 use crate::message::{CallKey, FollowerResponse, NodeId, NodeRequest, NodeResponse};
 use crate::node::{Output, SimTime};
 
-/// How long an answer is waited for.
+/// Timeout for a response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Broker {
@@ -51,10 +51,10 @@ impl Broker {
         self.send_alter_partition(at, out);
     }
 
-    /// When [`Self::send_due`] may have more to send.
+    /// Returns when [`Self::send_due`] may have more to send.
     pub(super) fn next_send_at(&self) -> Option<Moment> {
         let fetchers = self.fetchers.values().filter_map(|fetcher| {
-            // Asking changes nothing as long as nothing is to be sent.
+            // Probe a clone, so that the fetcher's state does not change.
             match fetcher.clone().next_action(Moment::START) {
                 FetchAction::WaitUntil(moment) => Some(moment),
                 FetchAction::Send(_) | FetchAction::Wait => None,
@@ -139,7 +139,7 @@ impl Broker {
     ) {
         let now = self.now(at);
         match (self.in_flight.remove(&call), reply) {
-            // Late, or repeated.
+            // A late or duplicate response.
             (None, _) => {}
             (Some(InFlight::Probe(neighbour, sent_at)), reply) => {
                 self.on_probe_response(at, (neighbour, sent_at), reply.as_ref(), out);

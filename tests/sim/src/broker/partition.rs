@@ -17,17 +17,17 @@ pub(super) struct LocalPartition {
     pub name: TopicPartition,
     pub replica: Replica,
     pub log: Log,
-    /// Where it lies.
+    /// The log directory that holds the log.
     pub dir: DirIndex,
-    /// The last leadership that ended here.
+    /// The last leader epoch that this broker resigned from.
     pub resigned_epoch: Option<LeaderEpoch>,
-    /// Judges were told of everything below.
+    /// Everything below this offset has been reported to the checkers.
     pub observed_below: Offset,
-    /// How many were in sync when that was last looked at.
+    /// The ISR size at the last change.
     pub last_isr_size: usize,
 }
 
-/// Where a log ends.
+/// Returns the last epoch and end offset of a log.
 #[must_use]
 pub fn log_end_position(log: &Log) -> LogEndPosition {
     let end = log.log_end().0;
@@ -38,7 +38,7 @@ pub fn log_end_position(log: &Log) -> LogEndPosition {
 }
 
 impl LocalPartition {
-    /// What an unclean election wants to know of it.
+    /// Returns the log report for an unclean election.
     pub fn report(&self) -> LogReport {
         LogReport {
             leader_epoch: self.replica.view().leader_epoch,
@@ -47,7 +47,7 @@ impl LocalPartition {
         }
     }
 
-    /// The log as fetchers know it.
+    /// Returns the log's bounds as the fetcher needs them.
     pub fn local_log(&self) -> LocalLog {
         let bounds = self.log.bounds();
         LocalLog {
@@ -57,6 +57,7 @@ impl LocalPartition {
         }
     }
 
+    /// Returns the replica's high watermark.
     pub fn high_watermark(&self) -> HighWatermark {
         match self.replica.role() {
             Role::Offline(_) => HighWatermark(self.log.bounds().high_watermark),
@@ -65,15 +66,17 @@ impl LocalPartition {
         }
     }
 
+    /// Returns true unless the replica is offline.
     pub fn is_served(&self) -> bool {
         !matches!(self.replica.role(), Role::Offline(_))
     }
 
+    /// Returns true if the log is compacted.
     pub fn is_compacted(&self) -> bool {
         self.log.config().cleanup.compacts()
     }
 
-    /// Every batch that can be read, and whether that is all of them.
+    /// Returns every readable batch, and true if no batch was unreadable.
     pub fn keyed_batches(&self) -> (Vec<KeyedBatch>, bool) {
         let (view, mut from) = (self.log.view(), self.log.log_start());
         let (mut batches, mut is_complete) = (Vec::new(), true);
@@ -94,13 +97,14 @@ impl LocalPartition {
         }
     }
 
+    /// Publishes a high watermark, and the matching last stable offset, to readers.
     pub fn publish(&mut self, to: HighWatermark) {
         let high_watermark = to.0;
         let last_stable = self.log.last_stable_offset(high_watermark);
         self.log.publish(high_watermark, last_stable);
     }
 
-    /// Batches below the watermark that judges do not know yet, and what is wrong there.
+    /// Returns the unreported batches below the high watermark, and any corruption among them.
     pub fn newly_committed(&mut self, high_watermark: Offset) -> NewlyCommitted {
         let (view, mut committed) = (self.log.view(), NewlyCommitted::default());
         loop {
@@ -145,11 +149,11 @@ impl LocalPartition {
     }
 }
 
-/// Nothing of a batch that is damaged.
+/// Decodes a batch for the checkers, or returns `None` if it is corrupt.
 fn keyed_batch(batch: &Batch) -> Option<KeyedBatch> {
     let header = &batch.header;
     let body = batch.check().and_then(|()| batch.body(usize::MAX)).ok()?;
-    // What compaction does to transactions, those who read them judge.
+    // Compaction of transactional batches is checked by their readers.
     let is_checked = !header.attributes.is_transactional();
     let records = batch.records(&body).filter(|_| is_checked).map(|record| {
         let record = record.ok()?;
@@ -171,14 +175,14 @@ fn keyed_batch(batch: &Batch) -> Option<KeyedBatch> {
     })
 }
 
-/// What a log has below its watermark that judges were not told of.
+/// The part of a log below its high watermark that the checkers have not seen.
 #[derive(Default)]
 pub(super) struct NewlyCommitted {
     pub batches: Vec<StoredBatch>,
-    /// The same of a compacted log, but for the damaged ones.
+    /// The decoded batches of a compacted log, without corrupt ones.
     pub keyed: Vec<KeyedBatch>,
-    /// Where a checksum does not fit.
+    /// Offsets of batches with a bad checksum.
     pub corrupt: Vec<Offset>,
-    /// Where nothing can be read.
+    /// The offset at which reading failed.
     pub unreadable: Option<Offset>,
 }

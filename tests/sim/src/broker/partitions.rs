@@ -1,4 +1,4 @@
-//! The partitions of this broker: carries out what [`broker_core::replica`] wants.
+//! The broker's partitions: executes the effects of [`broker_core::replica`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,11 +20,11 @@ use crate::node::{Output, SimTime};
 use crate::observation::Observation;
 use crate::setup;
 
-/// A log that found no room is tried again after this.
+/// Backoff before retrying a log that failed to open on a full disk.
 const OPEN_RETRY_BACKOFF: Duration = Duration::from_secs(1);
 
 impl Broker {
-    /// The image says this of a partition.
+    /// Applies a partition's assignment from the image.
     pub(super) fn apply_assignment(
         &mut self,
         at: SimTime,
@@ -53,7 +53,7 @@ impl Broker {
         self.apply_effects(at, partition, effects, out);
     }
 
-    /// What is configured for a log may be something else now.
+    /// Updates a log's configuration from the image.
     pub(super) fn configure(&mut self, partition: PartitionId, image: &Image, out: &mut Vec<Output>) {
         if let Some(local) = self.partitions.get_mut(&partition) {
             let config = setup::log_config(&self.config, image, &local.name.topic);
@@ -92,7 +92,7 @@ impl Broker {
                 let due = at.elapsed + OPEN_RETRY_BACKOFF;
                 return self.tasks.schedule(due, Task::RetryOpen(partition));
             }
-            // It is out of service with all that lies there.
+            // The directory goes offline with all of its logs.
             Err(fault @ LogFault::Io { .. }) => return self.on_disk_fault(dir, &fault, out),
             Err(fault) => return self.fail(format!("{name} cannot be opened: {fault}"), out),
         };
@@ -127,7 +127,7 @@ impl Broker {
         self.apply_effects(at, partition, effects, out);
     }
 
-    /// Logs that the cluster gives to others are renamed and kept (L-22).
+    /// Renames and keeps logs that the cluster does not assign to this broker (L-22).
     pub(super) fn rename_strays(&mut self, image: &Image, out: &mut Vec<Output>) {
         for name in self.dirs.partitions() {
             let index = PartitionIndex(name.partition);
@@ -161,7 +161,7 @@ impl Broker {
             let found = log.topic_id();
             match log_ownership::classify_existing_log(found, log.log_end().0 == 0, topic) {
                 ExistingLog::SameTopic => {
-                    // What is appended to a log that lost its tail is not durable yet.
+                    // Later appends to a log that lost its tail are not durable yet.
                     self.dirs
                         .lower_recovery_point(name, dir_index, log.recovery_point())?;
                     self.owners.claim(name.clone(), topic);
@@ -183,28 +183,28 @@ impl Broker {
         Ok((log, dir_index))
     }
 
-    /// Whether the name of a partition's log is still its own: where the next topic of this name has taken it, the files
-    /// went with the name, and the disk is well.
+    /// Returns true if the partition still owns its directory name. If a recreated topic took the name, the old files
+    /// are gone, and errors on them are not disk failures.
     pub(super) fn owns_log_dir(&self, partition: PartitionId) -> bool {
         let local = self.partitions.get(&partition);
         local.is_some_and(|local| self.owners.is_owned_by(&local.name, partition.topic))
     }
 
-    /// The log of a partition failed.
+    /// Handles a fault in a partition's log.
     pub(super) fn on_log_fault(&mut self, partition: PartitionId, fault: &LogFault, out: &mut Vec<Output>) {
         if self.owns_log_dir(partition) {
             self.on_disk_fault(self.partitions[&partition].dir, fault, out);
         }
     }
 
-    /// There may be room now.
+    /// Retries opening a log, as disk space may be free now.
     pub(super) fn retry_open(&mut self, at: SimTime, partition: PartitionId, out: &mut Vec<Output>) {
         if let Some((assignment, image)) = self.unopened.remove(&partition) {
             self.open(at, assignment, &image, out);
         }
     }
 
-    /// The replica leaves this broker.
+    /// Removes a replica from this broker and deletes its log.
     pub(super) fn delete(&mut self, at: SimTime, partition: PartitionId, out: &mut Vec<Output>) {
         self.unopened.remove(&partition);
         self.alter_partition.cancel(partition);
@@ -222,7 +222,7 @@ impl Broker {
         }
     }
 
-    /// Carries out what a replica wants, in order.
+    /// Executes a replica's effects in order.
     pub(super) fn apply_effects(
         &mut self,
         at: SimTime,
@@ -251,7 +251,7 @@ impl Broker {
                 }
                 Effect::LogStartMoved { to } => {
                     if let Some(local) = self.partitions.get_mut(&partition) {
-                        // The replica raises it at most to the watermark; then only the disk can object.
+                        // The replica never raises it above the high watermark, so only a disk error can occur.
                         let _ = local.log.increment_log_start(to.0);
                     }
                 }
@@ -334,7 +334,7 @@ impl Broker {
         out.extend(unreadable.map(|at| Output::Observe(Observation::Unreadable { by, partition, at })));
     }
 
-    /// Tells the judges who is to join an in-sync set, and what the leader knows of its log.
+    /// Reports each follower proposed for the ISR to the checkers, with the leader's view of its log.
     fn report_isr_expansion(&self, proposal: &IsrProposal, out: &mut Vec<Output>) {
         let (by, partition) = (self.incarnation, proposal.partition);
         let local = self.partitions.get(&partition).map(|local| local.replica.role());
@@ -374,7 +374,7 @@ impl Broker {
         }
     }
 
-    /// A follower's log was cut.
+    /// Updates state after a follower's log was truncated.
     pub(super) fn on_truncated(&mut self, partition: PartitionId, out: &mut Vec<Output>) {
         let Some(local) = self.partitions.get_mut(&partition) else {
             return;
@@ -417,7 +417,7 @@ impl Broker {
         }
     }
 
-    /// Syncs at once: something waits for it.
+    /// Syncs immediately, because a response waits for it.
     fn sync_now(&mut self, at: SimTime, partition: PartitionId, out: &mut Vec<Output>) {
         let Some(local) = self.partitions.get_mut(&partition) else {
             return;
@@ -440,7 +440,7 @@ impl Broker {
         }
     }
 
-    /// Nobody can answer for what is in this log: it leaves service at once, before anybody is told that it has something.
+    /// Takes a log offline after a failed sync, before any more of its contents can be acknowledged.
     fn on_sync_failed(
         &mut self,
         at: SimTime,

@@ -1,4 +1,4 @@
-//! What a process has begun and not ended: questions to others, work on its way to logs, requests of clients.
+//! Work in progress in a broker process: outbound requests, log writes and client requests.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -16,27 +16,27 @@ use partition_log::VerificationGuard;
 
 use crate::message::{CallKey, ClientRequest, ResponseBody, StreamKey};
 
-/// A question that is open.
+/// An outbound request that awaits its response.
 pub(super) enum InFlight {
     Fetch(BrokerId, replica_fetcher::FetchRequestId),
     LeaderEnd(BrokerId, PartitionId, LeaderEpoch),
     LeaderStart(BrokerId, PartitionId, LeaderEpoch),
     AlterPartition(Vec<IsrProposal>),
     ProducerIds,
-    /// Of a witness, and when it went out.
+    /// A witness probe, with the time that it was sent.
     Probe(Neighbour, Duration),
-    /// For a request that will write with this guard.
+    /// A verification for a request that will write with this guard.
     Verify(RequestKey, VerificationGuard),
-    /// For the post of this leadership.
+    /// A marker for the coordinator of this partition and leader epoch.
     WriteMarker((PartitionId, LeaderEpoch), TransactionalId, TopicPartition),
 }
 
-/// Something to be done to a followed partition's log.
+/// A pending write to a follower's log.
 pub(super) struct FollowerWrite {
-    /// Whose fetcher wants it.
+    /// The leader whose fetcher requested the write.
     pub leader: BrokerId,
     pub partition: PartitionId,
-    /// The leadership under which it was decided.
+    /// The leader epoch in which the write was requested.
     pub leader_epoch: LeaderEpoch,
     pub kind: FollowerWriteKind,
 }
@@ -55,14 +55,14 @@ pub(super) enum FollowerWriteKind {
 /// A client's connection.
 pub(super) struct Connection {
     pub pipeline: Pipeline,
-    /// Sent and not read yet.
+    /// Requests that the client has sent and the broker has not read.
     pub socket: VecDeque<ClientRequest>,
     pub requests: BTreeMap<pipeline::RequestId, (ClientRequest, Moment)>,
     pub responses: BTreeMap<pipeline::RequestId, ResponseBody>,
     pub last_responded: Option<u64>,
-    /// To be carried out, in order: what one leads to comes behind those that are there.
+    /// Effects to execute, in order. Effects that they cause are queued at the back.
     pub effects: VecDeque<pipeline::Effect>,
-    /// Somebody carries them out: whoever adds more leaves them to him.
+    /// Set while effects are being executed, so that nested calls only enqueue.
     pub is_applying: bool,
 }
 
@@ -73,12 +73,12 @@ pub(super) struct RequestKey {
     pub request: pipeline::RequestId,
 }
 
-/// A Produce that came before the news it is about.
+/// A Produce request that arrived before the metadata that it depends on.
 pub(super) struct HeldProduce {
     pub handle: RequestKey,
     pub partition: PartitionId,
     pub arrived: Moment,
-    /// It is looked at again then, if nothing is published before.
+    /// The time to retry, unless an image is published earlier.
     pub until: Moment,
 }
 
@@ -88,7 +88,7 @@ pub(super) struct DelayedFetch {
     pub waiter: FetchWaiter,
 }
 
-/// Who waits.
+/// The client of a delayed fetch.
 #[derive(Clone)]
 pub(super) enum FetchWaiter {
     Consumer(RequestKey, ConsumerFetch),
@@ -100,15 +100,16 @@ pub(super) enum FetchWaiter {
     ),
 }
 
-/// What a consumer wants: a partition, from where, the leader epoch that it knows, and how far.
+/// A consumer's fetch: partition, offset, known leader epoch and isolation level.
 pub(super) type ConsumerFetch = (PartitionId, Offset, Option<LeaderEpoch>, IsolationLevel);
 
 impl DelayedFetch {
-    /// Whether it came on this connection.
+    /// Returns true if the fetch arrived on this connection.
     pub fn is_on_connection(&self, connection: StreamKey) -> bool {
         matches!(&self.waiter, FetchWaiter::Consumer(handle, _) if handle.connection == connection)
     }
 
+    /// Returns true if this event on `partition` should wake the fetch.
     pub fn is_woken(&self, partition: PartitionId, wake: WakeReason) -> bool {
         match &self.waiter {
             FetchWaiter::Consumer(_, (expected, ..)) => {

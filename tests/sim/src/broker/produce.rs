@@ -1,4 +1,4 @@
-//! Clients that produce: the order of their requests, the append, and the wait for the in-sync replicas.
+//! The produce path: request ordering, the append, and the wait for the ISR.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -25,7 +25,7 @@ use crate::node::{Output, SimTime};
 use crate::observation::Observation;
 use crate::setup;
 
-/// What clients ask for as `timeout.ms`.
+/// The `timeout.ms` of every Produce request.
 const PRODUCE_TIMEOUT: Duration = Duration::from_millis(1500);
 
 impl Broker {
@@ -163,7 +163,7 @@ impl Broker {
         }
     }
 
-    /// A request ends with an answer.
+    /// Completes a request with a response.
     pub(super) fn respond(
         &mut self,
         at: SimTime,
@@ -278,7 +278,7 @@ impl Broker {
 
     fn partition_infos(&self, is_plain: bool) -> BTreeMap<PartitionId, message::PartitionInfo> {
         let image = self.image();
-        // Clients read and write what is theirs.
+        // Each kind of client sees only its own topics.
         let topics = image
             .topics
             .iter()
@@ -303,7 +303,7 @@ impl Broker {
         infos.collect()
     }
 
-    /// A Produce came: held, refused, or on its way to the log (KIP-951).
+    /// Holds, rejects or schedules a Produce request (KIP-951).
     fn route_produce(&mut self, at: SimTime, held: HeldProduce, out: &mut Vec<Output>) {
         let now = self.now(at);
         let deposed = self
@@ -330,7 +330,7 @@ impl Broker {
         }
     }
 
-    /// The batch of a Produce reaches the log.
+    /// Appends the batch of a Produce request.
     pub(super) fn append(
         &mut self,
         at: SimTime,
@@ -421,7 +421,7 @@ impl Broker {
         let Some(local) = self.partitions.get_mut(&partition) else {
             return;
         };
-        // Whoever waits is known before the watermark moves over what was appended.
+        // Register the waiter before the high watermark can pass the appended records.
         if outcome == AppendOutcome::Written {
             let grown = local.replica.on_appended(LogEnd(required), now);
             self.apply_effects(at, partition, grown, out);
@@ -485,7 +485,7 @@ impl Broker {
         self.respond(at, handle, ResponseBody::Produce(result), out);
     }
 
-    /// Answers what is overdue.
+    /// Completes produce and fetch requests that have timed out.
     pub(super) fn expire(&mut self, at: SimTime, out: &mut Vec<Output>) {
         let now = self.now(at);
         let due: Vec<RequestKey> = self

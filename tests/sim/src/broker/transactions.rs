@@ -1,5 +1,5 @@
-//! What a broker does for transactions beside coordinating them: it has partitions verified, and sends and writes markers. It
-//! asks itself as it asks any other broker.
+//! A broker's non-coordinator work for transactions: verifying partitions, and sending and writing markers. It calls
+//! itself as it calls any other broker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,11 +25,11 @@ use crate::message::{
 };
 use crate::node::{Output, SimTime};
 
-/// How long another broker may take.
+/// Timeout for a request to another broker.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(1500);
 
 impl Broker {
-    /// A request is about to write in a transaction.
+    /// Verifies with the coordinator that a partition is in the transaction, before a write.
     pub(super) fn verify_txn(
         &mut self,
         at: SimTime,
@@ -81,7 +81,7 @@ impl Broker {
         ));
     }
 
-    /// The coordinator has answered, or has not.
+    /// Handles the coordinator's response to a verification, or its timeout.
     pub(super) fn on_verify_response(
         &mut self,
         at: SimTime,
@@ -191,7 +191,7 @@ impl Broker {
         self.submit_to_coordinator(at, owner, Caller::Client(handle, ReplyAudit::Skip), request, out);
     }
 
-    /// Somebody asks the coordinator of a transactional id.
+    /// Routes a request to the coordinator of a transactional ID.
     pub(super) fn on_txn_request(
         &mut self,
         at: SimTime,
@@ -212,7 +212,7 @@ impl Broker {
         self.submit_to_coordinator(at, owner, caller, Request::Transaction(request), out);
     }
 
-    /// A post wants markers written.
+    /// Sends a coordinator's markers to the partition leaders.
     pub(super) fn send_markers(
         &mut self,
         at: SimTime,
@@ -240,7 +240,7 @@ impl Broker {
         }
     }
 
-    /// A leader has answered for a marker, or has not.
+    /// Handles a leader's response to a marker, or its timeout.
     pub(super) fn on_marker_response(
         &mut self,
         at: SimTime,
@@ -265,7 +265,7 @@ impl Broker {
         self.on_marker_result(at, owner, marker_result, out);
     }
 
-    /// A coordinator asks for a marker.
+    /// Handles a coordinator's request to write a marker.
     pub(super) fn on_marker_request(
         &mut self,
         at: SimTime,
@@ -297,7 +297,7 @@ impl Broker {
         }
     }
 
-    /// A marker reaches the log.
+    /// Appends a marker to the log.
     pub(super) fn append_marker(
         &mut self,
         at: SimTime,
@@ -318,7 +318,7 @@ impl Broker {
         }
     }
 
-    /// The wait of a marker for the in-sync replicas is over.
+    /// Handles the end of a marker's wait for the ISR.
     pub(super) fn on_marker_replicated(call: CallKey, outcome: WaitOutcome, out: &mut Vec<Output>) {
         let result = match outcome {
             WaitOutcome::Replicated => Ok(()),

@@ -1,4 +1,4 @@
-//! The broker as a witness: carries out what [`broker_core::witness`] wants.
+//! The broker as a witness: executes the effects of [`broker_core::witness`].
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::pending::InFlight;
 use crate::message::{NodeId, NodeRequest, NodeResponse};
 use crate::node::{Output, SimTime};
 
-/// As in the broker.
+/// The same value as in the real broker.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Broker {
@@ -43,7 +43,7 @@ impl Broker {
         }
     }
 
-    /// Its port is open from the time at which it serves.
+    /// Answers a probe. The port counts as open once the broker serves.
     pub(super) fn probe_response(&self) -> NodeResponse {
         NodeResponse::Probe(matches!(
             self.phase(),

@@ -1,5 +1,5 @@
-//! A consumer with `read_committed`: it reads the ledger from any replica, and the offsets that its writers have committed, and
-//! tells the judges of each transaction that it sees something of.
+//! A `read_committed` consumer. It reads the ledger from any replica and the writers' committed offsets, and reports
+//! every transaction that it sees to the checkers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,31 +18,31 @@ use crate::node::{Input, Output, Process, SimTime};
 use crate::observation::{Observation, TransactionName};
 use crate::rng::Rng;
 
-/// A decompressed batch of this simulation is far smaller.
+/// Far above the size of any decompressed batch in the simulation.
 const BODY_BYTES_MAX: usize = 1 << 20;
-/// Between two looks at a group's offset.
+/// Interval between fetches of a group's offset.
 const OFFSET_POLL_INTERVAL: Duration = Duration::from_millis(150);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FetchTarget {
     Records(PartitionId),
-    /// Of this client's group.
+    /// The committed offset of this client's group.
     Offset(u32),
 }
 
-/// A consumer of what is committed.
+/// A `read_committed` consumer.
 pub struct CommittedReader {
     me: u32,
     writers: Vec<u32>,
     rng: Rng,
     requests: PendingRequests<FetchTarget>,
     position: BTreeMap<PartitionId, Offset>,
-    /// When it was last told each writer's offset.
+    /// The time at which each writer's offset was last fetched.
     fetched_at: BTreeMap<u32, Duration>,
 }
 
 impl CommittedReader {
-    /// One that reads from the beginning what these clients write.
+    /// Creates a reader that reads the output of `writers` from the beginning.
     #[must_use]
     pub fn new(me: u32, brokers: Vec<BrokerId>, writers: Vec<u32>, seed: u64) -> Self {
         Self {
@@ -55,13 +55,13 @@ impl CommittedReader {
         }
     }
 
-    /// What it wants next of a partition.
+    /// Returns the next offset to read from a partition.
     #[must_use]
     pub fn position(&self, partition: PartitionId) -> Offset {
         self.position.get(&partition).copied().unwrap_or_default()
     }
 
-    /// Whether it has been told every offset since then.
+    /// Returns true if every writer's offset has been fetched after `since`.
     #[must_use]
     pub fn has_offsets_since(&self, since: Duration) -> bool {
         self.writers
@@ -112,7 +112,8 @@ impl CommittedReader {
         }
     }
 
-    /// As clients do it: what a producer wrote from the beginning of an aborted transaction up to its marker is passed over.
+    /// Reads fetched batches. Like real clients, it skips a producer's records from the start of an aborted transaction
+    /// to its marker.
     fn read(&mut self, partition: PartitionId, fetched: FetchedData, out: &mut Vec<Output>) {
         let (mut pending_aborts, mut aborted) = (fetched.aborted, BTreeSet::new());
         let next = self.position.entry(partition).or_default();
@@ -160,7 +161,7 @@ impl CommittedReader {
             (FetchTarget::Records(partition), ResponseBody::Fetch(Ok(fetched))) => {
                 let before = self.position(partition);
                 self.read(partition, fetched, out);
-                // Nothing yet, or something damaged.
+                // There was no data yet, or it was corrupt.
                 if self.position(partition) == before {
                     self.requests.retry(request, now);
                 }

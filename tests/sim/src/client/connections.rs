@@ -1,4 +1,4 @@
-//! What every client has: connections to brokers, and what it knows of leaders.
+//! State common to all clients: broker connections and cached metadata.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,12 +11,12 @@ use crate::message::{
 use crate::node::Output;
 use crate::rng::Rng;
 
-/// How often metadata is asked for again.
+/// Interval between metadata refreshes.
 const METADATA_MAX_AGE: Duration = Duration::from_millis(700);
-/// After an error.
+/// Delay before a metadata refresh after an error.
 const METADATA_BACKOFF: Duration = Duration::from_millis(60);
 
-/// Connections to brokers, and what is known of leaders.
+/// A client's broker connections and cached metadata.
 pub(super) struct Connections {
     pub me: NodeId,
     brokers: Vec<BrokerId>,
@@ -26,11 +26,12 @@ pub(super) struct Connections {
     pub partitions: BTreeMap<PartitionId, PartitionInfo>,
     metadata_offset: MetadataOffset,
     pub refresh_at: Duration,
-    /// Which topics it asks for.
+    /// The request used for refreshes, which selects the topics.
     pub metadata_request: RequestBody,
 }
 
 impl Connections {
+    /// Creates the state with no open connections.
     pub fn new(me: NodeId, brokers: Vec<BrokerId>, rng: Rng) -> Self {
         let (open, partitions) = (BTreeMap::new(), BTreeMap::new());
         Self {
@@ -46,12 +47,13 @@ impl Connections {
         }
     }
 
+    /// Returns a new ID for a stream or a request.
     pub fn next_id(&mut self) -> u64 {
         self.last_id += 1;
         self.last_id
     }
 
-    /// The connection to a broker if it is ready; else it is opened.
+    /// Returns the connection to a broker if it is ready, and opens one if there is none.
     pub fn connect(&mut self, broker: BrokerId, out: &mut Vec<Output>) -> Option<StreamKey> {
         match self.open.get(&broker) {
             Some((key, true)) => Some(*key),
@@ -68,22 +70,25 @@ impl Connections {
         }
     }
 
+    /// Marks a connection as ready.
     pub fn on_ready(&mut self, key: StreamKey) {
         if let Some((_, ready)) = self.open.values_mut().find(|(existing, _)| *existing == key) {
             *ready = true;
         }
     }
 
-    /// A connection ended; which broker it led to, if it was in use.
+    /// Forgets a closed connection and schedules a metadata refresh.
     pub fn on_closed(&mut self, now: Duration, key: StreamKey) {
         self.open.retain(|_, (existing, _)| *existing != key);
         self.refresh_soon(now);
     }
 
+    /// Schedules a metadata refresh after the backoff.
     pub fn refresh_soon(&mut self, now: Duration) {
         self.refresh_at = self.refresh_at.min(now + METADATA_BACKOFF);
     }
 
+    /// Sends a request and returns its correlation ID.
     pub fn send(&mut self, key: StreamKey, body: RequestBody, out: &mut Vec<Output>) -> u64 {
         let number = self.next_id();
         out.push(Output::Send(
@@ -96,11 +101,12 @@ impl Connections {
         number
     }
 
+    /// Returns a random broker.
     pub fn any_broker(&mut self) -> BrokerId {
         *self.rng.pick(&self.brokers)
     }
 
-    /// Asks somebody for metadata when that is due.
+    /// Requests metadata from a random broker when a refresh is due.
     pub fn refresh(&mut self, now: Duration, out: &mut Vec<Output>) {
         if now < self.refresh_at {
             return;
@@ -115,7 +121,7 @@ impl Connections {
         }
     }
 
-    /// Takes over what a broker knows, unless something newer is known. Partitions that are gone are forgotten.
+    /// Replaces the cached metadata, unless the cache is newer. Deleted partitions are forgotten.
     pub fn update_metadata(
         &mut self,
         up_to: MetadataOffset,

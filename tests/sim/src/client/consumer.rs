@@ -1,4 +1,4 @@
-//! A consumer: it reads every partition forward, from the leader or from any replica, and writes down what it saw.
+//! A consumer that reads every partition in order, from the leader or any replica, and records what it read.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,14 +14,13 @@ use crate::message::{NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage
 use crate::node::{Input, Output, Process, SimTime};
 use crate::rng::Rng;
 
-/// A decompressed batch of this simulation is far smaller.
+/// Far above the size of any decompressed batch in the simulation.
 const BODY_BYTES_MAX: usize = 1 << 20;
 
 /// A record that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumedRecord {
     pub partition: PartitionId,
-    /// At which offset.
     pub offset: i64,
     pub payload: Vec<u8>,
 }
@@ -33,18 +32,19 @@ pub struct Consumer {
     position: BTreeMap<PartitionId, Offset>,
     in_flight: BTreeMap<u64, (PartitionId, StreamKey)>,
     pause_until: BTreeMap<PartitionId, Duration>,
-    /// Of a thousand fetches so many go to any replica.
+    /// Fetches per thousand that go to a random replica.
     follower_read_per_mille: u64,
     /// Everything that was read, in order.
     pub consumed: Vec<ConsumedRecord>,
 }
 
-/// The records of whole batches from an offset on, and what to ask for next: compaction leaves batches without their last ones.
+/// Returns the records at or after `from`, and the next fetch offset. Compaction can remove the last records of a
+/// batch, so that offset comes from the header.
 #[must_use]
 pub fn decode_records(partition: PartitionId, from: Offset, bytes: Bytes) -> (Vec<ConsumedRecord>, Offset) {
     let (mut seen, mut next) = (Vec::new(), from);
     for batch in Batches::new(bytes).map_while(Result::ok) {
-        // Clients look at the checksum, and go no further.
+        // Clients stop at a bad checksum.
         let Some(body) = batch.check().and_then(|()| batch.body(BODY_BYTES_MAX)).ok() else {
             break;
         };
@@ -84,7 +84,7 @@ impl Consumer {
         }
     }
 
-    /// What it wants next of a partition.
+    /// Returns the next offset to read from a partition.
     #[must_use]
     pub fn position(&self, partition: PartitionId) -> Offset {
         self.position.get(&partition).copied().unwrap_or_default()

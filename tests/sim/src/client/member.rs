@@ -1,7 +1,7 @@
-//! A member of a consumer group: it finds its coordinator, joins, gets its part of the partitions, reads back how far the
-//! group has come there, and commits how far it has come itself.
+//! A consumer group member. It finds its coordinator, joins, gets an assignment, fetches the group's offsets, and
+//! commits its own.
 //!
-//! It does not read records: how far it has come is a number that grows.
+//! It reads no records: its position is just a growing number.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,36 +20,33 @@ use crate::message::{GroupRequest, NodeId, RequestBody, ResponseBody, StreamKey,
 use crate::node::{ClientCommand, Input, Output, Process, SimTime};
 use crate::rng::Rng;
 
-/// An answer that does not come within this is given up, and its connection closed: others would wait behind it.
+/// After this timeout the connection is closed, because later responses would queue behind the missing one.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-/// Between two heartbeats.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(300);
 /// How long a rebalance may wait for a member, in ms.
 const REBALANCE_TIMEOUT_MS: i32 = 2_000;
-/// Partitions of one commit, at most.
+/// Maximum number of partitions in one commit.
 const COMMIT_MAX: usize = 3;
 
-/// What all members of a run have in common.
+/// Settings shared by all members in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemberConfig {
-    /// How long a member may be silent, in ms.
     pub session_timeout_ms: i32,
-    /// Between two commits.
     pub commit_interval: Duration,
-    /// Of a thousand commits so many are followed by something else: a leave, a long silence, a look back.
+    /// Commits per thousand that are replaced by a disruption: a leave, a long pause or an offset fetch.
     pub disruption_per_mille: u64,
 }
 
-/// Where a member is.
+/// A member's position in the group protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum MemberState {
-    /// It wants to be in the next generation.
+    /// Joining the next generation.
     Joining,
-    /// It is; the leader knows who gets what.
+    /// Joined and syncing. The leader holds the assignments.
     Syncing(Vec<(MemberId, Bytes)>),
-    /// It has its part, and reads back how far the group has come.
+    /// Assigned, and fetching the group's offsets.
     Fetching,
-    /// It commits.
+    /// Committing offsets.
     Stable,
 }
 
@@ -59,7 +56,7 @@ struct InFlight {
     since: Duration,
 }
 
-/// A member.
+/// A consumer group member.
 pub struct Member {
     me: u32,
     group: String,
@@ -72,7 +69,7 @@ pub struct Member {
     member: MemberId,
     generation: Generation,
     is_leader: bool,
-    /// The partitions that there were when it, as the leader, assigned them.
+    /// The partitions that existed when this member, as leader, assigned them.
     known: Vec<PartitionId>,
     assigned: Vec<PartitionId>,
     positions: BTreeMap<PartitionId, i64>,
@@ -82,13 +79,13 @@ pub struct Member {
     next_commit: Duration,
     commits: u64,
     settling: bool,
-    /// After everything had healed it has read back what is committed.
+    /// Set once it has fetched the committed offsets after all faults healed.
     has_settled: bool,
     last_poll: Duration,
 }
 
 impl Member {
-    /// A member of this group.
+    /// Creates a member of `group`.
     #[must_use]
     pub fn new(me: u32, group: &str, brokers: Vec<BrokerId>, member_config: MemberConfig, seed: u64) -> Self {
         let mut connections = Connections::new(
@@ -122,13 +119,13 @@ impl Member {
         }
     }
 
-    /// Its group.
+    /// Returns the group ID.
     #[must_use]
     pub fn group(&self) -> &str {
         &self.group
     }
 
-    /// What it works at, once it has read back how far the group has come since everything healed.
+    /// Returns the assignment, once the member has fetched its offsets after all faults healed.
     #[must_use]
     pub fn settled(&self) -> Option<&[PartitionId]> {
         self.has_settled.then_some(self.assigned.as_slice())
@@ -209,11 +206,11 @@ impl Member {
         GroupRequest::Fetch(self.assigned.clone(), stability)
     }
 
-    /// What a member does that has its part.
+    /// Returns the next request of a stable member.
     fn next_request(&mut self, now: Duration) -> Option<GroupRequest> {
         let exists = |partition: &PartitionId| self.connections.partitions.contains_key(partition);
         if self.is_leader && !self.connections.partitions.keys().eq(&self.known) {
-            // As clients do when there are other partitions than those that were given out.
+            // Like real clients, rebalance when the set of partitions has changed.
             self.state = MemberState::Joining;
             return Some(GroupRequest::Join(Box::new(self.join())));
         }
@@ -296,13 +293,13 @@ impl Member {
         }
     }
 
-    /// A connection is over.
+    /// Handles a closed connection.
     fn on_disconnect(&mut self, now: Duration, key: StreamKey) {
         self.connections.on_closed(now, key);
         self.bootstrap_broker = self.connections.any_broker();
         if self.in_flight.take_if(|in_flight| in_flight.key == key).is_some() {
             self.coordinator = None;
-            // What came of a sync is not known: it is asked for again, and answered again.
+            // The outcome of a sync is unknown, so it is retried.
             self.back_off(now);
         } else if self.in_flight.is_none() {
             self.coordinator = None;
@@ -404,7 +401,7 @@ impl Member {
     }
 }
 
-/// What a member is given, in bytes that only members read.
+/// Encodes an assignment in a format that only members read.
 fn encode_assignment<'a>(partitions: impl Iterator<Item = &'a PartitionId>) -> Bytes {
     let mut bytes = Vec::new();
     for partition in partitions {
@@ -461,7 +458,7 @@ impl Process for Member {
             };
             let own = [self.pause_until, self.next_heartbeat, next_commit];
             let own = own.into_iter().map(|moment| moment.max(self.pause_until));
-            // What was due at the last look waits for something else.
+            // Anything that was due at the last poll is blocked on another event.
             moments.extend(own.filter(|moment| self.last_poll < *moment && *moment < Duration::MAX));
         }
         moments.into_iter().min()

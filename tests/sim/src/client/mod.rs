@@ -1,7 +1,7 @@
-//! Clients: they find leaders, keep connections, and write down what they were told.
+//! Simulated clients. They find leaders, keep connections, and record the responses.
 //!
-//! A client here is the careful one of the promise: it retries in order, gives up only after a long time, and never
-//! counts as acknowledged what was not.
+//! They are the careful clients that the guarantees assume: they retry in order, give up only after a long timeout, and
+//! never treat an unacknowledged write as acknowledged.
 
 mod committed_reader;
 mod connections;
@@ -20,11 +20,11 @@ pub use self::producer::{Producer, ProducerKind, SentRecord};
 pub use self::txn_producer::{TxnProducer, TxnProducerConfig};
 use crate::node::{Input, Output, Process, SimTime};
 
-/// A client of transactions.
+/// A transactional client.
 pub enum TxnClient {
-    /// It writes them.
+    /// A transactional producer.
     Writer(Box<TxnProducer>),
-    /// It reads what is committed.
+    /// A `read_committed` consumer.
     Reader(Box<CommittedReader>),
 }
 

@@ -1,4 +1,4 @@
-//! Requests of a client of transactions: each goes to the leader of its partition, again and again until it is done with.
+//! Requests of a transactional client. Each goes to its partition's leader and is retried until it completes.
 
 use std::time::Duration;
 
@@ -10,12 +10,11 @@ use crate::message::{NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage
 use crate::node::{Input, Output};
 use crate::rng::Rng;
 
-/// An answer that does not come within this is given up, and its connection closed: others would wait behind it.
+/// After this timeout the connection is closed, because later responses would queue behind the missing one.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
-/// Before a request is sent again.
 const RETRY_BACKOFF: Duration = Duration::from_millis(40);
 
-/// A request, and what its client knows it by.
+/// A request, tagged with its purpose.
 pub(super) struct PendingRequest<T> {
     pub purpose: T,
     pub to: PartitionId,
@@ -27,17 +26,18 @@ pub(super) struct PendingRequest<T> {
 struct Attempt<T> {
     request: PendingRequest<T>,
     sent: Option<(u64, StreamKey)>,
-    /// When it is sent, or given up.
+    /// The time to send the request or, once sent, to time it out.
     due: Duration,
 }
 
-/// All that a client has on its way.
+/// All outstanding requests of a client.
 pub(super) struct PendingRequests<T> {
     pub connections: Connections,
     attempts: Vec<Attempt<T>>,
 }
 
 impl<T> PendingRequests<T> {
+    /// Creates an empty set of requests.
     pub fn new(me: u32, brokers: Vec<BrokerId>, seed: u64) -> Self {
         let mut connections = Connections::new(
             NodeId::Client(me),
@@ -51,7 +51,7 @@ impl<T> PendingRequests<T> {
         }
     }
 
-    /// The partitions of a topic, as far as they are known.
+    /// Returns the known partitions of a topic.
     pub fn partitions(&self, topic: &str) -> Vec<PartitionId> {
         let partitions = self
             .connections
@@ -68,14 +68,17 @@ impl<T> PendingRequests<T> {
         partitions.get(usize::try_from(info).ok()?).copied()
     }
 
+    /// Returns true if no request is outstanding.
     pub fn is_empty(&self) -> bool {
         self.attempts.is_empty()
     }
 
+    /// Returns the purposes of the outstanding requests.
     pub fn purposes(&self) -> impl Iterator<Item = &T> {
         self.attempts.iter().map(|attempt| &attempt.request.purpose)
     }
 
+    /// Queues a request to be sent at `due`.
     pub fn enqueue(&mut self, request: PendingRequest<T>, due: Duration) {
         self.attempts.push(Attempt {
             request,
@@ -84,18 +87,18 @@ impl<T> PendingRequests<T> {
         });
     }
 
-    /// After a refusal that passes.
+    /// Queues a request again after a retriable error.
     pub fn retry(&mut self, request: PendingRequest<T>, now: Duration) {
         self.connections.refresh_soon(now);
         self.enqueue(request, now + RETRY_BACKOFF);
     }
 
-    /// Nobody listens for their answers any more. What was sent is still on its way.
+    /// Abandons all requests. Those already sent remain in flight.
     pub fn clear(&mut self) {
         self.attempts.clear();
     }
 
-    /// Takes in an input; gives the errand that it answers.
+    /// Handles an input. Returns the request and its response if the input completes one.
     pub fn handle_input(&mut self, now: Duration, input: Input) -> Option<(PendingRequest<T>, ResponseBody)> {
         match input {
             Input::StreamReady(key) => self.connections.on_ready(key),
@@ -153,6 +156,7 @@ impl<T> PendingRequests<T> {
         }
     }
 
+    /// Returns the time of the next send, timeout or metadata refresh.
     pub fn next_tick(&self) -> Duration {
         self.attempts
             .iter()

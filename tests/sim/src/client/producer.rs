@@ -1,4 +1,4 @@
-//! A producer with acks=all, idempotent or not: per partition a line of batches that leave in order.
+//! A producer with acks=all, optionally idempotent, with an ordered queue of batches per partition.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -15,46 +15,43 @@ use crate::observation::Observation;
 use crate::oracle::Outcome;
 use crate::rng::Rng;
 
-/// Batches of a line that may be on their way; brokers remember five.
+/// Maximum batches in flight per partition. Brokers remember five.
 const IN_FLIGHT_MAX: usize = 5;
-/// After so long a batch is given up.
+/// Time after which a batch is abandoned.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(60);
-/// Batches that wait in a line.
+/// Maximum batches queued per partition.
 const QUEUE_MAX: usize = 8;
-/// The time of every record.
+/// The timestamp of every record.
 const TIME_MS: i64 = 1_800_000_000_000;
 
-/// Whether a producer has an id.
+/// The idempotence setting of a producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProducerKind {
-    /// It has: its batches are recognised when they come again.
+    /// Has a producer ID, so brokers detect duplicate batches.
     Idempotent,
-    /// It has none.
+    /// Has no producer ID.
     NonIdempotent,
 }
 
-/// A record that was handed in, and what became of it.
+/// A submitted record and its outcome.
 #[derive(Clone, Debug)]
 pub struct SentRecord {
-    /// Which identity of this producer sent it.
+    /// The number of producer ID resets before the record was sent.
     pub generation: u32,
-    /// Where to.
     pub partition: PartitionId,
     pub payload: Vec<u8>,
-    /// In which batch.
     pub batch: u64,
-    /// How it ended.
     pub outcome: Outcome,
 }
 
 struct ProducerBatch {
-    /// Its place among all batches of the line.
+    /// Position among all batches of the queue.
     number: usize,
-    /// Places in the list of what was sent.
+    /// Indexes into `Producer::sent`.
     records: Vec<usize>,
     bytes: Bytes,
     since: Duration,
-    /// The request that carries it at present.
+    /// The request that currently carries the batch.
     request_id: Option<u64>,
 }
 
@@ -65,14 +62,14 @@ struct PartitionQueue {
     next_number: usize,
     retry_at: Duration,
     consecutive_rejections: u32,
-    /// A broker takes any sequence from a producer of which its log has nothing. Until one batch is acknowledged, a second
-    /// one could therefore stand before a first one that was refused: then only one is on its way.
+    /// A broker accepts any sequence from a producer that its log does not know, so a second batch could overtake a
+    /// rejected first one. Only one batch is therefore in flight until the first acknowledgement.
     has_acked: bool,
 }
 
 impl PartitionQueue {
-    /// Batches that may be sent now. The oldest one counts from its own place: when later ones are acknowledged before it,
-    /// brokers may still have to recognise it among the last five.
+    /// Returns the batches that may be sent now. The window starts at the oldest batch, because brokers must still find
+    /// it among the last five if later ones are acknowledged first.
     fn unsent(&mut self) -> impl Iterator<Item = &mut ProducerBatch> {
         let in_flight_max = if self.has_acked { IN_FLIGHT_MAX } else { 1 };
         let end = self
@@ -97,11 +94,11 @@ pub struct Producer {
     generation: u32,
     id_requested_at: Option<Duration>,
     queues: BTreeMap<PartitionId, PartitionQueue>,
-    /// Which partition each request is for, and on which connection it went.
+    /// The partition and connection of each request in flight.
     in_flight: BTreeMap<u64, (PartitionId, StreamKey)>,
-    /// Everything that was handed in.
+    /// Every submitted record.
     pub sent: Vec<SentRecord>,
-    /// Its records have keys, and some are tombstones.
+    /// If set, records have keys and some are tombstones.
     pub has_keys: bool,
     interval: Duration,
     next_at: Duration,
@@ -110,7 +107,7 @@ pub struct Producer {
 }
 
 impl Producer {
-    /// A producer that hands in a batch about every `interval`.
+    /// Creates a producer that submits a batch about every `interval`.
     #[must_use]
     pub fn new(me: u32, kind: ProducerKind, brokers: Vec<BrokerId>, interval: Duration, seed: u64) -> Self {
         let connections = Connections::new(
@@ -137,13 +134,13 @@ impl Producer {
         }
     }
 
-    /// Whether it is idempotent.
+    /// Returns whether the producer is idempotent.
     #[must_use]
     pub fn kind(&self) -> ProducerKind {
         self.kind
     }
 
-    /// Whether every record has its outcome.
+    /// Returns true once the producer has stopped and no batch is pending.
     #[must_use]
     pub fn is_settled(&self) -> bool {
         self.settling && self.queues.values().all(|queue| queue.batches.is_empty())
@@ -189,7 +186,7 @@ impl Producer {
         self.enqueue_for(now, partition);
     }
 
-    /// As much as may be on its way to a partition that knows this producer.
+    /// Queues a full in-flight window for a partition that already knows this producer.
     fn burst(&mut self, now: Duration) {
         let known: Vec<PartitionId> = self
             .queues
@@ -229,7 +226,7 @@ impl Producer {
             .into_bytes();
             let key = self.has_keys.then(|| key(&mut self.rng));
             match self.has_keys && self.rng.per_mille(200) {
-                // What tells it from all others goes with it all the same.
+                // A tombstone carries its unique payload in a header.
                 true => builder.append(TIME_MS, key.as_deref(), None, &[(b"", Some(&payload))]),
                 false => builder.append(TIME_MS, key.as_deref(), Some(&payload), &[]),
             }
@@ -339,7 +336,7 @@ impl Producer {
         }
     }
 
-    /// Everything of a line is sent again, in order.
+    /// Resends a partition's whole queue in order.
     fn retry(&mut self, now: Duration, partition: PartitionId) {
         let pause = self
             .rng
@@ -351,7 +348,7 @@ impl Producer {
         self.connections.refresh_soon(now);
     }
 
-    /// Leaves everything open behind and goes on as another producer.
+    /// Abandons all pending batches and continues with a new producer ID.
     fn reset_producer_id(&mut self) {
         self.queues.clear();
         self.in_flight.clear();
@@ -373,7 +370,7 @@ impl Producer {
     }
 }
 
-/// A few keys come again at once, the others so seldom that the loss of one lasts until it is seen.
+/// Generates a key. A few keys repeat often; the rest are rare enough that losing one stays visible.
 fn key(rng: &mut Rng) -> Vec<u8> {
     let keys = *rng.pick(&[4, 40, 400]);
     rng.below(keys).to_string().into_bytes()
@@ -403,7 +400,7 @@ impl Process for Producer {
                 ResponseBody::Produce(result) => self.on_response(at.elapsed, number, result, &mut out),
                 ResponseBody::Metadata(up_to, partitions) => {
                     self.connections.update_metadata(up_to, partitions);
-                    // What was meant for a partition that is gone has no outcome any more.
+                    // Batches for a deleted partition never get an outcome.
                     let partitions = &self.connections.partitions;
                     self.queues
                         .retain(|partition, _| partitions.contains_key(partition));

@@ -1,9 +1,9 @@
-//! A transactional producer: it writes a record each to some partitions of the ledger, perhaps commits an offset, and commits or
-//! aborts. Now and then it aborts while its records are on their way, or stands still until its transaction has timed out. Two may
-//! share an id, and fence each other.
+//! A transactional producer. It writes one record to each of some ledger partitions, may commit an offset, and then
+//! commits or aborts. Sometimes it aborts with records in flight, or pauses until the transaction times out. Two
+//! producers may share an ID and fence each other.
 //!
-//! Before version 2 nothing tells a late message of one transaction from one of the next, so such a producer takes a new epoch for
-//! each, as Flink's does.
+//! Before version 2, a late message of one transaction looks the same as a message of the next, so such a producer
+//! takes a new epoch for each transaction, as Flink's does.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -28,23 +28,23 @@ use crate::rng::Rng;
 
 /// `transaction.timeout.ms`
 const TXN_TIMEOUT_MS: i32 = 2_000;
-/// Longer than that.
+/// A pause longer than the transaction timeout.
 const STALL: Duration = Duration::from_millis(2_600);
 
-/// How a transactional producer behaves.
+/// Behavior of a transactional producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TxnProducerConfig {
     /// The number of its transactional id.
     pub id: u32,
-    /// Which requests it speaks.
+    /// The transaction protocol version.
     pub version: TransactionVersion,
-    /// Between two transactions, at most.
+    /// Maximum pause between transactions.
     pub pause: Duration,
-    /// Of a thousand transactions so many are aborted in a hurry, and a third as many left open for too long.
+    /// Transactions per thousand that abort with writes in flight. A third as many stall past the timeout.
     pub early_abort_per_mille: u64,
 }
 
-/// What a request is for.
+/// The purpose of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Task {
     Init,
@@ -61,21 +61,21 @@ pub struct TxnProducer {
     rng: Rng,
     requests: PendingRequests<Task>,
     producer: Option<ProducerIdAndEpoch>,
-    /// Of the transaction at hand.
+    /// The writes of the current transaction.
     parts: Vec<TransactionPart>,
-    /// What is still to be done: after a pause, all of a step at once.
+    /// Remaining steps: a pause, then requests that are sent together.
     steps: VecDeque<(Duration, Vec<Task>)>,
     settling: bool,
 }
 
-/// The group in which a client commits its offsets.
+/// Returns the group in which a client commits its offsets.
 #[must_use]
 pub fn group_of(client: u32) -> String {
     format!("ledger-{client}")
 }
 
 impl TxnProducer {
-    /// One that has no producer id yet.
+    /// Creates a producer that has no producer ID yet.
     #[must_use]
     pub fn new(me: u32, brokers: Vec<BrokerId>, txn_config: TxnProducerConfig, seed: u64) -> Self {
         Self {
@@ -94,7 +94,7 @@ impl TxnProducer {
         }
     }
 
-    /// Whether it has stopped for good. What it has left open, the timeout ends.
+    /// Returns true once the producer has stopped. The timeout ends any transaction left open.
     #[must_use]
     pub fn is_settled(&self) -> bool {
         self.settling && self.requests.is_empty() && self.steps.is_empty()
@@ -139,7 +139,7 @@ impl TxnProducer {
             .extend([(before_last, writes), (before_end, vec![end])]);
     }
 
-    /// Begins the next step, once the last is done.
+    /// Starts the next step once the previous one is done.
     fn advance(&mut self, at: SimTime, out: &mut Vec<Output>) {
         let has_metadata = [
             LEDGER,
@@ -248,7 +248,7 @@ impl TxnProducer {
         ))
     }
 
-    /// Its key is that of no other record: compaction may take only what is aborted.
+    /// Builds a produce with a unique key, so compaction may remove only aborted records.
     fn produce(&self, partition: PartitionId, writer: TxnIdentity, wall_ms: i64) -> RequestBody {
         let mut builder = BatchBuilder::new(Codec::None)
             .transactional()
@@ -288,7 +288,7 @@ impl TxnProducer {
             (_, ResponseBody::Transaction(Ok(_)) | ResponseBody::Produce(Ok(_)))
             | (_, ResponseBody::Group(Ok(group::Reply::Commit(Ok(_))))) => {}
             (_, response) if is_fatal(&response) => {
-                // Its abort is on its way already.
+                // If an abort is already in flight, let it finish.
                 if self
                     .requests
                     .purposes()
@@ -305,7 +305,7 @@ impl TxnProducer {
     }
 }
 
-/// Whether the same request would be refused for ever.
+/// Returns true if a retry would fail with the same error.
 fn is_fatal(response: &ResponseBody) -> bool {
     match response {
         ResponseBody::Transaction(Err(reason)) => {

@@ -1,11 +1,11 @@
-//! Whoever becomes the active controller has applied everything that was ever committed before.
+//! A controller that becomes active has applied everything committed before.
 
 use ids::MetadataOffset;
 
 use super::Invariant;
 use crate::observation::Observation;
 
-/// The end of what anybody saw committed.
+/// Tracks the highest committed offset observed.
 #[derive(Default)]
 pub struct ActiveIsCaughtUp(MetadataOffset);
 

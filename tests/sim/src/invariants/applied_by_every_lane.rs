@@ -1,9 +1,9 @@
-//! What a broker tells as applied, every one of its lanes has carried out.
+//! A broker reports an offset as applied only after every lane has applied it.
 
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Looks at each report by itself.
+/// Checks each report independently.
 #[derive(Default)]
 pub struct AppliedByEveryLane;
 

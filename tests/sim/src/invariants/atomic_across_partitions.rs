@@ -1,5 +1,5 @@
-//! Of a transaction that was committed, or of which anybody has seen anything, every reader sees everything in the end, and once:
-//! its record in each partition, and its offset unless a later transaction has another.
+//! If a transaction committed, or any reader saw part of it, every reader eventually sees all of it exactly once: its
+//! record in each partition, and its offset unless a later transaction replaced that.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,14 +8,14 @@ use broker_core::transaction::TxnResult;
 use super::Invariant;
 use crate::observation::{Observation, TransactionName, TransactionPart};
 
-/// What each transaction consists of, which of them count, and what each reader has seen.
+/// Tracks the parts of each transaction, which transactions committed, and what each reader has seen.
 #[derive(Default)]
 pub struct AtomicAcrossPartitions {
     parts: BTreeMap<TransactionName, Vec<TransactionPart>>,
     committed: BTreeSet<TransactionName>,
     /// Reader, transaction, partition.
     records: BTreeSet<(u32, TransactionName, i32)>,
-    /// By reader and writer, what was told last.
+    /// The last offset read, by reader and writer.
     offsets: BTreeMap<(u32, u32), Option<TransactionName>>,
 }
 

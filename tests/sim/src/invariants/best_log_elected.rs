@@ -1,9 +1,9 @@
-//! An unclean election takes the best log of those whose brokers were heard.
+//! An unclean election picks the best log among the brokers that reported.
 
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Looks at each election by itself.
+/// Checks each election independently.
 #[derive(Default)]
 pub struct BestLogElected;
 

@@ -1,4 +1,5 @@
-//! Every registered broker runs every finalised level, and the metadata holds nothing that its release does not know.
+//! Every registered broker supports every finalized feature level, and the metadata holds nothing unknown to its
+//! release.
 
 use metadata::feature::MILLRACE_VERSION;
 use metadata::security::SecurityImage;
@@ -6,7 +7,7 @@ use metadata::security::SecurityImage;
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Looks at each committed image by itself.
+/// Checks each committed image independently.
 #[derive(Default)]
 pub struct BrokersSupportFeatures;
 

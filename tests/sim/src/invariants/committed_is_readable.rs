@@ -1,9 +1,9 @@
-//! What a replica counts as committed it can give: no hole is left where a disk refused what was written.
+//! A replica can read everything that it counts as committed: a failed write leaves no hole.
 
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Looks at each reading by itself.
+/// Checks each read independently.
 #[derive(Default)]
 pub struct CommittedIsReadable;
 

@@ -1,4 +1,4 @@
-//! Below the watermark all replicas hold the same batches.
+//! Below the high watermark, all replicas hold the same batches.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use ids::{Offset, PartitionId};
 use super::Invariant;
 use crate::observation::{Observation, StoredBatch};
 
-/// What was below a watermark first, by its base offset.
+/// Tracks the first committed batch seen at each base offset.
 #[derive(Default)]
 pub struct CommittedPrefixAgrees(BTreeMap<(PartitionId, Offset), StoredBatch>);
 

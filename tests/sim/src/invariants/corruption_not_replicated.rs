@@ -1,4 +1,4 @@
-//! What a disk damages stays on that disk: nobody takes over a batch whose checksum does not fit.
+//! Corruption stays on its disk: no replica copies a batch with a bad checksum.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use ids::BrokerId;
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Brokers whose disk has damaged something.
+/// Tracks the brokers whose disk has corrupted data.
 #[derive(Default)]
 pub struct CorruptionNotReplicated(BTreeSet<BrokerId>);
 

@@ -1,12 +1,11 @@
-//! A fenced broker is in no in-sync set, except as the last member that nobody replaces while eligible leader replicas
-//! are off.
+//! A fenced broker is in no ISR, except as the last member while ELR is disabled.
 
 use ids::BrokerId;
 
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Looks at each committed image by itself.
+/// Checks each committed image independently.
 #[derive(Default)]
 pub struct FencedNotInIsr;
 

@@ -1,4 +1,4 @@
-//! A disk that has no room is not broken: nobody gives up a log directory, or ends, because of it.
+//! A full disk is not a failed disk: it never takes a log directory offline or stops a broker.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use ids::BrokerId;
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Brokers of which a disk has failed.
+/// Tracks the brokers with a failed disk.
 #[derive(Default)]
 pub struct FullDiskStaysOnline(BTreeSet<BrokerId>);
 

@@ -1,9 +1,9 @@
-//! Whoever is told yes finds it in the committed image of the controller that said so.
+//! Anything that a controller grants is in its committed image.
 
 use super::Invariant;
 use crate::observation::{Grant, Observation};
 
-/// Looks at each answer by itself.
+/// Checks each reply independently.
 #[derive(Default)]
 pub struct GrantedIsCommitted;
 

@@ -1,4 +1,4 @@
-//! The watermark of a replica never moves back, except where its log was cut below it, or went to other brokers and came back.
+//! A replica's high watermark never decreases, unless its log was truncated below it, or was reassigned away and back.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use ids::{Offset, PartitionId};
 use super::Invariant;
 use crate::observation::{Incarnation, Observation};
 
-/// The watermark of each replica of each process.
+/// Tracks the high watermark of each replica of each process.
 #[derive(Default)]
 pub struct HighWatermarkMonotonic(BTreeMap<(Incarnation, PartitionId), Offset>);
 

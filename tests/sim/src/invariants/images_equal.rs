@@ -1,4 +1,4 @@
-//! Whoever has applied the metadata up to one offset has the same image.
+//! All nodes that have applied the metadata up to the same offset have the same image.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,23 +1,23 @@
-//! What an invariant is: it hears everything that happens, and says what breaks it.
+//! The invariant trait: it receives every observation and reports violations.
 
 use crate::observation::Observation;
 
-/// Something that must hold. It takes in every fact, in order, and says how the newest one breaks it.
+/// A property that must always hold, checked against each observation in order.
 pub trait Invariant {
-    /// Its name in reports.
+    /// Returns the name used in reports.
     fn name(&self) -> &'static str;
 
-    /// Where it is promised.
+    /// Returns the rule or document that promises the property.
     fn source(&self) -> &'static str;
 
-    /// Whether an operator gives it up by allowing an unclean election.
+    /// Returns true if allowing an unclean election waives the property.
     fn is_void_after_unclean_election(&self) -> bool {
         false
     }
 
-    /// Takes in a fact.
+    /// Checks the next observation.
     ///
     /// # Errors
-    /// How the fact breaks it, in words.
+    /// A description of the violation.
     fn observe(&mut self, observation: &Observation) -> Result<(), String>;
 }

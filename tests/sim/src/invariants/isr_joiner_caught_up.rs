@@ -1,9 +1,9 @@
-//! Who joins an in-sync set holds everything that is committed, and everything from before the leadership.
+//! A replica that joins the ISR has every committed record and every record from before the current leader epoch.
 
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Looks at each wish by itself.
+/// Checks each proposal independently.
 #[derive(Default)]
 pub struct IsrJoinerCaughtUp;
 

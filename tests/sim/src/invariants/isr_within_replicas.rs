@@ -1,9 +1,9 @@
-//! The leader is in sync, and whoever is in sync holds a replica.
+//! The leader is in the ISR, and every ISR member is a replica.
 
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Looks at each committed image by itself.
+/// Checks each committed image independently.
 #[derive(Default)]
 pub struct IsrWithinReplicas;
 

@@ -1,5 +1,5 @@
-//! Compaction takes nothing from a log that says how things stand: of each key the newest value is there, a deleted key does
-//! not come back, and whatever else is there stands where it was written, as it was written.
+//! Compaction preserves the current state: the latest value of each key remains, a deleted key does not return, and
+//! every retained record keeps its offset and contents.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use ids::{BrokerId, Offset, PartitionId};
 use super::Invariant;
 use crate::observation::{KeyedBatch, KeyedRecord, Observation};
 
-/// What was committed to each compacted partition.
+/// Tracks the records committed to each compacted partition.
 #[derive(Default)]
 pub struct LatestValueRetained(BTreeMap<PartitionId, CompactedState>);
 
@@ -16,11 +16,11 @@ pub struct LatestValueRetained(BTreeMap<PartitionId, CompactedState>);
 struct CompactedState {
     records: BTreeMap<Offset, KeyedRecord>,
     newest: BTreeMap<Vec<u8>, Offset>,
-    /// Where the last batch of each producer ends.
+    /// The last offset of each producer's last batch.
     last_batches: BTreeMap<i64, Offset>,
-    /// Tombstones that somebody has given a delete horizon.
+    /// Tombstones that any replica has given a delete horizon.
     with_horizon: BTreeSet<Offset>,
-    /// The tombstones that each replica has had. One that was away for long enough may never get one.
+    /// The tombstones that each replica has held. A replica that was down long enough may never get one.
     tombstones_seen: BTreeMap<BrokerId, BTreeSet<Offset>>,
 }
 
@@ -126,7 +126,7 @@ impl CompactedState {
             before = Some(record.offset);
             existing.insert(&record.key, record.offset);
         }
-        // What supersedes a record may not have reached this replica, when what it copied was compacted already.
+        // A replica that copied an already compacted log may not have the superseding record yet.
         for (key, newest) in self.newest.iter().filter(|(_, newest)| **newest < below) {
             self.check_latest(broker, &self.records[newest], existing.get(&key[..]).copied())?;
         }
@@ -139,7 +139,7 @@ impl CompactedState {
         }
     }
 
-    /// `held` is where the last record of its key stands in the log.
+    /// `existing` is the offset of the key's last record in the replica's log.
     fn check_latest(
         &self,
         broker: BrokerId,

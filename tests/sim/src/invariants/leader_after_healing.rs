@@ -3,7 +3,7 @@
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Looks at the state at the end.
+/// Checks the final state.
 #[derive(Default)]
 pub struct LeaderAfterHealing;
 

@@ -1,7 +1,7 @@
-//! Whoever begins to lead holds everything that was acknowledged under the epochs before.
+//! A new leader has every record acknowledged in earlier epochs.
 //!
-//! A broker may learn late that it was elected, when another one leads under a newer epoch already and has acknowledged
-//! more: nobody follows the late one, so nothing is lost by it.
+//! A broker may learn of its election late, after another broker already leads in a newer epoch and has acknowledged
+//! more. No replica follows the late leader, so nothing is lost.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use ids::{LeaderEpoch, Offset, PartitionId};
 use super::Invariant;
 use crate::observation::Observation;
 
-/// The end of what was acknowledged under each epoch.
+/// Tracks the acknowledged end offset in each epoch.
 #[derive(Default)]
 pub struct LeaderCompleteness(BTreeMap<(PartitionId, LeaderEpoch), Offset>);
 

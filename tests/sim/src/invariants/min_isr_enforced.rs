@@ -1,9 +1,9 @@
-//! A leader's watermark never moves while its in-sync set is below the effective minimum.
+//! A leader's high watermark never advances while its ISR is below the effective minimum.
 
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Looks at each move by itself.
+/// Checks each advance independently.
 #[derive(Default)]
 pub struct MinIsrEnforced;
 

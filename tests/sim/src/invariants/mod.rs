@@ -1,4 +1,4 @@
-//! What must hold at every moment, one file each, with its source and a made-up history that it must reject.
+//! Invariants that must always hold, one per file, each with its source and a synthetic history that it must reject.
 
 mod active_is_caught_up;
 mod applied_by_every_lane;
@@ -38,7 +38,7 @@ mod negative_tests;
 
 pub use invariant::Invariant;
 
-/// All of them, at the beginning of a run.
+/// Returns every invariant in its initial state.
 #[must_use]
 pub fn all() -> Vec<Box<dyn Invariant>> {
     vec![

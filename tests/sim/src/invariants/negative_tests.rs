@@ -1,4 +1,4 @@
-//! For each invariant a made-up history that it must reject, one step away from one that it accepts.
+//! For each invariant, a synthetic history that it must reject, one step away from a history that it accepts.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ fn incarnation(broker: i32) -> Incarnation {
     }
 }
 
-/// Whoever rejects the last of these facts; everybody must accept those before.
+/// Returns the invariants that reject the last observation. All must accept the earlier ones.
 fn rejected_by(observations: &[Observation]) -> Vec<&'static str> {
     let mut invariants = all();
     let (last, before) = observations.split_last().unwrap();
@@ -78,7 +78,7 @@ fn registered(broker: i32, fenced: bool) -> Record {
     })
 }
 
-/// Two brokers, the second one perhaps fenced, and one partition in this state. Made up past all checks.
+/// Builds an image, bypassing validation, with two brokers (the second optionally fenced) and one partition.
 fn image(next_offset: i64, second_is_fenced: bool, partition: Partition) -> Arc<Image> {
     let header = metadata::snapshot::SnapshotHeader {
         next_offset: MetadataOffset(next_offset),

@@ -1,5 +1,5 @@
-//! With `read_committed` nobody sees a record or an offset of a transaction that its producer has not asked to commit: not of one
-//! that is open, nor of one that was aborted, by whomever.
+//! A `read_committed` consumer never sees a record or offset of an open or aborted transaction, that is, one that its
+//! producer has not asked to commit.
 
 use std::collections::BTreeSet;
 

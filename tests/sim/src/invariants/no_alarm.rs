@@ -1,9 +1,9 @@
-//! No process calls for help: no contradiction in replay, no foreign lineage, no damage where none was done.
+//! No process raises an alarm: no replay contradiction, no foreign lineage, no corruption that was not injected.
 
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Looks at each call by itself.
+/// Checks each alarm independently.
 #[derive(Default)]
 pub struct NoAlarm;
 

@@ -1,10 +1,10 @@
-//! An idempotent producer goes on where it was: whoever sends its oldest open batch, once more or for the first time, is never
-//! told OUT_OF_ORDER_SEQUENCE_NUMBER, for everything before it was acknowledged.
+//! An idempotent producer never gets OUT_OF_ORDER_SEQUENCE_NUMBER for its oldest pending batch, whether sent for the
+//! first time or again, because everything before it was acknowledged.
 
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Looks at each refusal by itself.
+/// Checks each rejection independently.
 #[derive(Default)]
 pub struct NoSequenceGap;
 

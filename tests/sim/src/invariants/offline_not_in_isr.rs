@@ -1,12 +1,12 @@
-//! A replica whose log directory failed is in no in-sync set and does not lead, except as the last member that nobody
-//! replaces while eligible leader replicas are off.
+//! A replica whose log directory failed does not lead and is in no ISR, except as the last member while ELR is
+//! disabled.
 
 use ids::BrokerId;
 
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Looks at each committed image by itself.
+/// Checks each committed image independently.
 #[derive(Default)]
 pub struct OfflineNotInIsr;
 

@@ -1,8 +1,8 @@
-//! A committed offset that was acknowledged, or told to somebody, is never unknown afterwards and never an older one: not
-//! to the next coordinator either.
+//! A committed offset that was acknowledged or fetched is never lost or replaced by an older commit, even after a
+//! coordinator change.
 //!
-//! A coordinator that does not know yet that another one has taken over may tell what it knew. Older and newer are what
-//! the log says, for a client may commit what it likes.
+//! A coordinator that does not yet know of its successor may return stale offsets. Log order defines older and newer,
+//! because a client may commit any value.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,13 +13,13 @@ use metadata::image::Image;
 use super::Invariant;
 use crate::observation::{Observation, OffsetKey};
 
-/// Where each commit stands in its log, and the newest that is known to count under each leadership.
+/// Tracks the log offset of each commit, and the newest commit known to be durable in each leader epoch.
 #[derive(Default)]
 pub struct OffsetsMonotonic {
     offsets: BTreeMap<String, Offset>,
     known: BTreeMap<(OffsetKey, LeaderEpoch), (Offset, String)>,
     newest: Arc<Image>,
-    /// Nobody remembers anything of topics that are no more.
+    /// Offsets of deleted topics are dropped.
     deleted_topics: BTreeSet<TopicId>,
 }
 

@@ -7,7 +7,7 @@ use ids::{BrokerId, LeaderEpoch, PartitionId};
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Who wrote in which epoch.
+/// Tracks the broker that wrote in each epoch.
 #[derive(Default)]
 pub struct OneLeaderPerEpoch(BTreeMap<(PartitionId, LeaderEpoch), BrokerId>);
 

@@ -1,4 +1,4 @@
-//! A broker publishes only what the controllers had between two batches.
+//! A broker publishes images only at batch boundaries.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use ids::MetadataOffset;
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Where batches end.
+/// Tracks the end offsets of batches.
 #[derive(Default)]
 pub struct PublishedBetweenBatches(BTreeSet<MetadataOffset>);
 

@@ -7,7 +7,7 @@ use ids::MetadataOffset;
 use super::Invariant;
 use crate::observation::{Incarnation, Observation};
 
-/// What each process published last.
+/// Tracks the last offset that each process published.
 #[derive(Default)]
 pub struct PublishedMonotonic(BTreeMap<Incarnation, MetadataOffset>);
 

@@ -1,4 +1,4 @@
-//! The committed log replays to the image that the controllers have, and so does a dump of it.
+//! Replaying the committed log, or a snapshot of the image, yields the controllers' image.
 
 use metadata::image::Image;
 use metadata::snapshot::snapshot_records;
@@ -6,7 +6,7 @@ use metadata::snapshot::snapshot_records;
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Looks at the state at the end.
+/// Checks the final state.
 #[derive(Default)]
 pub struct ReplayIsImage;
 

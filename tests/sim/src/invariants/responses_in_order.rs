@@ -1,9 +1,9 @@
-//! Answers leave a connection in the order of the requests, and nothing but Produce behind Produce overlaps.
+//! Responses leave a connection in request order, and only consecutive Produce requests overlap.
 
 use super::Invariant;
 use crate::observation::Observation;
 
-/// Looks at each answer by itself.
+/// Checks each response independently.
 #[derive(Default)]
 pub struct ResponsesInOrder;
 

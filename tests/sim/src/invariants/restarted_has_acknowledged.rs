@@ -1,4 +1,4 @@
-//! A process that comes back in an in-sync or eligible set holds everything that was acknowledged: it may be elected.
+//! A restarted broker that is in the ISR or ELR has every acknowledged record, because it may be elected.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use metadata::image::Image;
 use super::Invariant;
 use crate::observation::Observation;
 
-/// The end of what was acknowledged, and who may lead by the newest image.
+/// Tracks the acknowledged end offsets and the latest image.
 #[derive(Default)]
 pub struct RestartedHasAcknowledged {
     acknowledged: BTreeMap<PartitionId, Offset>,

@@ -1,73 +1,72 @@
-//! The judgement. One function per promise; each finds all breaches of one class and keeps the smallest.
+//! The oracle's checks. There is one function per guarantee. Each counts the violations of its class and keeps the
+//! first as an example.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::history::{History, Outcome, Partition, Read, Reader};
 
-/// Which promise was broken.
+/// The guarantee that was violated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AnomalyClass {
-    /// An acknowledged record is not there any more.
+    /// An acknowledged record is missing.
     Lost,
-    /// A record stands at two offsets though its producer is idempotent.
+    /// A record of an idempotent producer is stored at two offsets.
     Duplicate,
-    /// A record was read at another offset than the one it was acknowledged with.
+    /// A record was read at a different offset than the acknowledged one.
     Moved,
     /// Two records were seen at one offset of one partition.
     Divergent,
-    /// Records of one producer stand in another order than they were sent.
+    /// A producer's records are stored in a different order than they were sent.
     Reordered,
-    /// An idempotent producer's record was skipped though a later one is there.
+    /// A record of an idempotent producer is missing although a later one is present.
     Gap,
-    /// Offsets between records that nothing fills.
+    /// The log has unused offsets between records.
     Hole,
-    /// A record that nobody sent, or with bytes that nobody sent.
+    /// A record was read that no producer sent.
     Phantom,
-    /// A record that was refused for good was read.
+    /// A permanently rejected record was read.
     RefusedYetRead,
     /// A reader was given an offset that it had already passed.
     WentBack,
-    /// A record that somebody read is not in the final log: the log was cut below what was committed.
+    /// A record that was read is not in the final log: the log was truncated below the committed offset.
     RolledBack,
-    /// A reader was given a later record though one before it was not given yet.
+    /// A reader received a record without receiving an earlier one.
     Skipped,
-    /// A record is there, and a reader that read on to the end never got it.
+    /// A reader that read to the end never received a record that is in the log.
     Unseen,
-    /// The records of one batch do not stand one behind the other, or not all of them are there.
+    /// The records of a batch are incomplete or not contiguous.
     TornBatch,
     /// A later send was acknowledged with a lower offset.
     AcknowledgedOutOfOrder,
-    /// Nothing was acknowledged, or nobody read everything: such a history proves nothing.
+    /// Nothing was acknowledged, or no reader read everything, so the history proves nothing.
     ProvesNothing,
 }
 
-/// Breaches of one class: how many, and the smallest.
+/// The violations of one class: a count and an example.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anomaly {
-    /// Which promise.
     pub class: AnomalyClass,
-    /// How often it was broken.
     pub count: usize,
-    /// The breach with the lowest partition and offset, in words.
+    /// A description of the violation with the lowest partition and offset.
     pub example: String,
 }
 
-/// What the oracle says about a history.
+/// The oracle's result for a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Verdict {
     /// Sends that were acknowledged.
     pub acknowledged: usize,
-    /// Sends of which nobody knows the end.
+    /// Sends with an unknown outcome.
     pub unknown: usize,
     /// Records in the final log.
     pub in_log: usize,
-    /// What was broken, one entry a class.
+    /// The violations, one entry per class.
     pub anomalies: Vec<Anomaly>,
 }
 
 impl Verdict {
-    /// Whether every promise was kept.
+    /// Returns true if no guarantee was violated.
     pub fn is_valid(&self) -> bool {
         self.anomalies.is_empty()
     }
@@ -102,7 +101,7 @@ impl fmt::Display for Verdict {
     }
 }
 
-/// Collects breaches; the witness of a class is the one at the lowest place.
+/// Collects violations, keeping the one with the lowest partition and offset as each class's example.
 #[derive(Default)]
 struct Violations(BTreeMap<AnomalyClass, (usize, (Partition, i64), String)>);
 
@@ -123,11 +122,11 @@ impl Violations {
 /// A history with the indexes that the checks share.
 struct HistoryIndex<'a> {
     history: &'a History,
-    /// Index of each send by what it says.
+    /// The index of each send, by partition and payload.
     sent: BTreeMap<(Partition, &'a [u8]), usize>,
-    /// What complete readers saw, by place.
+    /// The payloads that complete readers saw, by partition and offset.
     log: BTreeMap<(Partition, i64), &'a [u8]>,
-    /// Where complete readers saw each payload.
+    /// The offsets at which complete readers saw each payload.
     offsets: BTreeMap<(Partition, &'a [u8]), BTreeSet<i64>>,
 }
 
@@ -159,7 +158,7 @@ impl<'a> HistoryIndex<'a> {
     }
 }
 
-/// Payloads are long; a witness shows how they begin.
+/// Shortens a payload for an example.
 fn abbreviate(payload: &[u8]) -> String {
     let text = String::from_utf8_lossy(&payload[..payload.len().min(32)]);
     if payload.len() > 32 {
@@ -169,7 +168,7 @@ fn abbreviate(payload: &[u8]) -> String {
     }
 }
 
-/// Whether every promise was kept in `history`.
+/// Checks `history` against every guarantee.
 pub fn check(history: &History) -> Verdict {
     let indexed = HistoryIndex::new(history);
     let mut violations = Violations::default();
@@ -282,7 +281,7 @@ fn check_producer_order(indexed: &HistoryIndex<'_>, violations: &mut Violations)
         let key = (send.producer, send.partition);
         let position = indexed.offsets.get(&(send.partition, send.payload.as_slice()));
         let Some(offset) = position.and_then(|offsets| offsets.first().copied()) else {
-            // An acknowledged one that is missing is lost already, and a refused one was never owed.
+            // A missing acknowledged record is already reported as lost, and a rejected one must be missing.
             if send.outcome == Outcome::Unknown {
                 skipped.entry(key).or_insert(index);
             }
@@ -402,7 +401,7 @@ fn check_all_read(indexed: &HistoryIndex<'_>, violations: &mut Violations) {
 }
 
 fn check_atomic_batches(indexed: &HistoryIndex<'_>, violations: &mut Violations) {
-    // For each batch: the offsets of its records, in the order of sending; none for one that is not there.
+    // The offsets of each batch's records in send order, with `None` for a missing record.
     let mut batches: BTreeMap<(u32, Partition, u64), Vec<Option<i64>>> = BTreeMap::new();
     for send in &indexed.history.sends {
         let Some(batch) = send.batch else { continue };

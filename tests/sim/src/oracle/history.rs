@@ -1,26 +1,26 @@
-//! What was done to a cluster and what it answered. Facts only; nothing here judges.
+//! The operations on a cluster and their results. They are facts only; nothing here checks them.
 
 use std::collections::BTreeSet;
 
-/// A partition, by whatever number the recorder gave it.
+/// A partition, as numbered by the recorder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Partition(pub u32);
 
-/// Somebody who reads a partition from some offset onwards.
+/// A consumer that reads partitions from some offset onward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Reader(pub u32);
 
-/// How a send ended, as far as its producer knows.
+/// The outcome of a send, as far as its producer knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// It was acknowledged with this offset.
     Acknowledged(i64),
-    /// It was acknowledged, and nobody told where it is: librdkafka takes the acknowledgement of a later batch for it when
-    /// the answer to its own was lost.
+    /// Acknowledged without an offset. librdkafka infers this from a later batch's acknowledgement when the batch's own
+    /// response was lost.
     Confirmed,
-    /// It was refused for good: it must never be read.
+    /// Permanently rejected. The record must never be read.
     Refused,
-    /// Nobody can tell: it may be read, or not.
+    /// The record may or may not have been written.
     Unknown,
 }
 
@@ -28,32 +28,27 @@ pub enum Outcome {
 /// history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Send {
-    /// Which producer, idempotent unless the history says otherwise.
+    /// The producer, which is idempotent unless the history says otherwise.
     pub producer: u32,
-    /// Where to.
     pub partition: Partition,
     /// The record's value; different for every send.
     pub payload: Vec<u8>,
-    /// Which of its producer's batches it was a part of, where the recorder knows.
+    /// The producer's batch that held the record, if the recorder knows it.
     pub batch: Option<u64>,
-    /// How it ended.
     pub outcome: Outcome,
 }
 
-/// One record that somebody got.
+/// One record that a consumer received.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Read {
-    /// Who read it. The order of reads of one reader from one partition is their order in the history.
+    /// A reader's reads from one partition appear in the history in the order that they happened.
     pub reader: Reader,
-    /// Where from.
     pub partition: Partition,
-    /// At which offset.
     pub offset: i64,
-    /// The record's value.
     pub payload: Vec<u8>,
 }
 
-/// Everything that was done and seen.
+/// All sends and reads of a run.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// Every send, in order.
@@ -62,8 +57,8 @@ pub struct History {
     pub reads: Vec<Read>,
     /// Readers that read every partition from its start to its end after everything had healed.
     pub complete: BTreeSet<Reader>,
-    /// Readers that began every partition at its start, and read on until there was nothing more.
+    /// Readers that started at the beginning of every partition and read until nothing was left.
     pub settled: BTreeSet<Reader>,
-    /// Producers without idempotence: duplicates and gaps are no anomaly of theirs.
+    /// Non-idempotent producers, for which duplicates and gaps are allowed.
     pub non_idempotent: BTreeSet<u32>,
 }

@@ -1,10 +1,9 @@
-//! The oracle: was every promise kept?
+//! The oracle: checks that every delivery guarantee held.
 //!
-//! It is a pure function over a history of sends and reads, without a clock, threads or IO, so that a
-//! simulator can ask the same questions as a test with real processes. What was *acknowledged* must be
-//! readable exactly once, at its offset, with its bytes; a partition has one order, and everybody sees it;
-//! an idempotent producer leaves no gap and no duplicate; what was read once stays.
-//! It must never know how the history came about.
+//! It is a pure function over a history of sends and reads, without a clock, threads or IO, so the simulator and tests
+//! with real processes share it. Every *acknowledged* record must be readable exactly once, at its offset, with its
+//! bytes; all readers see one order per partition; an idempotent producer leaves no gap and no duplicate; a record that
+//! was read stays in the log. It must never know how the history came about.
 
 mod check;
 mod history;

@@ -1,5 +1,5 @@
-//! Every class of anomaly has a made-up history that the oracle must reject, each one step away from a history
-//! that it accepts.
+//! For every anomaly class, a synthetic history that the oracle must reject, one step away from a history that it
+//! accepts.
 
 use super::*;
 
@@ -26,7 +26,7 @@ fn read(reader: Reader, offset: i64, payload: &str) -> Read {
     }
 }
 
-/// Three records, acknowledged and read: what a broker that keeps its promises leaves behind.
+/// A correct history: three records, acknowledged and read.
 fn valid_history() -> History {
     let names = ["a", "b", "c"];
     History {

@@ -1,4 +1,4 @@
-//! A run in which much is wrong and no host is lost, under the times that the product has by default.
+//! A plan with many faults but no lost host, under the default timeouts.
 
 use std::time::Duration;
 
@@ -6,11 +6,10 @@ use super::{Constraints, Fault, FaultKind, Plan};
 use crate::network::LinkProfile;
 use crate::rng::Rng;
 
-/// The least and the most, in milliseconds.
+/// Minimum and maximum, in milliseconds.
 type RangeMs = (u64, u64);
 
-/// Each kind comes again and again, never twice at a time, and regardless of the others: how long it lasts and how long it
-/// stays away then.
+/// Each kind with its duration and the gap before it repeats. A kind never overlaps itself, and kinds are independent.
 const BENIGN_FAULTS: [(FaultKind, RangeMs, RangeMs); 6] = [
     (FaultKind::Pause, (1_000, 2_000), (500, 4_000)),
     (FaultKind::SlowDisk, (1_000, 6_000), (500, 8_000)),
@@ -21,7 +20,7 @@ const BENIGN_FAULTS: [(FaultKind, RangeMs, RangeMs); 6] = [
 ];
 
 impl Plan {
-    /// Makes it a minute of trouble.
+    /// Turns the plan into one minute of benign faults.
     pub(super) fn generate_benign_faults(&mut self, limits: &Constraints) {
         let (mut rng, millis) = (Rng::new(self.seed, "trouble"), Duration::from_millis);
         if limits.topology.is_none() {
@@ -37,7 +36,7 @@ impl Plan {
         (self.groups, self.transactions, self.compaction) = (None, None, None);
         (self.heartbeat_interval, self.session_timeout) = (millis(2_000), millis(9_000));
         (self.safety, self.produce_interval, self.refused_per_mille) = (millis(60_000), millis(200), 0);
-        // Processes that wait for a processor are late with everything.
+        // Processes that wait for a CPU delay every message.
         let delay_max = millis(*rng.pick(&[1, 10, 40]));
         self.link_profile = LinkProfile {
             delay_max,

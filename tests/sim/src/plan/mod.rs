@@ -1,5 +1,5 @@
-//! What a run does, drawn from its seed: the topology, the workload, and which faults come when. Options are swarmed: each run uses some
-//! of them, so that rare combinations come up.
+//! The plan of a run, generated from its seed: topology, workload and fault schedule. Each run enables a random subset
+//! of the options (swarm testing), so that rare combinations come up.
 
 mod benign_faults;
 
@@ -16,72 +16,72 @@ use crate::rng::Rng;
 /// A kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FaultKind {
-    /// A process is killed; the machine goes on.
+    /// A process is killed while its host stays up.
     Crash,
-    /// A machine loses power: what was not synced is gone, or torn.
+    /// A host loses power: unsynced data is lost or torn.
     PowerLoss,
-    /// A broker is asked to stop.
+    /// A broker shuts down gracefully.
     CleanShutdown,
     /// A broker comes back with an empty disk.
     Wipe,
-    /// A process stands still.
+    /// A process is paused.
     Pause,
     /// A wall clock jumps.
     ClockJump,
     /// Messages go one way only.
     PartitionOneWay,
-    /// A node is cut off from all others.
+    /// A node is partitioned from all others.
     Isolate,
-    /// A broker and the controllers do not hear each other.
+    /// A broker is partitioned from the controllers.
     PartitionControllers,
-    /// Two brokers do not hear each other.
+    /// Two brokers are partitioned from each other.
     PartitionBrokers,
-    /// The leader of the quorum hands over.
+    /// The quorum leader transfers leadership.
     TransferLeadership,
     /// The quorum core of the leader is rebuilt in its process.
     RestartInPlace,
-    /// The leader of the quorum hears nobody for a moment.
+    /// A controller is briefly partitioned from the others, so a leader's lease expires.
     ExpireLease,
-    /// Proposals are refused for a moment.
+    /// Proposals are briefly rejected.
     RefuseProposals,
     /// A disk is slow.
     SlowDisk,
     /// A disk is full.
     FullDisk,
-    /// All brokers are restarted in order, one after the other.
+    /// All brokers restart gracefully, one at a time.
     RollingRestart,
     /// A topic is deleted, and another one created under its name.
     DeleteTopic,
-    /// A byte of a record in a log file is another one.
+    /// A byte of a record in a log file is corrupted.
     BitRot,
-    /// A topic is configured anew.
+    /// A topic's configuration changes.
     AlterConfigs,
-    /// A disk refuses what is written out, and says so once.
+    /// A disk fails a writeback and reports the error once.
     FailedSync,
-    /// A disk has room for a little more, and then for nothing.
+    /// A disk has little free space left and then fills up.
     NearlyFullDisk,
-    /// The disk of one log directory does not answer.
+    /// The disk of one log directory fails.
     BrokenDisk,
-    /// All brokers are stopped in order at the same moment.
+    /// All brokers shut down gracefully at the same time.
     StopAll,
-    /// Partitions get other replicas; some of those that are still moving later are called back, or sent elsewhere.
+    /// Partitions are reassigned. Some reassignments still in progress are later cancelled or redirected.
     Reassign,
-    /// A broker ends, with its power if it may, at some write, sync or rename of a cleaning.
+    /// A broker crashes, with a power loss if allowed, at a write, sync or rename of a compaction pass.
     CleanerCrash,
-    /// Brokers are rolled to a newer release and back, while its level is finalised, used and lowered.
+    /// Brokers are upgraded and rolled back while the newer feature level is finalized, used and lowered.
     Upgrade,
     /// A partition loses its followers and then its leader, and has an unclean election.
     LoseIsr,
-    /// Two hosts do not hear each other, with the broker and the controller on each.
+    /// Two hosts, each with its broker and controller, are partitioned from each other.
     PartitionHosts,
-    /// The driver of the active controller stands still, and its quorum does not.
+    /// The active controller's driver stalls while its quorum member keeps running.
     BusyController,
     /// Half of the brokers are restarted at once.
     RestartHalf,
 }
 
 impl FaultKind {
-    /// All of them.
+    /// Every kind.
     pub const ALL: &[Self] = &[
         Self::Crash,
         Self::PowerLoss,
@@ -116,12 +116,12 @@ impl FaultKind {
         Self::RestartHalf,
     ];
 
-    /// Whether it is the wish of an operator; which of these there are is drawn by themselves.
+    /// Returns true for an operator's action. These are selected from their own random stream.
     fn is_operator_action(self) -> bool {
         self == Self::DeleteTopic
     }
 
-    /// What a plan must not be without, if the kind was drawn later than everything else.
+    /// Returns the extension that enables this kind, if it belongs to one.
     fn extension(self) -> Option<Extension> {
         match self {
             Self::BitRot => Some(Extension::BitRot),
@@ -177,25 +177,24 @@ impl FaultKind {
         }
     }
 
-    /// The kind of this name.
+    /// Parses a command-line name.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|kind| kind.name() == name)
     }
 }
 
-/// A fault that comes.
+/// A scheduled fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fault {
     pub kind: FaultKind,
     pub at: Duration,
-    /// For how long.
     pub duration: Duration,
-    /// Chooses whom it hits, and how.
+    /// Randomness that selects the target and the details.
     pub entropy: u64,
 }
 
-/// How many nodes there are.
+/// The number of nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Topology {
     /// Controllers: 1 to 5.
@@ -204,15 +203,14 @@ pub struct Topology {
     pub brokers: usize,
 }
 
-/// Something that plans drew later than everything else, each from its own stream: without it a seed's history is what it
-/// was before.
+/// A later addition to plans. Each has its own random stream, so without it a seed behaves as it did before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Extension {
     /// Consumer groups, and the topic of their coordinators.
     Groups,
-    /// Disks that damage what was written.
+    /// Disks that corrupt written data.
     BitRot,
-    /// Topics that are configured anew.
+    /// Topic configuration changes.
     Configs,
     /// Syncs that fail.
     FailedSyncs,
@@ -222,7 +220,7 @@ pub enum Extension {
     Directories,
     /// All brokers stopped at the same moment.
     StopAll,
-    /// Partitions that get other replicas.
+    /// Partition reassignments.
     Reassign,
     /// Topics that are compacted, and records with keys.
     Compaction,
@@ -232,12 +230,12 @@ pub enum Extension {
     Upgrades,
     /// Topics that allow unclean elections.
     Unclean,
-    /// Brokers that watch each other, and leave a controller that is replaced.
+    /// Brokers that probe each other and leave a controller that has been replaced.
     Witnesses,
 }
 
 impl Extension {
-    /// All of them.
+    /// Every extension.
     pub const ALL: &[Self] = &[
         Self::Groups,
         Self::BitRot,
@@ -274,7 +272,7 @@ impl Extension {
         }
     }
 
-    /// The one of this name.
+    /// Parses a command-line name.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|extra| extra.name() == name)
@@ -290,53 +288,48 @@ pub struct GroupPlan {
     pub partitions: usize,
     /// `offsets.commit.timeout.ms`
     pub commit_timeout: Duration,
-    /// What members do.
     pub member_config: MemberConfig,
 }
 
 /// Transactional producers, and the topic of their coordinators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionPlan {
-    /// Each of them.
     pub producers: Vec<TxnProducerConfig>,
     /// `transaction.state.log.num.partitions`
     pub partitions: usize,
 }
 
-/// How the compacted topics of a run are cleaned.
+/// Compaction settings for a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CompactionPlan {
     /// Their `segment.bytes`.
     pub segment_bytes: u32,
-    /// When they are due.
+    /// The thresholds that trigger compaction.
     pub policy: partition_log::CompactionConfig,
-    /// What a cleaning may take.
+    /// The cleaner's memory limits.
     pub limits: CleanerLimits,
 }
 
-/// What the caller holds fixed, against what the seed would draw.
+/// Overrides of what the seed would generate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Constraints {
     /// Only these kinds of faults.
     pub only: Option<Vec<FaultKind>>,
-    /// This many nodes.
     pub topology: Option<Topology>,
-    /// Only the faults at these places of the plan.
+    /// Only the faults at these indexes of the plan.
     pub faults: Option<Vec<usize>>,
-    /// The safety phase lasts no longer than this.
+    /// Maximum duration of the safety phase.
     pub safety_max: Option<Duration>,
-    /// None of these.
+    /// Extensions to leave out.
     pub without: Vec<Extension>,
-    /// A minute of trouble in which no host is lost, instead of the faults of the seed.
+    /// Replace the seed's faults with a minute of benign faults that lose no host.
     pub benign_faults: bool,
 }
 
-/// A whole run.
+/// The plan of a whole run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
-    /// Where everything comes from.
     pub seed: u64,
-    /// How many nodes.
     pub topology: Topology,
     /// Partitions of each topic.
     pub topics: Vec<usize>,
@@ -356,19 +349,16 @@ pub struct Plan {
     pub session_timeout: Duration,
     /// `broker.heartbeat.interval.ms`.
     pub heartbeat_interval: Duration,
-    /// Between checkpoints.
     pub checkpoint_interval: Duration,
-    /// What controllers hold for followers, and hand out at once.
+    /// Limits on the metadata that controllers buffer for brokers and send at once.
     pub feed: feed::FeedLimits,
-    /// Idempotent producers.
     pub idempotent: usize,
     /// Producers without an id.
     pub non_idempotent: usize,
-    /// Consumers.
     pub consumers: usize,
-    /// Between two batches of a producer.
+    /// Interval between a producer's batches.
     pub produce_interval: Duration,
-    /// Of a thousand reads so many go to any replica.
+    /// Reads per thousand that go to a random replica.
     pub follower_reads_per_mille: u64,
     /// Consumer groups; most runs have some.
     pub groups: Option<GroupPlan>,
@@ -376,28 +366,26 @@ pub struct Plan {
     pub compaction: Option<CompactionPlan>,
     /// Transactions; most runs with groups have them.
     pub transactions: Option<TransactionPlan>,
-    /// Whether the brokers begin with an older release.
+    /// If set, brokers start on an older release.
     pub upgrades: bool,
-    /// Whether unclean elections are allowed; few runs do.
+    /// If set, unclean elections are allowed. Few runs set it.
     pub unclean: bool,
-    /// Whether brokers watch each other.
+    /// If set, brokers probe each other.
     pub witnesses: bool,
-    /// Whether no host is lost, so that no broker that runs may be given up.
+    /// If set, no host is lost, so no running broker may be fenced.
     pub has_benign_faults: bool,
-    /// How the network behaves.
     pub link_profile: LinkProfile,
-    /// Of a thousand proposals so many are refused out of the blue.
+    /// Proposals per thousand that are rejected at random.
     pub refused_per_mille: u64,
-    /// How long the safety phase lasts.
+    /// Duration of the safety phase.
     pub safety: Duration,
-    /// After it, everything must be well within this.
+    /// Time after the safety phase within which the cluster must converge.
     pub converge_max: Duration,
-    /// What goes wrong.
     pub faults: Vec<Fault>,
 }
 
 impl Plan {
-    /// The plan of a seed, within limits.
+    /// Generates the plan of a seed under the given constraints.
     #[must_use]
     pub fn generate(seed: u64, limits: &Constraints) -> Self {
         let mut rng = Rng::new(seed, "plan");
@@ -470,7 +458,7 @@ impl Plan {
         self
     }
 
-    /// Only clients that go on whatever is lost take part, and whoever is silent is given up soon.
+    /// Allows unclean elections, with only clients that tolerate data loss, and with short timeouts.
     fn allow_unclean(&mut self) {
         self.unclean = true;
         (self.groups, self.transactions, self.compaction) = (None, None, None);
@@ -510,7 +498,7 @@ impl Plan {
         }
     }
 
-    /// Faults of the kinds that were drawn later than everything else, behind the others: their places stay what they were.
+    /// Appends the faults of extensions after the others, so that existing fault indexes do not change.
     fn generate_extension_faults(&mut self, seed: u64, limits: &Constraints) {
         let extras = FaultKind::ALL
             .iter()
@@ -531,7 +519,7 @@ impl Plan {
                 continue;
             }
             let latest = u64::try_from(self.safety.as_millis()).expect("short");
-            // Where nothing else is wrong a move is over within milliseconds.
+            // Without other faults, a reassignment finishes within milliseconds.
             let (shortest, longest) = match kind == FaultKind::Reassign && rng.per_mille(500) {
                 true => (5, 40),
                 false => (50, 6_000),
@@ -547,7 +535,7 @@ impl Plan {
         }
     }
 
-    /// In words, a line or two.
+    /// Describes the plan in a line or two.
     #[must_use]
     pub fn describe(&self) -> String {
         let faults: Vec<String> = self
@@ -583,7 +571,7 @@ impl Plan {
     }
 }
 
-/// Whether a run is one of the few with a kind of fault that shapes all of it.
+/// Returns true if this is one of the few runs with a fault kind that shapes the whole run.
 fn is_enabled(seed: u64, limits: &Constraints, kind: FaultKind, per_mille: u64) -> bool {
     let is_allowed = kind
         .extension()
@@ -626,7 +614,7 @@ fn transactions(seed: u64, limits: &Constraints) -> Option<TransactionPlan> {
     groups(seed).filter(|_| is_enabled && rng.per_mille(700))?;
     let count = u32::try_from(rng.between(1, 3)).expect("few");
     let txn_config = |id: u32| TxnProducerConfig {
-        // It may share its id with the one before it.
+        // A producer may share its ID with the previous one.
         id: id - u32::from(0 < id && rng.per_mille(300)),
         version: *rng.pick(&[
             TransactionVersion::Zero,
@@ -651,7 +639,7 @@ fn compaction(seed: u64, limits: &Constraints) -> Option<CompactionPlan> {
         policy: partition_log::CompactionConfig {
             min_dirty_ppm: *rng.pick(&[0, 100_000, 500_000]),
             min_lag_ms: 0,
-            // Records are as old as the run, so from then on every look ends the segment that is written.
+            // Records are as old as the run, so after this lag every cleaner check rolls the active segment.
             max_lag_ms: *rng.pick(&[None, None, Some(6_000)]),
             delete_retention_ms: *rng.pick(&[1, 500, 3_000]),
         },

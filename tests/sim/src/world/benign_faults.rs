@@ -1,4 +1,4 @@
-//! Trouble that costs no host, and the judge of it: nobody who serves may be given up.
+//! Faults that lose no host, and the check that they fence no serving broker.
 
 use controller_core::liveness::{ExpiredSession, FenceCause};
 
@@ -8,7 +8,8 @@ use crate::message::NodeId;
 use crate::plan::Fault;
 
 impl World {
-    /// The links between two hosts, one way each. A host carries a broker, and the controller of the same place if there is one.
+    /// Returns the directed links between two hosts. A host runs a broker and, if there is one, the controller with the
+    /// same index.
     pub(super) fn links_between_hosts(&self, entropy: u64) -> Vec<(NodeId, NodeId)> {
         let hosts = self.brokers.len();
         let on = |index: usize| -> Vec<NodeId> {
@@ -33,7 +34,7 @@ impl World {
             .collect()
     }
 
-    /// The driver of the active controller gets to nothing, while its member of the quorum goes on leading.
+    /// Stalls the active controller's driver while its quorum member keeps leading.
     pub(super) fn keep_controller_busy(&mut self, fault: Fault) -> Option<String> {
         let active = self.active()?;
         let slot = self.controllers.get_mut(&active)?;
@@ -42,7 +43,7 @@ impl World {
         Some(format!("controller {active} is busy for {:?}", fault.duration))
     }
 
-    /// Half of the brokers at once, killed or in order.
+    /// Restarts half of the brokers at once, by kill or graceful shutdown.
     pub(super) fn restart_half(&mut self, fault: Fault) -> Option<String> {
         let all = self.brokers.keys().copied().cycle();
         let half: Vec<i32> = all
@@ -71,7 +72,7 @@ impl World {
         if !self.plan.has_benign_faults || process.is_none_or(|it| it.epoch() != Some(expired.epoch)) {
             return;
         }
-        // The session timeout stays the upper bound, also for one that only the controller cannot hear.
+        // The session timeout still applies to a broker that is partitioned only from the controller.
         let is_partitioned = |fault: &Fault| {
             let is_recent =
                 fault.at < self.now && self.now < fault.at + fault.duration + self.plan.session_timeout;

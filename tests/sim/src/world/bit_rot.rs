@@ -1,10 +1,9 @@
-//! Disks that damage what was written, or the batch that is written next: a byte of a record becomes another one, and
-//! nobody is told.
+//! Silent corruption of one byte of a record, either in stored data or in the next batch written.
 //!
-//! To a log's promise such a disk counts as one that has lost data: it is done to fewer than `min.insync.replicas` brokers,
-//! so that every acknowledged record is whole at another in-sync replica. In the end the disk is replaced by an empty one,
-//! as its operator would do. A batch's header is left alone: offset and leader epoch are outside of the checksum, in
-//! Kafka's format, and whoever starts after a clean stop trusts the rest.
+//! For the durability guarantee such a disk counts as having lost data, so the fault hits fewer than
+//! `min.insync.replicas` brokers and every acknowledged record stays intact on another ISR member. At the end the disk
+//! is replaced by an empty one, as an operator would do. Batch headers are left alone: in Kafka's format the checksum
+//! does not cover the offset and leader epoch, and a broker trusts the rest after a clean shutdown.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -22,9 +21,9 @@ use crate::streams::Address;
 
 use super::{World, WorldEvent};
 
-/// A log of this simulation is far smaller.
+/// Far above the size of any log in the simulation.
 const LOG_BYTES_MAX: u64 = 64 << 20;
-/// Damage near the end of a log has more to meet: it is done there every other time.
+/// Corruption near the end of a log meets more readers, so half of the faults target this many last batches.
 const RECENT: usize = 4;
 
 impl World {
@@ -51,7 +50,7 @@ impl World {
         Some(format!("the disk of broker {broker} damages {description}"))
     }
 
-    /// The operator replaces a damaged disk, as soon as nobody needs what is on it.
+    /// Replaces a corrupted disk as soon as its data is no longer needed.
     pub(super) fn replace_disk(&mut self, broker: i32) {
         if !self.corrupted.contains(&broker) {
             return;
@@ -65,7 +64,7 @@ impl World {
         self.log_trace(format!("the damaged disk of broker {broker} is replaced"));
     }
 
-    /// A rare branch was reached by a process.
+    /// Records that a process reached a rare branch.
     pub(super) fn hit_mark(&mut self, by: Address, mark: Mark) {
         self.coverage.hit(mark);
         if let NodeId::Broker(id) = by.node
@@ -77,12 +76,12 @@ impl World {
     }
 }
 
-/// A byte of a record in some log on a disk.
+/// Picks a byte of a record in a random log on the disk.
 fn pick_record_byte(disk: &SimDisk, rng: &mut Rng) -> Option<(PathBuf, u64)> {
     let mut files = Vec::new();
     let data = Path::new("/data");
     for dir in disk.list(data).ok()? {
-        // What is set aside, or about to be removed, has a longer name.
+        // Stray directories and those pending deletion have a suffix.
         if dir.kind != EntryKind::Directory || dir.name.contains('.') {
             continue;
         }

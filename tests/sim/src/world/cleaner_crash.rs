@@ -1,4 +1,4 @@
-//! A broker that ends in the middle of a cleaning, at any of its writes, syncs and renames.
+//! A broker crash during compaction, at any write, sync or rename.
 
 use host::DiskOp;
 
@@ -11,7 +11,7 @@ use super::World;
 const CHANGES_MAX: u64 = 70;
 
 impl World {
-    /// So that there is something to clean when the fault is over.
+    /// Pauses the cleaner, so that there is something to compact when the fault ends.
     pub(super) fn pause_cleaner(&mut self, broker: i32) -> Option<String> {
         self.plan.compaction?;
         self.brokers.get_mut(&broker)?.process.as_mut()?.cleaner_paused = true;

@@ -1,7 +1,7 @@
-//! An administrator configures topics anew while they are used.
+//! Topic configuration changes while the topics are in use.
 //!
-//! What is acknowledged is promised by the `min.insync.replicas` of that moment: once it was lowered anywhere, nobody loses
-//! data any more for the rest of a run.
+//! An acknowledgement is only as durable as `min.insync.replicas` at that time. Once the setting has been lowered
+//! anywhere, no broker loses data for the rest of the run.
 
 use controller_core::command::{AlterConfigs, Command, ConfigAlteration, ConfigChange, ConfigOperation};
 use metadata::record::ConfigResource;
@@ -23,7 +23,7 @@ impl World {
         let mut rng = Rng::new(fault.entropy, "configs");
         let (key, value) = match rng.below(4) {
             0 | 1 => {
-                // Whoever lost data counts on the others that may lead, and these are forgotten with this change.
+                // After a data loss the partition relies on the ELR, which this change clears.
                 if !self.lost_data.is_empty() {
                     return None;
                 }
@@ -32,7 +32,7 @@ impl World {
                 self.min_isr = self.min_isr.min(min);
                 (setup::MIN_ISR, Some(min.to_string()))
             }
-            // What a run counts on from its beginning stays.
+            // Keep the setting that the run has relied on from the start.
             2 if self.plan.flush_every_batch => return None,
             2 => {
                 let each = rng.per_mille(500).then(|| "1".to_owned());

@@ -1,7 +1,7 @@
-//! Disks that refuse what they are given: a sync fails once, a disk has room for a little more and then for nothing, the
-//! device of one log directory is gone while the others work.
+//! Disk faults: a sync fails once, a disk fills up, or the device of one log directory fails while the others work.
 //!
-//! A broker may end because of each, which to a controller is a kill: the broker is in `may_exit` until then.
+//! Each can make a broker exit, which a controller sees as a kill, so the broker is in `may_exit` while the fault
+//! lasts.
 
 use std::path::Path;
 use std::time::Duration;
@@ -18,20 +18,20 @@ use crate::rng::Rng;
 
 use super::{World, WorldEvent};
 
-/// So much more fits onto a disk before it is full, at most.
+/// Maximum free space on a nearly full disk.
 const FREE_BYTES_MAX: u64 = 6_000;
-/// After so long a broker that has ended runs again.
+/// Time within which an exited broker runs again.
 const RESTART_DELAY_MS: u64 = 3_200;
 
 impl World {
-    /// The disk of a broker's log directory that a fault strikes.
+    /// Returns the disk that a fault targets.
     pub(super) fn pick_disk(&self, broker: i32, fault: Fault) -> SimDisk {
         let disks = &self.disks[&broker];
         disks[usize::try_from((fault.entropy >> 32) % disks.len() as u64).expect("few")].clone()
     }
 
-    /// What the disk refuses is told once, when somebody syncs, and counts as clean from then on. What that has left behind
-    /// shows when the broker was started again, has stopped in order, and then loses its power.
+    /// Fails a write. The error is reported once, at a sync, and the pages then count as clean. Any damage shows after
+    /// the broker restarts, shuts down gracefully, and loses power.
     pub(super) fn fail_sync(&mut self, broker: i32, fault: Fault) -> Option<String> {
         if !self.may_kill(broker) {
             return None;
@@ -67,9 +67,9 @@ impl World {
         Some(format!("a disk of broker {broker} {description}"))
     }
 
-    /// A broker has stopped in order, and now its machine has no power: nothing that it had may be lost.
+    /// Cuts the power of a broker after a graceful shutdown. No data may be lost.
     pub(super) fn cut_power_of_stopped(&mut self, broker: i32) {
-        // A process that was killed and whose successor stopped before it had recovered the logs has left no mark.
+        // There is no marker if a killed process's successor stopped before recovering the logs.
         let marker = Path::new("/data/.kafka_cleanshutdown");
         let is_clean = |disk: &SimDisk| disk.exists(marker).unwrap_or(false);
         if !self.disks[&broker].iter().all(is_clean) {
@@ -88,8 +88,8 @@ impl World {
         }
     }
 
-    /// A disk has room for a little more, or for no further name. In half of the cases an operator deletes a topic, and the
-    /// brokers must get along with what that gives back.
+    /// Leaves a disk with little free space, and sometimes no free inodes. Half of the time an operator deletes a
+    /// topic, and the brokers must manage with the freed space.
     pub(super) fn limit_disk_space(&mut self, broker: i32, fault: Fault) -> Option<String> {
         if !self.may_kill(broker) {
             return None;
@@ -120,7 +120,7 @@ impl World {
         }
     }
 
-    /// The device of a log directory is gone: nothing is lost, and nothing can be done there.
+    /// Fails the device of a log directory. No data is lost, but every operation fails.
     pub(super) fn break_disk(&mut self, broker: i32, fault: Fault) -> Option<String> {
         if !self.may_kill(broker) {
             return None;
@@ -133,7 +133,7 @@ impl World {
         Some(format!("a disk of broker {broker} does not answer"))
     }
 
-    /// The disk works again, or has room.
+    /// Repairs a failed disk or frees its space.
     pub(super) fn repair_disk(&mut self, broker: i32, fault: Fault) {
         let disk = self.pick_disk(broker, fault);
         match fault.kind {
@@ -157,7 +157,7 @@ impl World {
         self.restart_for_failed_dirs();
     }
 
-    /// An operator starts brokers again that have given a directory up: that is what they ask for.
+    /// Restarts brokers that have an offline log directory, as they ask an operator to do.
     pub(super) fn restart_for_failed_dirs(&mut self) {
         let mut to_restart = Vec::new();
         for (id, slot) in &self.brokers {

@@ -1,4 +1,4 @@
-//! What goes wrong, and how it ends again.
+//! Fault injection and healing.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::streams::Address;
 
 use super::{World, WorldEvent};
 
-/// The operator, who is no node.
+/// The operator, which is not a node.
 const OPERATOR: NodeId = NodeId::Client(999);
 
 impl World {
@@ -36,7 +36,7 @@ impl World {
         }
     }
 
-    /// Does a fault; says what was done, if anything.
+    /// Injects a fault. Returns a description if it had any effect.
     fn apply_fault(&mut self, fault: Fault) -> Option<String> {
         let broker = self.pick_broker(fault.entropy);
         let node = self.pick_node(fault.entropy);
@@ -82,7 +82,7 @@ impl World {
                 Some(format!("the disk of broker {broker} is slow by {penalty:?}"))
             }
             FaultKind::FullDisk => {
-                // A broker that cannot write may end, which is a kill to a controller.
+                // A broker that cannot write may exit, which a controller sees as a kill.
                 if !self.may_kill(broker) {
                     return None;
                 }
@@ -200,7 +200,7 @@ impl World {
             .collect()
     }
 
-    /// The links that a fault cuts, one way each.
+    /// Returns the directed links that a fault blocks.
     pub(super) fn affected_links(&self, fault: Fault) -> Vec<(NodeId, NodeId)> {
         let (nodes, node) = (self.nodes(), self.pick_node(fault.entropy));
         let broker = NodeId::Broker(self.pick_broker(fault.entropy));
@@ -231,7 +231,7 @@ impl World {
                 both(broker, vec![pick(&brokers)])
             }
             FaultKind::PartitionHosts => self.links_between_hosts(fault.entropy),
-            // Any controller: the one that leads at the beginning may not lead at the end.
+            // Pick any controller, because the leader may change before the fault ends.
             FaultKind::ExpireLease => both(pick(&controllers()), controllers()),
             _ => Vec::new(),
         }
@@ -289,9 +289,9 @@ impl World {
         true
     }
 
-    /// Whether one more broker may lose what only it has written: the promise covers fewer than
-    /// `min.insync.replicas` of them, and nobody but a member of the in-sync set, an eligible replica or the last known
-    /// leader can lead, so the last of these must keep what it has.
+    /// Returns true if this broker may lose its unsynced data. The guarantee covers fewer than `min.insync.replicas`
+    /// such brokers. Only an ISR member, an ELR member or the last known leader can lead, so the last of these must
+    /// keep its data.
     pub(super) fn may_lose_data(&self, broker: i32) -> bool {
         let others = self.lost_data.keys().filter(|id| **id != broker).count();
         let me = BrokerId(broker);
@@ -312,7 +312,8 @@ impl World {
         others + 1 < self.min_isr && !is_needed && may_be_killed.all(|id| *id == broker)
     }
 
-    /// Brokers that have given a directory up, until they are started again: however they stop, it counts as a kill.
+    /// Returns the brokers with an offline log directory that have not restarted yet. Any stop of theirs counts as a
+    /// kill.
     fn with_failed_dir(&self) -> impl Iterator<Item = &i32> {
         let failed = self.brokers.iter().filter(|(id, slot)| match &slot.process {
             Some(process) => process.has_failed_directory(),
@@ -321,14 +322,14 @@ impl World {
         failed.map(|(id, _)| id)
     }
 
-    /// Whether a broker may be killed: a controller cannot tell a kill from a power loss, and would give the place of
-    /// one that kept everything to one that did not.
+    /// Returns true if a broker may be killed. A controller cannot tell a kill from a power loss, and could prefer a
+    /// broker that lost data over one that did not.
     pub(super) fn may_kill(&self, broker: i32) -> bool {
         self.lost_data.keys().all(|id| *id == broker)
     }
 
     pub(super) fn lose_power(&mut self, broker: i32, fault: Fault) -> Option<String> {
-        // Where each batch is synced before its answer, a broker keeps with its power gone what a killed one keeps.
+        // If every batch is synced before its response, a power loss is equivalent to a kill.
         let acts_as_kill = self.plan.flush_every_batch;
         if !acts_as_kill && self.may_lose_data(broker) && self.crash(NodeId::Broker(broker), fault.duration) {
             self.lost_data.insert(broker, self.brokers[&broker].boot);
@@ -349,7 +350,7 @@ impl World {
         Some(format!("broker {broker} gets an empty disk"))
     }
 
-    /// Puts an empty disk into a broker that does not run.
+    /// Replaces the disks of a stopped broker with empty ones.
     pub(super) fn empty_disk(&mut self, broker: i32) {
         self.lost_data.insert(broker, self.brokers[&broker].boot);
         let disks = self.disks.get_mut(&broker).expect("each broker has some");
@@ -405,7 +406,7 @@ impl World {
         }
     }
 
-    /// An operator creates a topic, again and again until it is there.
+    /// Creates a topic, retrying until it exists.
     pub(super) fn create_topic(&mut self, index: usize) {
         let name = setup::topic_name(&self.plan, index);
         let active = self.active();
@@ -433,7 +434,7 @@ impl World {
         );
     }
 
-    /// The operator asks a controller, and does not wait for the answer.
+    /// Sends an operator command to a controller without waiting for the reply.
     pub(super) fn send_command(&mut self, controller: i32, command: Command) {
         let call = CallKey {
             caller: OPERATOR,
@@ -443,7 +444,7 @@ impl World {
         self.deliver_to_node(NodeId::Controller(controller), Input::Request(call, request));
     }
 
-    /// An operator deletes a topic, once, and creates one of its name after a while.
+    /// Deletes a topic, without retries, and recreates it after a while.
     pub(super) fn delete_topic(&mut self, fault: Fault) -> Option<String> {
         let count = self.plan.topics.len() as u64;
         let index = usize::try_from((fault.entropy >> 8) % count).expect("few");
@@ -472,7 +473,7 @@ impl World {
         active.max().map(|(_, id)| id)
     }
 
-    /// Takes note of what concerns the world itself.
+    /// Updates the world's own state from an observation.
     pub(super) fn track(&mut self, observation: &Observation) {
         match observation {
             Observation::Committed { image, .. } => self.track_image(image),
@@ -549,7 +550,7 @@ impl World {
         }
     }
 
-    /// A broker that lost data is whole again once its new process is in every in-sync set.
+    /// Treats a broker that lost data as recovered once its new process is in every ISR.
     fn clear_recovered(&mut self, image: &Image) {
         let brokers = &self.brokers;
         let is_missing = |id: &i32, boot: &mut u32| {

@@ -1,4 +1,4 @@
-//! The end of a run: everything heals, must be well within a bound, and is judged as a whole.
+//! The end of a run: all faults heal, the cluster must converge within a bound, and the whole history is checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,12 +22,12 @@ use crate::streams::Address;
 
 use super::{World, WorldEvent};
 
-/// Between two looks whether everything is well.
+/// Interval between convergence checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// The reader that reads everything in the end.
 const LAST_READER: oracle::Reader = oracle::Reader(9999);
 
-/// Of a compacted partition records may be missing; which ones, "the newest value of each key is kept" judges.
+/// Records may be missing from a compacted partition. The `LatestValueRetained` invariant checks which ones.
 const ALLOWED_BY_COMPACTION: [AnomalyClass; 4] = [
     AnomalyClass::Gap,
     AnomalyClass::Hole,
@@ -104,7 +104,7 @@ impl World {
         }
     }
 
-    /// What is not well yet.
+    /// Describes something that has not converged yet.
     fn unconverged(&self) -> Option<String> {
         let Some(active) = self.active() else {
             return Some("no controller is active".to_owned());
@@ -175,7 +175,7 @@ impl World {
         open.map(|(id, _)| format!("client {id} has batches without an outcome"))
     }
 
-    /// A consumer that has not read on to the end.
+    /// Describes a consumer that has not read to the end.
     fn lagging_consumer(&self, image: &Image) -> Option<String> {
         for (id, slot) in &self.consumers {
             let reader = slot.process.as_ref()?;
@@ -192,7 +192,7 @@ impl World {
         None
     }
 
-    /// A group whose members do not share all partitions among them, or have not read back how far it has come.
+    /// Describes a group whose members do not cover all partitions or have not fetched their offsets.
     fn unsettled_group(&self) -> Option<String> {
         let mut shared: BTreeMap<&str, Vec<PartitionId>> = BTreeMap::new();
         for (id, slot) in &self.members {
@@ -302,7 +302,7 @@ impl World {
         self.done = true;
     }
 
-    /// The committed log replayed from nothing, up to where an image is.
+    /// Replays the committed log from the start, up to the offset of an image.
     fn replay_log(&self, up_to: &Image) -> Result<Image, String> {
         let mut image = Image::default();
         for entry in self.quorum.committed() {
@@ -320,8 +320,8 @@ impl World {
         Ok(image)
     }
 
-    /// What clients did and saw: of the partitions that are there, of those that were deleted, and of compacted ones. Of the
-    /// latter two nobody can read everything in the end, so nothing can be missed there.
+    /// Returns the client histories of live, deleted and compacted partitions. The last two cannot be read in full at
+    /// the end, so they have no complete reader and no loss check.
     fn histories(&self) -> [History; 3] {
         let mut numbers = PartitionNumbers::default();
         for partition in &self.compacted {
@@ -413,7 +413,7 @@ impl World {
     }
 }
 
-/// Numbers of partitions, and whether they belong to the history of what is there (0), was deleted (1) or is compacted (2).
+/// The number of each partition, and its history: live (0), deleted (1) or compacted (2).
 #[derive(Default)]
 struct PartitionNumbers(BTreeMap<PartitionId, (usize, Partition)>);
 

@@ -1,7 +1,8 @@
-//! A partition loses its followers one after the other, and then its leader: only an unclean election can follow, among logs of
+//! A partition loses its followers one by one and then its leader, which forces an unclean election among logs of
 //! different lengths.
 //!
-//! From the first one on, nothing is promised of acknowledged records; the choice must be right, and the replicas must agree again.
+//! After the first such election, acknowledged records are no longer guaranteed. The choice must be right, and the
+//! replicas must agree again.
 
 use std::time::Duration;
 
@@ -85,7 +86,7 @@ impl World {
         }
     }
 
-    /// Shows the judges what the logs of those who were heard really hold.
+    /// Reports the actual log ends of the election's candidates to the checkers.
     pub(super) fn track_election(&mut self, election: &UncleanElection, last_known: Option<BrokerId>) {
         let reported = election
             .replicas
@@ -117,7 +118,7 @@ impl World {
             .map(crate::broker::log_end_position)
     }
 
-    /// A partition whose replicas do not hold the same bytes.
+    /// Returns a partition whose replicas do not hold the same bytes.
     pub(super) fn diverged(&self, image: &Image) -> Option<String> {
         let bytes = |broker: &BrokerId, id| {
             let log = self.log_of(*broker, id)?;

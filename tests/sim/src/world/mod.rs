@@ -1,6 +1,6 @@
-//! The world of a run: every process, every link, every disk, and the one order in which things happen.
+//! The world of a run: every process, link and disk, and the single order in which events happen.
 //!
-//! Must not: know what processes decide. It delivers, breaks, heals, and tells the judges.
+//! Must not: know what processes decide. It delivers, injects faults, heals, and reports to the checkers.
 
 mod benign_faults;
 mod bit_rot;
@@ -42,13 +42,13 @@ use crate::rng::Rng;
 use crate::setup;
 use crate::streams::{Address, Delivery, Streams};
 
-/// More events than any honest run needs: a run that goes on is a failure, not a wait.
+/// Far more events than a correct run needs. Turns an endless run into a failure.
 const EVENTS_MAX: u64 = 2_000_000;
 
 /// The wall clock at the beginning, in milliseconds since 1970.
 const WALL_START_MS: i64 = 1_800_000_000_000;
 
-/// Something that is to happen.
+/// A scheduled event.
 enum WorldEvent {
     Input(Address, Input),
     Stream(Delivery),
@@ -65,10 +65,10 @@ enum WorldEvent {
     Stop(i32),
     CreateTopic(usize),
     ReplaceDisk(i32),
-    /// Clients and brokers hear each other no more.
+    /// Partitions the producers from the brokers.
     BlockClients,
     UnblockClients,
-    /// An operator deletes a topic, for its disk is full.
+    /// An operator deletes a topic to free disk space.
     FreeSpace(Fault),
     Upgrade(steps::UpgradeStep),
     IsrLoss(steps::IsrLossStep),
@@ -76,37 +76,34 @@ enum WorldEvent {
     CheckConvergence,
 }
 
-/// One node's place in the world.
+/// The state of one node in the world.
 struct NodeSlot<P> {
     boot: u32,
     process: Option<P>,
     paused_until: Duration,
-    /// Until when only the driver of a controller stands still.
+    /// The end of a stall that affects only a controller's driver.
     busy_until: Duration,
-    /// What came while it stood still, in order.
+    /// Inputs that arrived during a pause, in order.
     stalled: VecDeque<Input>,
-    /// The earliest tick that is put down.
+    /// The earliest scheduled tick.
     tick_at: Option<Duration>,
     wall_offset_ms: i64,
 }
 
-/// What is wrong with a run.
+/// The failure of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     pub at: Duration,
-    /// What was broken.
+    /// The property that was violated.
     pub property: String,
     pub details: String,
 }
 
-/// What a run was like.
+/// Statistics of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunStats {
-    /// Things that happened.
     pub events: u64,
-    /// Faults that were done.
     pub faults: u64,
-    /// Records that were acknowledged.
     pub acknowledged: usize,
     /// Digest of everything that happened.
     pub hash: u64,
@@ -129,34 +126,36 @@ pub struct World {
     consumers: BTreeMap<u32, NodeSlot<Consumer>>,
     members: BTreeMap<u32, NodeSlot<Member>>,
     txn_clients: BTreeMap<u32, NodeSlot<TxnClient>>,
-    /// When a log last grew.
+    /// The time of the last append to any log.
     appended_at: Duration,
     streams: Streams,
     calls: BTreeSet<CallKey>,
     settings: Settings,
     invariants: Vec<Box<dyn Invariant>>,
     refuse_until: Duration,
-    /// Brokers that lost what they had not synced, or everything, and are not back in every in-sync set: with their process number then.
+    /// Brokers that lost unsynced data or a whole disk and are not back in every ISR, with their boot number at that
+    /// time.
     lost_data: BTreeMap<i32, u32>,
-    /// Brokers that were killed, or ended for want of room, and are not back in every in-sync set.
+    /// Brokers that were killed, or exited on a full disk, and are not back in every ISR.
     killed: BTreeMap<i32, u32>,
     /// Brokers with a disk fault that can make them exit, once for each fault. A failed sync (`None`) lasts until a power loss.
     may_exit: BTreeSet<(i32, Option<u64>)>,
-    /// Brokers whose machine loses its power once they have stopped in order, and what becomes of what was not synced.
+    /// Brokers that lose power after their next graceful shutdown, with the randomness that decides what unsynced data
+    /// survives.
     power_cuts: BTreeMap<i32, u64>,
-    /// Processes that were asked to end because a log directory of theirs had failed.
+    /// Processes that were stopped because one of their log directories had failed.
     restarted: BTreeMap<i32, u32>,
     /// The lowest `min.insync.replicas` under which anything may have been acknowledged.
     min_isr: usize,
-    /// Brokers whose disk has damaged a record, and was not replaced since.
+    /// Brokers whose disk has corrupted a record and has not been replaced.
     corrupted: BTreeSet<i32>,
     stopping: BTreeSet<i32>,
     topics_created: BTreeSet<usize>,
-    /// Which broker wrote each commit of an offset.
+    /// The broker that wrote each offset commit.
     offset_writers: BTreeMap<String, BrokerId>,
-    /// Partitions of which a record with a key was committed to a compacted log.
+    /// Compacted partitions with at least one committed keyed record.
     compacted: BTreeSet<PartitionId>,
-    /// Whether the operator has given a broker the newer release.
+    /// True for each broker that the operator has upgraded.
     upgraded: BTreeMap<i32, bool>,
     /// The last known leaders of the partitions that had an unclean election, in a run that allows them.
     unclean_elections: BTreeMap<PartitionId, Option<BrokerId>>,
@@ -174,7 +173,7 @@ pub struct World {
 }
 
 impl World {
-    /// The world of a plan, before anything happens.
+    /// Creates the initial world of a plan.
     #[must_use]
     pub fn new(plan: Plan) -> Self {
         let seed = plan.seed;
@@ -310,7 +309,7 @@ impl World {
         self.rng.duration(Duration::ZERO, Duration::from_millis(100))
     }
 
-    /// Lets everything happen until the end, or until something is broken.
+    /// Runs until the end or the first violation.
     pub fn run(&mut self) {
         while !self.done && self.violation.is_none() {
             let Some(at) = self.queue.next_at() else { return };
@@ -330,25 +329,25 @@ impl World {
         self.stats.hash = self.digest.value();
     }
 
-    /// What the run was like.
+    /// Returns the statistics of the run.
     #[must_use]
     pub fn stats(&self) -> &RunStats {
         &self.stats
     }
 
-    /// What is wrong, if anything.
+    /// Returns the first violation, if any.
     #[must_use]
     pub fn violation(&self) -> Option<&Violation> {
         self.violation.as_ref()
     }
 
-    /// What the oracle said at the end.
+    /// Returns the oracle's final verdict.
     #[must_use]
     pub fn verdict(&self) -> Option<&crate::oracle::Verdict> {
         self.verdict.as_ref()
     }
 
-    /// The moment.
+    /// Returns the simulation time.
     #[must_use]
     pub fn now(&self) -> Duration {
         self.now
@@ -360,7 +359,7 @@ impl World {
         &self.plan
     }
 
-    /// The last things worth telling, oldest first.
+    /// Returns the last `lines` lines of the trace, oldest first.
     #[must_use]
     pub fn trace(&self, lines: usize) -> Vec<String> {
         let from = self.trace.len().saturating_sub(lines);
@@ -600,7 +599,7 @@ impl World {
         }
     }
 
-    /// Gives an input to the process of a node that runs now.
+    /// Delivers an input to a node's current process.
     fn deliver_to_node(&mut self, node: NodeId, input: Input) {
         let boot = match node {
             NodeId::Controller(id) => self.controllers.get(&id).map(|slot| slot.boot),
@@ -612,7 +611,7 @@ impl World {
         }
     }
 
-    /// Gives an input to a process, if it is still there; one that stands still gets it later.
+    /// Delivers an input to a process if it still exists. A paused process gets it later.
     fn deliver(&mut self, to: Address, input: Input) {
         let now = self.now;
         let admission = match to.node {
@@ -637,7 +636,7 @@ impl World {
         }
     }
 
-    /// A process that stood still goes on with what came meanwhile, unless it was stopped again.
+    /// Delivers the queued inputs of a paused process, unless it was paused again.
     fn resume(&mut self, to: Address) {
         let (paused_until, stalled) = match to.node {
             NodeId::Controller(id) => take_stalled(self.controllers.get_mut(&id), to.boot, self.now),
@@ -676,7 +675,7 @@ impl World {
         }
     }
 
-    /// A question to nobody is refused at once.
+    /// Fails a request to a stopped process without waiting for the timeout.
     fn reject_undeliverable(&mut self, input: Input) {
         if let Input::Request(call, _) = input {
             let at = self.now + self.network.delay();
@@ -708,7 +707,7 @@ impl<P> NodeSlot<P> {
 
 enum Admission {
     Gone(Input),
-    /// It waits in line; a moment if it is the first.
+    /// The input was queued. For the first queued input, holds the time to resume.
     Stalled(Option<Duration>),
     Ready(i64, Input),
 }
@@ -727,7 +726,7 @@ fn admit<P>(slot: Option<&mut NodeSlot<P>>, boot: u32, now: Duration, input: Inp
     }
 }
 
-/// Until when a process stands still, and what waits for it once that is over.
+/// Returns the end of a process's pause and, if the pause is over, its queued inputs.
 fn take_stalled<P>(slot: Option<&mut NodeSlot<P>>, boot: u32, now: Duration) -> (Duration, VecDeque<Input>) {
     match slot {
         Some(slot) if slot.boot == boot && slot.paused_until <= now => {
@@ -743,7 +742,7 @@ fn take_stalled<P>(slot: Option<&mut NodeSlot<P>>, boot: u32, now: Duration) -> 
     }
 }
 
-/// Lets a process take an input; gives what it wants carried, and a tick to be put down.
+/// Passes an input to a process. Returns its outputs and any tick to schedule.
 fn step<P: Process>(
     slot: Option<&mut NodeSlot<P>>,
     at: SimTime,
@@ -756,7 +755,7 @@ fn step<P: Process>(
         return (Vec::new(), None);
     };
     let outputs = process.handle_input(at, input);
-    // A tick that is due already must not stop the time.
+    // An overdue tick must not keep time from advancing.
     let expected = process
         .next_tick()
         .map(|next| next.max(at.elapsed + Duration::from_micros(100)));

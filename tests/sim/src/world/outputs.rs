@@ -1,4 +1,4 @@
-//! Carries what processes put out.
+//! Executes the outputs of processes.
 
 use std::time::Duration;
 
@@ -10,9 +10,9 @@ use crate::streams::{Address, Buffered, Delivery, StreamEvent};
 
 use super::{World, WorldEvent};
 
-/// A stream whose words wait breaks after so long, at least.
+/// Minimum time after which a stream with buffered messages breaks.
 const STREAM_TIMEOUT_MIN: Duration = Duration::from_millis(700);
-/// At most.
+/// Maximum time after which a stream with buffered messages breaks.
 const STREAM_TIMEOUT_MAX: Duration = Duration::from_millis(4000);
 
 impl World {
@@ -76,7 +76,7 @@ impl World {
                 .open(key, from, to, purpose, self.now, &mut self.network);
             return self.schedule_deliveries(deliveries);
         }
-        // A closed port answers at once, a cut never.
+        // A closed port fails at once, and a network partition only after a timeout.
         let after = match self.network.is_connected(from.node, to) {
             true => self.network.delay(),
             false => self
@@ -121,7 +121,7 @@ impl World {
         }
     }
 
-    /// Tells every judge.
+    /// Passes an observation to every invariant.
     pub(super) fn observe(&mut self, observation: &Observation) {
         observation.update_digest(&mut self.digest);
         if let Some(line) = observation.trace_line() {

@@ -1,4 +1,4 @@
-//! An administrator gives partitions other replicas while they are used, more or fewer, and changes his mind.
+//! Reassigns partitions in use to more or fewer replicas, and cancels or redirects some reassignments.
 
 use controller_core::command::{AlterPartitionReassignments, Command, Reassignment};
 use ids::BrokerId;
@@ -8,7 +8,7 @@ use crate::rng::Rng;
 
 use super::World;
 
-/// What the faults take from one broker must be on another.
+/// Data that a fault destroys on one broker must exist on another.
 const REPLICAS_MIN: usize = 2;
 const REPLICAS_MAX: usize = 4;
 

@@ -1,24 +1,24 @@
-//! What is still to come of a fault that takes several steps.
+//! The remaining steps of multi-step faults.
 
 use controller_core::command::UpgradeType;
 
-/// One thing that the operator of an upgrade does.
+/// One operator action during an upgrade.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum UpgradeStep {
     /// Restarts a broker with this release.
     Roll(i32),
-    /// With the older one.
+    /// Restarts a broker with the older release.
     RollBack(i32),
     Level(i16, UpgradeType),
     /// Sets or removes a quota.
     Quota(bool),
 }
 
-/// One part of the loss of all that are in sync.
+/// One step in the loss of a whole ISR.
 #[derive(Clone, Debug)]
 pub(super) enum IsrLossStep {
-    /// A follower hears its leader no more.
+    /// Partitions a follower from its leader.
     Partition(i32, i32),
-    /// The leader is killed, and the way to it is free again.
+    /// Kills the leader and heals the partitions to its followers.
     Kill(i32, Vec<i32>),
 }

@@ -1,5 +1,5 @@
-//! All brokers stopped in order at the same moment, as `kubectl delete pods --all` or a power test does it, while producers
-//! wait for answers.
+//! All brokers shut down gracefully at once, as with `kubectl delete pods --all` or a power test, while producers wait
+//! for responses.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use crate::streams::Address;
 
 use super::{World, WorldEvent};
 
-/// What a producer hands in at once is on its way, or in some logs, after this.
+/// Time after which a producer's burst is in flight or in some logs.
 const IN_FLIGHT_DELAY_MAX: Duration = Duration::from_millis(15);
 
 impl World {
-    /// Producers send as much as they may; then no answer reaches them any more, and every broker is asked to stop.
+    /// Makes producers send a full window, then blocks their responses and stops every broker.
     pub(super) fn stop_all(&mut self, fault: Fault) -> String {
         let producers: Vec<u32> = self.producers.keys().copied().collect();
         for id in producers {
@@ -35,7 +35,7 @@ impl World {
         "all brokers are stopped in order at once".to_owned()
     }
 
-    /// The links between producers and brokers, one way each.
+    /// Returns the directed links between producers and brokers.
     fn client_links(&self) -> Vec<(NodeId, NodeId)> {
         let brokers = self.brokers.keys().map(|id| NodeId::Broker(*id));
         let pairs =

@@ -1,4 +1,4 @@
-//! The clients of transactions, and when they have come to rest.
+//! Transactional clients, and their convergence checks.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::client::{CommittedReader, TxnClient, TxnProducer};
 use crate::message::LEDGER;
 use crate::observation::Observation;
 
-/// What is committed is in every answer that comes so much later, once everything has healed.
+/// After healing, every response this much later than a commit reflects it.
 const VISIBLE_WITHIN: Duration = Duration::from_millis(200);
 
 impl World {
@@ -28,14 +28,15 @@ impl World {
         let reader = CommittedReader::new(400, brokers.to_vec(), writers.clone(), seed);
         self.txn_clients
             .insert(400, NodeSlot::running(TxnClient::Reader(Box::new(reader))));
-        // One that comes when all is over reads what recovery and compaction have left.
+        // A reader that starts after the faults sees what recovery and compaction have left.
         let reader = CommittedReader::new(401, brokers.to_vec(), writers, seed);
         let mut late = NodeSlot::running(TxnClient::Reader(Box::new(reader)));
         late.paused_until = self.plan.safety;
         self.txn_clients.insert(401, late);
     }
 
-    /// A writer that has not stopped, a transaction that holds readers up, or a reader that has not seen the end.
+    /// Describes a writer that has not stopped, a transaction that blocks readers, or a reader that has not reached the
+    /// end.
     pub(super) fn lagging_txn_client(&self, image: &Image) -> Option<String> {
         let ledger = image.topic_by_name(LEDGER)?;
         for (id, client) in self
@@ -69,7 +70,7 @@ impl World {
         None
     }
 
-    /// Tells the judges that the readers have everything.
+    /// Reports to the checkers that the readers have read everything.
     pub(super) fn finish_txn_clients(&mut self) {
         let readers = self
             .txn_clients

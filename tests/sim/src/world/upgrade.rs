@@ -1,5 +1,5 @@
-//! An operator rolls brokers to this release and back, and tries at any moment to finalise it, to use what it brings, and to lower
-//! the level again. The older release differs in the levels that its brokers register with.
+//! An operator upgrades brokers to this release and rolls them back, while trying at random times to finalize its
+//! feature level, use it, and lower it again. The older release differs in the levels that its brokers register with.
 
 use std::time::Duration;
 
@@ -84,7 +84,8 @@ impl World {
             .for_each(|(_, mark)| self.coverage.hit(mark));
     }
 
-    /// What the next process of a broker runs. Nobody starts the older release once he has seen that the newer one is finalised.
+    /// Returns the features of a broker's next process. The operator never starts the older release after seeing the
+    /// newer level finalized.
     pub(super) fn supported_features(&self, broker: i32) -> SupportedFeatures {
         let is_older = self.plan.upgrades && self.upgraded.get(&broker) != Some(&true);
         match is_older && self.latest_image.feature_level(MILLRACE_VERSION) == 0 {

@@ -1,5 +1,6 @@
-//! `millrace bench compare`: that every cell is measured on both systems, the client is not the limit, and where we
-//! stand. How good is good enough stands in the issues; here only what would make the figures worthless fails a row.
+//! `millrace bench compare`: checks that every scenario is measured on both systems and that the client is not the
+//! bottleneck, and prints the results. A check fails only if the measurements would be worthless, not on a performance
+//! target.
 
 use std::process::{Command, Stdio};
 use std::time::Instant;
@@ -11,7 +12,7 @@ use crate::acceptance::{Report, at_least};
 use crate::binaries::binary;
 use crate::kafka;
 
-/// The loads in plain text, as `--cell` takes them.
+/// The plaintext scenarios, as `--cell` names them.
 const SCENARIOS: [&str; 12] = [
     "rf1-100b-full",
     "rf1-100b-half",
@@ -27,10 +28,10 @@ const SCENARIOS: [&str; 12] = [
     "rf3-1k-calm",
 ];
 
-/// How long all of it may take.
+/// Time limit for the whole comparison.
 const MINUTES_MAX: u64 = 75;
 
-/// One row a cell, from one run of the command; and one for the run.
+/// Runs the command once, with one check for the run and one per scenario.
 pub fn checks(report: &mut Report) {
     if !report.selects_any("bench") {
         return;
@@ -90,7 +91,7 @@ fn compare(cells: &[&str]) -> Result<(Value, String)> {
     Ok((all.clone(), lines.collect::<Vec<_>>().join("\n")))
 }
 
-/// The figures of a cell: three times of each system, of enough records.
+/// Checks that a scenario was measured three times on each system, with enough records.
 fn check_scenario(all: &Value, cell: &str) -> Result<String> {
     let cells = all["cells"].as_array().context("cells")?;
     let outcome = cells

@@ -1,4 +1,4 @@
-//! Stock consumers in groups while members die, others come, and the coordinator's broker is killed.
+//! Stock consumers in groups while members are killed and added, and the coordinator's broker is killed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,12 +23,12 @@ use crate::{kafka, queries, wait};
 
 const PARTITIONS: i32 = 6;
 const RECORDS_PER_SECOND: u32 = 200;
-/// Records that must be read between two blows.
+/// Records that must be read between two faults.
 const RECORDS_BETWEEN_FAULTS: usize = 400;
-/// The members' session, a rebalance and a failover.
+/// Covers a session timeout, a rebalance and a failover.
 const REBALANCE_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// One row each.
+/// Runs one check per client.
 pub fn checks(report: &mut Report) {
     if !report.selects_any("group") {
         return;
@@ -58,7 +58,7 @@ pub fn checks(report: &mut Report) {
     report.check("group logs", || super::super::data_path::check_logs(cluster));
 }
 
-/// Members are killed and added, the coordinator's broker is killed: every record is read, no commit is lost.
+/// Kills and adds members and kills the coordinator's broker. Every record must be read and no commit lost.
 pub fn consume_under_faults(cluster: &mut Cluster, kind: ConsumerKind) -> Result<String> {
     let name = kind.name().replace(' ', "");
     let (topic, group) = (format!("of-{name}"), format!("group-{name}"));
@@ -134,7 +134,7 @@ fn all_read(members: &[ConsumerProcess]) -> Result<BTreeSet<usize>> {
     Ok(read)
 }
 
-/// Waits until more is read; the members in `alive` must not end meanwhile.
+/// Waits until more records are read. The members in `alive` must keep running.
 fn await_more(members: &mut [ConsumerProcess], alive: std::ops::Range<usize>) -> Result<()> {
     let expected = all_read(members)?.len() + RECORDS_BETWEEN_FAULTS;
     wait::until(
@@ -162,7 +162,7 @@ fn coordinator(cluster: &Cluster, group: &str) -> Result<NodeId> {
     known.with_context(|| format!("node {} is no broker", node.0))
 }
 
-/// What `kafka-consumer-groups --describe` shows, if no partition lags.
+/// Checks with `kafka-consumer-groups --describe` that no partition lags.
 fn expect_no_lag(bootstrap: &str, group: &str) -> Result<String> {
     let output = kafka::run(
         "kafka-consumer-groups",
@@ -189,7 +189,7 @@ fn expect_no_lag(bootstrap: &str, group: &str) -> Result<String> {
     Ok(format!("{} partitions without lag", rows.len()))
 }
 
-/// Looks at the committed offsets all the time: none is ever lower than it was, or gone.
+/// Polls the committed offsets and checks that none decreases or disappears.
 struct OffsetMonitor {
     stop: Arc<AtomicBool>,
     thread: JoinHandle<Result<u64>>,
@@ -221,7 +221,7 @@ impl OffsetMonitor {
     }
 }
 
-/// One look; a broker that is away, or is not the coordinator, shows nothing.
+/// Checks the offsets once. A broker that is down or is not the coordinator yields no samples.
 fn check_offsets(address: &str, topic: &str, group: &str, highest: &mut [i64]) -> Result<u64> {
     let Ok(mut connection) = Connection::open(address) else {
         return Ok(0);
@@ -254,7 +254,8 @@ fn check_offsets(address: &str, topic: &str, group: &str, highest: &mut [i64]) -
     Ok(samples)
 }
 
-/// The library itself, newer than kcat's: two consumers share a topic, one goes, the other has everything.
+/// Uses librdkafka directly, in a newer version than kcat's: two consumers share a topic, one leaves, and the other
+/// reads the rest.
 fn librdkafka(cluster: &Cluster) -> Result<String> {
     const COUNT: usize = 1_000;
     let topic = "of-librdkafka";
@@ -313,7 +314,7 @@ fn nothing_to_commit(error: rdkafka::error::KafkaError) -> Result<()> {
     Ok(())
 }
 
-/// Kafka's own measuring consumer, which counts.
+/// Consumes with Kafka's performance test tool and checks its count.
 fn perf(cluster: &Cluster) -> Result<String> {
     const COUNT: usize = 20_000;
     let (topic, bootstrap) = ("of-perf", cluster.bootstrap());

@@ -1,4 +1,4 @@
-//! `cargo show whole`: what a first user needs to move an application over and keep it running.
+//! `cargo show whole`: everything that a first user needs to migrate an application and keep it running.
 
 mod bench;
 mod groups;
@@ -10,7 +10,7 @@ mod tools;
 
 use super::{Report, data_path};
 
-/// All rows.
+/// Runs all checks.
 pub fn run_suite(report: &mut Report) {
     groups::checks(report);
     mutants::checks(report);

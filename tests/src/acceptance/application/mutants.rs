@@ -1,4 +1,4 @@
-//! Planted faults that the rows of `cargo show whole` must see.
+//! Mutants that the checks of `cargo show whole` must catch.
 
 use super::groups;
 use crate::acceptance::Report;
@@ -17,7 +17,7 @@ const MUTANTS: &[Mutant] = &[Mutant {
     },
 }];
 
-/// One row for each fault.
+/// Runs one check per mutant.
 pub fn checks(report: &mut Report) {
     mutants::checks(report, MUTANTS);
 }

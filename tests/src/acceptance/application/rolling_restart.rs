@@ -1,4 +1,4 @@
-//! All six nodes are stopped in order and started again, one after the other, under the load of stock clients.
+//! A graceful rolling restart of all six nodes under load from stock clients.
 
 use std::time::{Duration, Instant};
 
@@ -11,21 +11,21 @@ use crate::queries;
 use crate::raw::requests::NewTopic;
 use crate::verified_load::{PARTITIONS, VerifiedLoad};
 
-/// How long nothing is done, to know what is usual.
+/// Duration of the fault-free baseline.
 const BASELINE_DURATION: Duration = Duration::from_secs(12);
-/// What a step may add to the longest gap of the quiet time.
+/// Maximum that a step may add to the baseline's longest gap.
 const EXTRA_GAP_MAX: Duration = Duration::from_millis(500);
-/// What it should add at most.
+/// The goal for that extra gap.
 const EXTRA_GAP_GOAL: Duration = Duration::from_millis(100);
 /// From SIGTERM to the end of the process.
 const SHUTDOWN_MAX: Duration = Duration::from_secs(5);
 /// The fewest records acknowledged to either client in one step.
 const STEP_RECORDS_MIN: u64 = 1_000;
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
-/// The topic of the Java client; the oracle must know every record of the other one.
+/// The Java client's own topic, because the oracle must know every record in the other one.
 const JAVA_TOPIC: &str = "roll-java";
 
-/// One row for each node, and one for what the clients saw.
+/// Runs one check per node, and one for client errors and lost records.
 pub fn checks(report: &mut Report) {
     if !report.selects_any("roll") {
         return;
@@ -52,7 +52,7 @@ fn name(id: NodeId) -> String {
 struct RollingRestart {
     load: VerifiedLoad,
     java: JavaLoad,
-    /// The longest gap of the Java client while nothing was done.
+    /// The Java client's longest gap during the baseline.
     java_baseline: Duration,
 }
 

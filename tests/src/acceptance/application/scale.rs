@@ -1,5 +1,5 @@
-//! Many partitions: how long they take to create, to come back and to fail over, and what an idle one costs. The
-//! figures are printed beside the goals; what holds or not is what would be grossly off.
+//! Many partitions: the time to create, restart and fail over, and the cost of an idle one. Measurements are printed
+//! next to their goals; a check fails only if one is far off.
 
 use std::time::{Duration, Instant};
 
@@ -24,7 +24,7 @@ const START_CLEAN_MAX: Duration = Duration::from_secs(10);
 const SHUTDOWN_MAX: Duration = Duration::from_secs(20);
 const FAILOVER_MAX: Duration = Duration::from_secs(5);
 
-/// All rows.
+/// Runs all checks.
 pub fn checks(report: &mut Report) {
     if report.selects_any("scale 10,000") {
         with_cluster(report, "scale 10,000", (1, 1), 10_000, 1);
@@ -53,7 +53,7 @@ struct Scale {
     cluster: Cluster,
     partitions: i32,
     replication: i16,
-    /// Of the first broker, before there was a partition.
+    /// The first broker's usage before any partition existed.
     base: ProcessStats,
 }
 
@@ -97,7 +97,7 @@ impl Scale {
         ))
     }
 
-    /// The only replica is in sync before its log is there: a broker has to say itself how many it holds.
+    /// Waits for a broker to report all its logs. A sole replica is in the ISR before its log exists.
     fn wait_for_logs(&self, id: NodeId) -> Result<()> {
         let (address, expected) = (self.cluster.metrics_address(id)?, self.replicas_per_broker());
         wait::until("every log is there", READY_TIMEOUT, || {
@@ -111,7 +111,7 @@ impl Scale {
         })
     }
 
-    /// Every partition has a leader, and all its replicas are in sync.
+    /// Waits until every partition has a leader and a full ISR.
     fn wait_for_full_isr(&self) -> Result<()> {
         let bootstrap = self.cluster.bootstrap();
         let mut topics = self.topics();
@@ -121,7 +121,7 @@ impl Scale {
     fn idle(&mut self) -> Result<String> {
         let replicas = self.replicas_per_broker();
         let max = self.base.descriptors + DESCRIPTORS_OVER_BASE_MAX;
-        // Files that were just written to are put away after a while without traffic.
+        // Recently written files are closed after an idle period.
         let stats = wait::until("idle replicas hold no file", Duration::from_secs(60), || {
             let stats = self.cluster.process_stats(broker(1))?;
             at_most("descriptors", stats.descriptors, &max)?;
@@ -150,7 +150,7 @@ impl Scale {
         Ok(summary)
     }
 
-    /// On each broker there are as many.
+    /// Returns the number of replicas on each broker.
     fn replicas_per_broker(&self) -> usize {
         let all = self.partitions as usize * self.replication.unsigned_abs() as usize;
         all / self.cluster.brokers().len()
@@ -182,7 +182,7 @@ impl Scale {
         Ok(format!("ready {} ms after the start", start.as_millis()))
     }
 
-    /// How long a broker takes until it says that it is ready.
+    /// Starts a broker and returns the time until it is ready.
     fn start(&mut self, id: NodeId) -> Result<Duration> {
         let address = self.cluster.metrics_address(id)?;
         let started = Instant::now();
@@ -191,7 +191,7 @@ impl Scale {
         Ok(started.elapsed())
     }
 
-    /// Until every partition that the killed one led has another leader.
+    /// Kills a broker and measures the time until all its partitions have new leaders.
     fn fail_over(&mut self) -> Result<String> {
         let killed = broker(2);
         let led = self.led_by(killed)?;

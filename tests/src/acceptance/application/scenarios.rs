@@ -1,5 +1,5 @@
-//! `.ci/run` in time on a clean clone, and the bug cases that are played by the tests it runs. What each case is stands in
-//! `tests/README.md`.
+//! Runs `.ci/run` on a clean clone within a time limit, and checks the bug cases that its tests cover.
+//! `tests/README.md` describes each case.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use anyhow::bail;
 use crate::acceptance::Report;
 use crate::acceptance::data_path::clean_clone;
 
-/// The whole of `.ci/run`, with nothing built before.
+/// Time limit for `.ci/run` with nothing built before.
 const CI_MAX: Duration = Duration::from_secs(25 * 60);
 
-/// A case, and the test that plays it.
+/// Each bug case with the test that covers it.
 const CASES: &[(&str, &str)] = &[
     ("BC-001", "a_shutdown_waits_for_no_periodic_heartbeat"),
     ("BC-005", "a_coordinator_that_was_killed_forgets_nothing"),
@@ -55,7 +55,7 @@ const CASES: &[(&str, &str)] = &[
     ("BC-153", "connection_limit_and_idle_timeout_are_enforced"),
 ];
 
-/// One row for `.ci/run`, and one a case.
+/// Runs one check for `.ci/run` and one per case.
 pub fn checks(report: &mut Report) {
     if !report.selects_any("clean ci") && !report.selects_any("case") {
         return;

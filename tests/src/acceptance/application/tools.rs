@@ -1,7 +1,6 @@
-//! Kafka's tools for administrators: the same script against Millrace and against Apache Kafka, and the same answers.
+//! Kafka's admin tools: the same script must give the same output against Millrace and Apache Kafka.
 //!
-//! What may differ is taken out before the answers are compared, by [`normalize`] and beside each script: ids, addresses,
-//! paths and times. Nothing else may.
+//! Only IDs, addresses, paths and times may differ. [`normalize`] and each script remove these before the comparison.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,13 +12,13 @@ use crate::cluster::{Cluster, broker};
 use crate::raw::requests::NewTopic;
 use crate::{clients, kafka, queries, wait};
 
-/// How soon what was asked for shows.
+/// Time limit for a change to become visible.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A script: what it saw, one line each.
+/// A script, which returns the lines to compare.
 type Script = fn(&mut Cluster) -> Result<Vec<String>>;
 
-/// Each with the fewest lines that prove something.
+/// Each script with the minimum number of lines that it must produce.
 const SCRIPTS: &[(&str, Script, usize)] = &[
     ("tool kafka-configs of a topic", topic_configs, 8),
     ("tool kafka-configs of a broker", broker_configs, 6),
@@ -32,7 +31,7 @@ const SCRIPTS: &[(&str, Script, usize)] = &[
     ("tool kafka-delete-records", delete_records, 4),
 ];
 
-/// One row each.
+/// Runs one check per script.
 pub fn checks(report: &mut Report) {
     if !SCRIPTS.iter().any(|(name, ..)| report.is_selected(name)) {
         return;
@@ -60,7 +59,8 @@ pub fn checks(report: &mut Report) {
     }
 }
 
-/// Runs a tool; its lines, and at the end how it ended. A failure is compared by that alone: its words are its own.
+/// Runs a tool and returns its lines, followed by its result. For a failure only the result is compared, because error
+/// messages may differ.
 fn run(cluster: &Cluster, tool: &str, arguments: &[&str]) -> Result<Vec<String>> {
     let bootstrap = cluster.bootstrap();
     let all = [&["--bootstrap-server", bootstrap.as_str()][..], arguments].concat();
@@ -77,7 +77,7 @@ fn run(cluster: &Cluster, tool: &str, arguments: &[&str]) -> Result<Vec<String>>
     Ok(lines)
 }
 
-/// A line with one blank between its words and the overrides of a description in order.
+/// Collapses the whitespace in a line.
 fn normalize(line: &str) -> String {
     let words: Vec<&str> = line.split_whitespace().collect();
     words.join(" ")
@@ -237,7 +237,7 @@ fn preferred_leaders(cluster: &mut Cluster) -> Result<Vec<String>> {
 
 fn quorum_status(cluster: &mut Cluster) -> Result<Vec<String>> {
     let lines = run(cluster, "kafka-metadata-quorum", &["describe", "--status"])?;
-    // Names and what does not change; offsets, epochs and ids do.
+    // Keep the names and stable values. Offsets, epochs and IDs vary.
     let kept = |line: String| match line.split_once(": ") {
         Some((name @ ("LeaderId" | "MaxFollowerLag"), value)) => format!("{name}: {value}"),
         Some((name @ ("ClusterId" | "LeaderEpoch" | "HighWatermark"), value)) => {
@@ -257,7 +257,7 @@ fn quorum_status(cluster: &mut Cluster) -> Result<Vec<String>> {
 }
 
 fn quorum_replication(cluster: &mut Cluster) -> Result<Vec<String>> {
-    // Everybody has heard of the newest record at some moment.
+    // Wait for a moment at which every node has the newest record.
     wait::until("every follower at the end of the log", TIMEOUT, || {
         let lines = run(cluster, "kafka-metadata-quorum", &["describe", "--replication"])?;
         let rows: Vec<Vec<&str>> = lines.iter().map(|line| line.split(' ').collect()).collect();
@@ -302,7 +302,7 @@ fn log_dirs(cluster: &mut Cluster) -> Result<Vec<String>> {
             )
             .collect())
     };
-    // The follower comes a little later.
+    // The follower catches up a little later.
     wait::until("both replicas of one size", TIMEOUT, || {
         let seen = sizes()?;
         let output: Vec<&str> = seen

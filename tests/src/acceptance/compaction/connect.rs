@@ -1,4 +1,4 @@
-//! A worker of Kafka Connect keeps all that it knows in three compacted topics: a new one must find it there.
+//! A Kafka Connect worker keeps its state in three compacted topics, from which a new worker must recover it.
 
 use std::time::Duration;
 

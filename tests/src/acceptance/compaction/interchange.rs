@@ -1,4 +1,5 @@
-//! A partition's files go from Apache Kafka to us and from us to it, also those of a broker that died while it cleaned.
+//! Moves a partition's files between Apache Kafka and Millrace in both directions, including those of a broker that
+//! crashed during compaction.
 
 use std::fs;
 use std::path::Path;
@@ -19,14 +20,14 @@ use crate::{queries, wait};
 const TIMEOUT: Duration = Duration::from_secs(120);
 const COMPACT: &str = "cleanup.policy=compact min.cleanable.dirty.ratio=0.001";
 
-/// How the broker that has written the files ends.
+/// The way that the broker that wrote the files stops.
 #[derive(Clone, Copy)]
 enum StopMode {
-    /// When it has cleaned, by SIGTERM.
+    /// By SIGTERM, after compaction.
     Graceful,
     /// By SIGKILL, while it writes a cleaned segment.
     Writing,
-    /// By itself, as a rename fails: a directory that is not empty stands where this file of the first segment is to go.
+    /// By a failed rename: a non-empty directory blocks the first segment's file with this suffix.
     Renaming(&'static str),
 }
 
@@ -43,7 +44,7 @@ pub(super) fn checks(report: &mut Report) {
     }
     let both = report.setup("files: both run", || {
         let mut both = [fast_cleaner().apache_kafka().start()?, fast_cleaner().start()?];
-        // One of them is made to fail.
+        // Some checks make a broker fail on purpose.
         both.iter_mut().for_each(|it| it.expect_in_logs(""));
         Ok((both, "one broker each".to_owned()))
     });
@@ -61,7 +62,7 @@ pub(super) fn checks(report: &mut Report) {
     });
 }
 
-/// Starts its broker anew, with or without a cleaner.
+/// Restarts the broker with the cleaner enabled or disabled.
 fn restart(cluster: &mut Cluster, cleans: bool) -> Result<()> {
     stop(cluster)?;
     cluster.configure(broker(1), &[("log.cleaner.enable", &cleans.to_string())])?;
@@ -75,7 +76,7 @@ fn stop(cluster: &mut Cluster) -> Result<()> {
     Ok(())
 }
 
-/// Makes a topic in both, of which the first cleans.
+/// Creates a topic in both clusters and enables the cleaner in `from`.
 fn prepare(from: &mut Cluster, to: &mut Cluster, topic: &str) -> Result<()> {
     restart(from, true)?;
     to.start_all()?;
@@ -86,7 +87,7 @@ fn prepare(from: &mut Cluster, to: &mut Cluster, topic: &str) -> Result<()> {
     Ok(())
 }
 
-/// Puts the files of a partition in place of the other broker's, which keeps its own id of the topic. Gives their endings.
+/// Replaces a partition's files in `to`, keeping its topic ID. Returns the file counts by suffix.
 fn copy(from: &Cluster, to: &Cluster, topic: &str) -> Result<String> {
     let [from, to] = [from, to].map(|it| it.data_dir(broker(1)).map(|data| data.join(format!("{topic}-0"))));
     let (from, to) = (from?, to?);
@@ -160,7 +161,7 @@ fn clean_and_stop(cluster: &mut Cluster, topic: &str, mode: StopMode, written: u
         StopMode::Writing => {
             throttle("1000000")?;
             compact()?;
-            // Stopped before the look that counts, so that it is what the kill leaves.
+            // Pause before checking, so that the kill leaves exactly the state that was seen.
             let is_writing = || Ok(file_sizes(&dir, ".log.cleaned")?.iter().any(|size| 0 < *size));
             wait::until("a cleaned segment is written", TIMEOUT, || {
                 cluster.pause(broker(1))?;
@@ -193,7 +194,7 @@ fn wait_for_fewer_than(cluster: &Cluster, topic: &str, max: usize) -> Result<()>
     })
 }
 
-/// Apache Kafka writes transactions, we clean them, and its readers get the newest values that were committed.
+/// Apache Kafka writes transactions, Millrace compacts them, and Kafka's consumers get the latest committed values.
 fn transactions(kafka: &mut Cluster, ours: &mut Cluster) -> Result<String> {
     const TOPIC: &str = "transactions";
     prepare(kafka, ours, TOPIC)?;

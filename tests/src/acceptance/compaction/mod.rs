@@ -1,4 +1,4 @@
-//! `cargo show compaction`: topics that keep the newest value, judged by Apache Kafka's own tools and beside it.
+//! `cargo show compaction`: compacted topics, checked with Apache Kafka's tools and compared with Apache Kafka.
 
 mod connect;
 mod interchange;
@@ -28,7 +28,7 @@ const MUTANTS: [&str; 6] = [
     "old_segments_go_first",
 ];
 
-/// Measures every row.
+/// Runs all checks.
 pub fn run_suite(report: &mut Report) {
     for codec in ["none", "zstd"] {
         report.check(&format!("LogCompactionTester {codec}"), || {
@@ -89,7 +89,8 @@ pub fn run_suite(report: &mut Report) {
     speed::checks(report);
 }
 
-/// It writes keys again and again, deletes some, waits, and compares the last value of each key with what it reads.
+/// Runs Kafka's LogCompactionTester, which rewrites and deletes keys, waits, and compares each key's last value with
+/// what it reads.
 fn log_compaction_tester(codec: &str) -> Result<String> {
     let cluster = fast_cleaner()
         .brokers(3)
@@ -114,7 +115,7 @@ fn log_compaction_tester(codec: &str) -> Result<String> {
     Ok(format!("{line}, verified"))
 }
 
-/// An earlier release took `cleanup.policy=compact` and kept everything.
+/// Upgrades from an earlier release that accepted `cleanup.policy=compact` but kept every record.
 fn upgraded() -> Result<String> {
     let released = std::env::var_os("MILLRACE_SHOW_RELEASED");
     let released = released.context("MILLRACE_SHOW_RELEASED is needed: see tests/README.md")?;
@@ -145,7 +146,7 @@ fn upgraded() -> Result<String> {
     ))
 }
 
-/// So many seeds with these faults, in which each kind of end must come at least so often.
+/// Runs `count` seeds with these faults. Each kind of cleaner crash must occur at least `min` times.
 fn simulate_compaction(count: u64, only: Option<Vec<FaultKind>>, min: u64) -> Result<String> {
     let found = search_seeds(&SearchConfig {
         first: 1,

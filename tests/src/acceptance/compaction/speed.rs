@@ -1,4 +1,5 @@
-//! How fast a log is cleaned, and what a producer to another topic notices of it: here and in Apache Kafka, by turns.
+//! Compaction throughput and its effect on a producer to another topic, measured alternately on Millrace and Apache
+//! Kafka.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -16,15 +17,15 @@ use crate::scenarios::compaction::{fast_cleaner, file_sizes};
 use crate::{queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(300);
-/// After one that warms up.
+/// Measured rounds, after one warm-up round.
 const ROUNDS: usize = 3;
 const LOG_BYTES: usize = 768 << 20;
 const BATCH_BYTES: usize = 64 << 10;
-/// Of the producer that watches, which sends 1 KiB at a time.
+/// Send interval of the latency probe, which produces 1 KiB at a time.
 const SEND_INTERVAL: Duration = Duration::from_millis(1);
 const BASELINE_DURATION: Duration = Duration::from_secs(3);
 
-/// What the rounds of one system add up to.
+/// The measurements of all rounds on one system.
 #[derive(Default)]
 struct Measurements {
     megabytes_per_second: Vec<f64>,
@@ -88,7 +89,7 @@ fn quantile(values: &mut [f64], share: f64) -> f64 {
     values[(values.len() as f64 * share) as usize]
 }
 
-/// Fills a log, writes it to the disk, and times its cleaning from the change of its policy to the broker's word.
+/// Fills and syncs a log, and times its compaction from the policy change to the broker's log line.
 fn round(cluster: &Cluster, topic: &str, value_bytes: usize, measurements: &mut Measurements) -> Result<()> {
     let (bootstrap, dir) = (
         cluster.bootstrap(),
@@ -131,7 +132,7 @@ fn round(cluster: &Cluster, topic: &str, value_bytes: usize, measurements: &mut 
     leader.delete_topics(&[topic]).map(drop)
 }
 
-/// Keys come four times on average, in no order, so that a part of nearly every batch stays.
+/// Fills a topic with keys that occur four times on average in random order, so nearly every batch is partly retained.
 fn fill_topic(bootstrap: &str, topic: &str, value_bytes: usize) -> Result<Connection> {
     let new = NewTopic::new(topic, 1, 1).with("segment.bytes", "134217728");
     queries::create_topic(bootstrap, new.with("file.delete.delay.ms", "0"))?;
@@ -158,7 +159,8 @@ fn fill_topic(bootstrap: &str, topic: &str, value_bytes: usize) -> Result<Connec
     Ok(leader)
 }
 
-/// How long each acknowledgement took meanwhile, from when its record was due: one that waits behind a slow one counts.
+/// Measures acknowledgement latencies during `meanwhile`, from each record's due time, so queueing behind a slow
+/// request counts.
 fn measure_latencies(bootstrap: &str, meanwhile: impl FnOnce() -> Result<()>) -> Result<Vec<f64>> {
     let mut leader = queries::leader(bootstrap, "watched", 0)?;
     let (batch, stop) = (Batch::new(&[&[b'w'; 1_024]]).bytes(), AtomicBool::new(false));

@@ -14,13 +14,13 @@ use crate::process::Process;
 use crate::raw::requests::NewTopic;
 use crate::{clients, queries, wait};
 
-/// The whole of `.ci/run`, with nothing built before.
+/// Time limit for `.ci/run` with nothing built before.
 const CI_MAX: Duration = Duration::from_secs(18 * 60);
 
-/// The three programs of a release together.
+/// Size limit for the three release binaries together.
 const PROGRAMS_MAX: u64 = 30_000_000;
 
-/// One row each.
+/// Runs the clean clone checks.
 pub fn checks(report: &mut Report) {
     if !report.selects_any("clean") {
         return;
@@ -35,7 +35,7 @@ pub fn checks(report: &mut Report) {
     report.check("clean install", || check_install(dir.path()));
 }
 
-/// A clone of what is committed, in a folder of its own.
+/// Clones the committed state into a temporary directory.
 pub fn clone() -> Result<tempfile::TempDir> {
     let dir = tempfile::tempdir()?;
     let mut git = Command::new("git");
@@ -46,7 +46,7 @@ pub fn clone() -> Result<tempfile::TempDir> {
     Ok(dir)
 }
 
-/// Without what Cargo tells the programs that it runs, so that the clone is built as from a shell.
+/// Builds a command without Cargo's environment variables, so that the clone builds as from a shell.
 fn in_clone(program: &str, clone: &Path) -> Command {
     let mut command = Command::new(program);
     command.current_dir(clone);
@@ -60,7 +60,7 @@ fn in_clone(program: &str, clone: &Path) -> Command {
 pub fn continuous_integration(clone: &Path, limit: Duration) -> Result<String> {
     let started = Instant::now();
     let mut command = in_clone(".ci/run", clone);
-    // A target folder of its own: nothing may be built before.
+    // Use a separate target directory, so that nothing is prebuilt.
     let output = command
         .env("CI", "true")
         .env("CARGO_TARGET_DIR", clone.join("target"))
@@ -81,13 +81,13 @@ pub fn continuous_integration(clone: &Path, limit: Duration) -> Result<String> {
     Ok(format!("{} s\n{}", elapsed.as_secs(), stages.join("\n")))
 }
 
-/// Runs the tests of these names in a clone, with what was built there: the names of those that passed.
+/// Runs the named tests in an already built clone and returns those that passed.
 pub fn passed_tests(clone: &Path, names: &[&str]) -> Result<BTreeSet<String>> {
     let output = in_clone("cargo", clone)
         .args(["test", "--workspace", "--no-fail-fast", "--"])
         .args(names)
         .env("CI", "true")
-        // As `.ci/run` has it: another value would build everything anew.
+        // Match `.ci/run`, because another value would rebuild everything.
         .env("CARGO_INCREMENTAL", "0")
         .env("CARGO_TARGET_DIR", clone.join("target"))
         .output()?;
@@ -112,7 +112,7 @@ fn build_and_serve(clone: &Path) -> Result<String> {
     Ok(format!("built in {built} s, {used}"))
 }
 
-/// What `deploy/package/make` packs is the whole product, without the checkout.
+/// Checks that the archive from `deploy/package/make` works without the checkout.
 fn check_package(clone: &Path) -> Result<String> {
     let elsewhere = tempfile::tempdir()?;
     let dir = elsewhere.path();
@@ -138,7 +138,7 @@ fn check_package(clone: &Path) -> Result<String> {
 fn check_install(clone: &Path) -> Result<String> {
     let elsewhere = tempfile::tempdir()?;
     let mut install = in_clone("cargo", elsewhere.path());
-    // What the clone has built is not built again.
+    // Reuse the clone's build.
     install.env("CARGO_TARGET_DIR", clone.join("target"));
     install.args(["install", "--quiet", "--locked", "--root", ".", "--git"]);
     let address = format!("file://{}", clone.display());

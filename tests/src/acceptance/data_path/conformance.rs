@@ -3,10 +3,10 @@
 use crate::acceptance::Report;
 use crate::conformance::{check, cluster};
 
-/// Cases that must be the same at least; fewer means that something was not asked.
+/// Minimum number of matching cases. Fewer means that some were not run.
 const SAME_MIN: usize = 190;
 
-/// One row.
+/// Runs the conformance check.
 pub fn checks(report: &mut Report) {
     report.check("conformance", || {
         let cluster = cluster()?.start()?;

@@ -1,5 +1,5 @@
-//! Segments in both directions: Kafka's dump tool reads ours without a complaint, and our reader prints one that
-//! Apache Kafka wrote exactly as that tool does.
+//! Segment compatibility in both directions: Kafka's dump tool reads Millrace's segments without error, and Millrace's
+//! reader prints Kafka's segments exactly as that tool does.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::{clients, dump, kafka, queries};
 
 const TOPIC: &str = "segments";
 
-/// Records of the idempotent load, beside a thousand lines of each codec.
+/// Records of the idempotent load, in addition to a thousand lines per codec.
 const LOAD_RECORDS: usize = 20_000;
 
 /// Small, so that segments roll.
@@ -31,13 +31,14 @@ const ERROR_MARKERS: &[&str] = &[
     "rror",
 ];
 
-/// One row each.
+/// Runs one check per direction.
 pub fn checks(report: &mut Report) {
     report.check("dump ours by Kafka's tool", ours);
     report.check("dump Kafka's by ours", theirs);
 }
 
-/// Fills a topic with every codec and an idempotent load, stops the cluster in order, and gives the topic's folder.
+/// Fills a topic with every codec and an idempotent load, stops the broker gracefully, and returns the partition
+/// directory.
 fn write_segments(cluster: &mut Cluster) -> Result<PathBuf> {
     let bootstrap = cluster.bootstrap();
     queries::create_topic(
@@ -133,7 +134,7 @@ fn theirs() -> Result<String> {
     Ok(format!("{segments} segments, {lines} lines, all the same"))
 }
 
-/// Pairs until both have ended.
+/// Zips two iterators until both have ended.
 fn zip_longest<'a>(
     mut one: impl Iterator<Item = &'a str>,
     mut other: impl Iterator<Item = &'a str>,

@@ -1,17 +1,17 @@
-//! Malformed frames, lengths that lie, connections that stay silent: the right error or a close, no panic, and
-//! memory that stays flat.
+//! Malformed frames, false lengths and idle connections get the right error or a close, with no panic and no memory
+//! growth.
 
 use crate::acceptance::Report;
 use crate::cluster::Cluster;
 use crate::scenarios::frames;
 
-/// How many silent connections a broker must bear.
+/// Number of idle connections that a broker must tolerate.
 const SILENT: usize = 2_000;
 
-/// How much memory may grow over everything.
+/// Maximum memory growth over all checks.
 const GROWTH_BYTES_MAX: u64 = 24 << 20;
 
-/// One row each.
+/// Runs the malformed input checks.
 pub fn checks(report: &mut Report) {
     if !report.selects_any("hostile") {
         return;
@@ -21,7 +21,7 @@ pub fn checks(report: &mut Report) {
         Err(error) => return report.check("hostile", || Err(error)),
     };
     let id = cluster.brokers()[0];
-    // The first connections make a process grow by what it keeps for all later ones.
+    // Warm up first: the first connections allocate memory that later ones reuse.
     let before = frames::bad_lengths(&cluster).and_then(|_| cluster.process_stats(id));
     report.check("hostile lengths", || frames::bad_lengths(&cluster));
     report.check("hostile bodies", || frames::absurd_lengths(&cluster));

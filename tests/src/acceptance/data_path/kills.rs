@@ -1,5 +1,5 @@
-//! The kill script: replication factor 3, min.insync.replicas 2, default timings, an idempotent load of at least
-//! 2,000 records a second, and every kind of death.
+//! The kill script: replication factor 3, min.insync.replicas 2, default timeouts, an idempotent load of at least 2,000
+//! records per second, and every kind of kill.
 
 use std::time::{Duration, Instant};
 
@@ -11,13 +11,13 @@ use crate::quorum::active;
 use crate::verified_load::{FaultTiming, VerifiedLoad};
 use crate::wait;
 
-/// How long nothing is done, to know what is usual.
+/// Duration of the fault-free baseline.
 const BASELINE_DURATION: Duration = Duration::from_secs(15);
 
-/// A killed broker's partitions are written again within this.
+/// A killed broker's partitions must accept writes again within this time.
 const BROKER_GAP_MAX: Duration = Duration::from_secs(3);
 
-/// What a row about controllers may add to the quiet maximum.
+/// Maximum that a controller fault may add to the baseline's longest gap.
 const CONTROLLER_GAP_OVER_BASELINE: Duration = Duration::from_millis(100);
 
 /// The next metadata commit after SIGKILL of the active controller.
@@ -26,7 +26,7 @@ const COMMIT_AFTER_KILL_MAX: Duration = Duration::from_millis(1500);
 /// The next metadata commit after SIGTERM of the active controller.
 const COMMIT_AFTER_TERM_MAX: Duration = Duration::from_millis(500);
 
-/// The fewest records acknowledged under which a row proves anything.
+/// Minimum acknowledged records for a check to be meaningful.
 const CHECK_RECORDS_MIN: u64 = 2_000;
 
 /// At the pace of the load, this takes longer than a session timeout.
@@ -35,7 +35,7 @@ const RECORDS_OF_A_SESSION_TIMEOUT: usize = 30_000;
 /// The fewest records acknowledged over the whole script.
 const ALL_RECORDS_MIN: u64 = 60_000;
 
-/// Rows of the script, and of the cut.
+/// Runs the kill script and the controller partition check.
 pub fn checks(report: &mut Report) {
     if report.selects_any("kill") {
         script(report);
@@ -71,8 +71,8 @@ fn script(report: &mut Report) {
         summarize(&load, timing)
     });
     report.check("kill and wipe a broker, restart", || {
-        // A stream younger than the session timeout (9 s) that breaks is not taken for a crash: the brokers have just
-        // come back, and it may be the controller that lost them.
+        // A stream that breaks before it is one session timeout (9 s) old does not count as a crash: the brokers have
+        // only just returned, and the controller may be at fault.
         load.wait_for_acks(RECORDS_OF_A_SESSION_TIMEOUT)?;
         let timing = load.inject(|load| {
             load.cluster.kill(broker(2))?;
@@ -185,7 +185,7 @@ fn terminate_active(load: &mut VerifiedLoad) -> Result<String> {
     ))
 }
 
-/// One controller, the active one, is cut off from the others, and healed.
+/// Partitions the active controller from the others, then heals the partition.
 fn isolate_active() -> Result<String> {
     let cluster = Cluster::builder()
         .controllers(3)

@@ -1,5 +1,5 @@
-//! `cargo show path`: the thin path is real. Controllers, brokers, stock Kafka clients, and nothing is lost
-//! when processes are killed.
+//! `cargo show path`: the basic data path. Controllers, brokers and stock Kafka clients lose nothing when processes are
+//! killed.
 
 pub(super) mod clean_clone;
 pub(super) mod conformance;
@@ -15,7 +15,7 @@ pub(super) use scenarios::check_logs;
 
 use super::Report;
 
-/// All rows, the quick ones first.
+/// Runs all checks, the quick ones first.
 pub fn run_suite(report: &mut Report) {
     clean_clone::checks(report);
     tools::checks(report);

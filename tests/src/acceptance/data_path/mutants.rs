@@ -1,4 +1,4 @@
-//! Planted faults that processes on real disks and sockets must show, and the two laws beside them.
+//! Mutants that real processes on real disks and sockets must expose, and two that property tests catch.
 
 use anyhow::bail;
 
@@ -44,7 +44,8 @@ const MUTANTS: &[Mutant] = &[
             roles: &[Role::Broker],
             brokers: 3,
             scenario: replicas::diverged_leader_truncates,
-            // What it keeps makes every further fetch diverge: it is cut back for ever and never in sync again.
+            // The leftover makes every later fetch diverge, so the follower truncates forever and never rejoins the
+            // ISR.
             message: "all of diverged in sync",
         },
     },
@@ -69,12 +70,12 @@ const MUTANTS: &[Mutant] = &[
     },
 ];
 
-/// One row for each fault.
+/// Runs one check per mutant.
 pub fn checks(report: &mut Report) {
     mutants::checks(report, MUTANTS);
 }
 
-/// The row of one fault.
+/// Runs the check of one mutant.
 pub fn check_one(report: &mut Report, name: &str) {
     let mutant = MUTANTS.iter().find(|mutant| mutant.name == name);
     report.check(&format!("mutant {name}"), || match mutant {

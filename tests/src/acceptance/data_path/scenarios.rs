@@ -1,4 +1,4 @@
-//! The bug cases that a plain listener and the APIs served can show.
+//! The bug cases that need only a plaintext listener and the supported APIs.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, broker};
 use crate::conformance;
 use crate::scenarios::{admin, dns, fetch, frames, produce, quorum, replicas, rolling_restart};
 
-/// A case that one running cluster can show.
+/// A named case that runs on a shared cluster.
 type Scenario = (&'static str, fn(&mut Cluster) -> Result<String>);
 
 const ONE_BROKER: &[Scenario] = &[
@@ -59,7 +59,7 @@ fn every_version(cluster: &mut Cluster) -> Result<String> {
     Ok(printed.lines().last().unwrap_or_default().to_owned())
 }
 
-/// Starts one cluster for several cases; where it does not start, each of them says so.
+/// Runs several cases on one cluster. If the cluster does not start, every case fails.
 fn run_on_one_cluster(report: &mut Report, cases: &[Scenario], start: impl FnOnce() -> Result<Cluster>) {
     let selected: Vec<&Scenario> = cases
         .iter()
@@ -88,14 +88,14 @@ fn first_name(cases: &[Scenario]) -> &'static str {
     cases[0].0
 }
 
-/// Ends a cluster; a line of level ERROR or a panic in any log is a breach.
+/// Stops a cluster. An ERROR line or a panic in any log is a failure.
 pub fn check_logs(cluster: Cluster) -> Result<String> {
     let nodes = cluster.brokers().len() + cluster.controllers().len();
     drop(cluster);
     Ok(format!("{nodes} nodes, no alarm"))
 }
 
-/// One row each.
+/// Runs one check per case.
 pub fn checks(report: &mut Report) {
     run_on_one_cluster(report, ONE_BROKER, || Cluster::builder().start());
     run_on_one_cluster(report, THREE_BROKERS, || {

@@ -1,5 +1,5 @@
-//! The controllers' store: the suite that openraft ships, SIGKILL in the middle of writes, damaged tails. An
-//! acknowledged entry is never lost, and no store starts with a hole or below its floor.
+//! The controllers' store: openraft's test suite, SIGKILL during writes, and corrupted tails. An acknowledged entry is
+//! never lost, and no store starts with a hole or below its store floor.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -18,20 +18,20 @@ use crate::raw::requests::{NewTopic, code};
 use crate::scenarios::quorum::wait_for_convergence;
 use crate::wait;
 
-/// How often the only controller is killed while it writes.
+/// Number of times that the sole controller is killed while it writes.
 const KILLS: u32 = 200;
 
-/// How often the tail of a store is damaged.
+/// Number of times that a store's tail is corrupted.
 const DAMAGES: u32 = 100;
 
-/// One row each.
+/// Runs the store checks.
 pub fn checks(report: &mut Report) {
     report.check("store suite", suite);
     report.check("store kill -9", kills);
     report.check("store damaged tails", corrupted_tails);
 }
 
-/// Runs tests of the workspace and gives the number of those that passed.
+/// Runs workspace tests and returns the number that passed.
 pub fn cargo_tests(arguments: &[&str]) -> Result<u64> {
     let mut command = Command::new(env!("CARGO"));
     command
@@ -62,13 +62,13 @@ fn suite() -> Result<String> {
     ))
 }
 
-/// Numbers that differ from round to round, the same in every run.
+/// Returns a number that varies by round but is the same in every run.
 fn pseudo_random(round: u32, max: u64) -> u64 {
     let mixed = (u64::from(round) + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     (mixed ^ (mixed >> 29)) % max
 }
 
-/// Creates topics as fast as it goes until told to stop, and gives the names of those acknowledged.
+/// Creates topics as fast as possible until stopped, and returns the acknowledged names.
 fn create_until(stop: &AtomicBool, address: &str, round: u32) -> Vec<String> {
     let mut created = Vec::new();
     let Ok(mut connection) = Connection::open(address) else {
@@ -188,8 +188,7 @@ fn corrupt_tail(file: &Path, round: u32) -> Result<&'static str> {
     Ok(kind)
 }
 
-/// A controller with two healthy ones beside it: whatever its tail looks like, it comes back with everything, or
-/// refuses to start and says so.
+/// Corrupts the tail of one of three controllers. It must recover everything, or fail to start with a clear error.
 fn corrupted_tails() -> Result<String> {
     let mut cluster = Cluster::builder().controllers(3).brokers(1).start()?;
     cluster.expect_in_logs("damaged");
@@ -212,7 +211,7 @@ fn corrupted_tails() -> Result<String> {
         cluster.start(id)?;
         wait_for_convergence(&cluster, Duration::from_secs(30))
             .with_context(|| format!("round {round}, {kind}"))?;
-        // One that is settled may still be a few no-ops behind.
+        // A converged controller may still be a few no-ops behind.
         wait::until("it has everything again", Duration::from_secs(30), || {
             let after = status(&cluster.address(id)?)?.applied_end;
             ensure!(

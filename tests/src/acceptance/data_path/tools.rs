@@ -20,7 +20,7 @@ const RECORDS: u32 = 1_000_000;
 const RECORD_BYTES: usize = 1024;
 const CODECS: [(&str, u8); 5] = [("none", 0), ("gzip", 1), ("snappy", 2), ("lz4", 3), ("zstd", 4)];
 
-/// One row each.
+/// Runs one check per tool.
 pub fn checks(report: &mut Report) {
     if !report.selects_any("tool") {
         return;

@@ -1,4 +1,4 @@
-//! Trouble on processes that costs no host: no broker may be given up but one that was killed. Needs root, for disks that stall.
+//! Benign faults on real processes: only a killed broker may be fenced. Needs root to stall disks.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,7 +17,7 @@ use crate::{queries, quorum, wait};
 const TOPIC: &str = "trouble";
 const HOSTS: u32 = 3;
 const DISK_MIB: usize = 256;
-/// Threads that want a processor all the time, for each that there is.
+/// Busy-looping threads per CPU.
 const SPINNERS_PER_CPU: usize = 4;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -47,13 +47,13 @@ struct FaultInjector {
     cluster: Cluster,
     disks: BTreeMap<NodeId, Disk>,
     rng: SeededEntropy,
-    /// By trouble.
+    /// The number of injections of each fault.
     injected: BTreeMap<&'static str, u64>,
-    /// How often each broker was given up after it was killed.
+    /// The number of times that each broker was fenced after a kill.
     expected_fences: BTreeMap<NodeId, usize>,
 }
 
-/// One trouble after the other under load; every second round of them with no processor to spare.
+/// Injects each fault in turn under load. Every second round runs with all CPUs saturated.
 pub fn on_processes(time: Duration) -> Result<String> {
     let mut cluster = Cluster::builder()
         .controllers(HOSTS)
@@ -142,7 +142,7 @@ impl FaultInjector {
         1 + u32::try_from(self.rng.below(HOSTS.into())).expect("few")
     }
 
-    /// From one second to so many; every other time the most.
+    /// Sleeps between one second and `seconds`, and for the maximum half of the time.
     fn wait_up_to(&self, seconds: u64) {
         let max = (seconds - 1) * 1000;
         wait::sleep(Duration::from_millis(1000 + self.rng.below(2 * max).min(max)));
@@ -169,7 +169,7 @@ impl FaultInjector {
         Ok(())
     }
 
-    /// Killed or in order, by turns of chance.
+    /// Restarts a host's nodes, randomly by kill or graceful shutdown.
     fn restart(&mut self) -> Result<()> {
         let host = self.random_host();
         let nodes = [broker(host), controller(host)];

@@ -1,4 +1,5 @@
-//! `cargo show drills`: what a lost host costs beside Apache Kafka, that trouble alone fences nobody, and the report in a browser.
+//! `cargo show drills`: the cost of a lost host compared with Apache Kafka, that benign faults fence no broker, and the
+//! report in a browser.
 
 mod benign_faults;
 mod page;
@@ -19,11 +20,11 @@ use crate::cluster::Cluster;
 use crate::kafka;
 use crate::scenarios::drills::{LocalCluster, partition_hook, run_with_hook, signal_hook};
 
-/// The row that needs root.
+/// The check that needs root.
 pub const ON_PROCESSES: &str = "trouble on processes";
 
 const ROUNDS: usize = 5;
-/// Each with so many controllers and brokers.
+/// Each drill with its number of controllers and brokers.
 const DRILLS: [(&str, u32, u32); 11] = [
     ("controller-kill", 3, 3),
     ("broker-kill", 3, 3),
@@ -39,7 +40,7 @@ const DRILLS: [(&str, u32, u32); 11] = [
 ];
 const MUTANTS: [&str; 2] = ["fences_on_one_witness", "ignores_busy_controller"];
 
-/// Measures every row.
+/// Runs all checks.
 pub fn run_suite(report: &mut Report, minutes: Option<u64>) {
     for (drill, controllers, brokers) in DRILLS {
         report.check(&format!("millrace {controllers}+{brokers} {drill}"), || {
@@ -89,7 +90,7 @@ fn command_line(drill: &str, before: &str) -> String {
     format!("{before}{drill} --rounds {ROUNDS} --limit 60 --json")
 }
 
-/// Median and worst of each phase. Where the goal counts, the worst round must meet it.
+/// Summarizes the median and worst time of each phase. With `has_goal`, the worst round must meet the goal.
 fn summarize(report: &Value, has_goal: bool) -> Result<String> {
     let steps = report["steps"].as_array().context("steps")?;
     ensure!(

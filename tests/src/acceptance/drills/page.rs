@@ -1,4 +1,4 @@
-//! The report of a drill in headless Chromium: each point is read off the axes as they are drawn, as a person would.
+//! Renders a drill report in headless Chromium and reads each point off the drawn axes, as a person would.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::clients;
 use crate::scenarios::drills::LocalCluster;
 
-/// As a report names and draws them.
+/// The phases, with the names and order of the report.
 pub const PHASES: [&str; 7] = [
     "noticed",
     "elected",
@@ -20,7 +20,7 @@ pub const PHASES: [&str; 7] = [
     "gap_on_return",
 ];
 
-/// Leaves, for each plot and series, the values of its points in place of the page.
+/// A script that replaces the page with the values of each plot's points.
 const READER: &str = "<script>
 const middle = (it, along) => { const box = it.getBoundingClientRect(); return along == 'x' ? box.x + box.width / 2 : box.y + box.height / 2 };
 const plots = [...document.querySelectorAll('svg')].map(plot => {
@@ -35,7 +35,7 @@ const plots = [...document.querySelectorAll('svg')].map(plot => {
 document.body.textContent = 'READ' + JSON.stringify(plots) + 'READ';
 </script>";
 
-/// By plot and series.
+/// Points by plot and series.
 type Plots = Vec<Vec<Vec<(f64, f64)>>>;
 
 pub fn plots_match_report() -> Result<String> {
@@ -115,7 +115,7 @@ fn read_plots(page: &Path) -> Result<Plots> {
         "--disable-component-update",
         "--disable-sync",
     ]);
-    // It does not start as root otherwise.
+    // Chromium does not start as root otherwise.
     browser.args(rustix::process::geteuid().is_root().then_some("--no-sandbox"));
     browser
         .arg(format!("--user-data-dir={}", profile.path().display()))

@@ -1,4 +1,5 @@
-//! What librdkafka and the Java client make of a leader that is killed or falls silent, as they come and as the manual says.
+//! Measures how librdkafka and the Java client handle a killed or unresponsive leader, with default and with
+//! recommended settings.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +14,7 @@ use crate::{librdkafka_metadata, quorum, wait};
 
 const PARTITIONS: i32 = 12;
 const TIMEOUT: Duration = Duration::from_secs(150);
-/// What deploy/docs/failover.md advises.
+/// The settings that deploy/docs/failover.md recommends.
 const LIBRDKAFKA: &[(&str, &str)] = &[("socket.timeout.ms", "3000"), ("request.timeout.ms", "3000")];
 const JAVA: &[(&str, &str)] = &[("request.timeout.ms", "3000")];
 
@@ -26,7 +27,7 @@ pub fn checks(report: &mut Report) {
     report.check("clients as they come, host silent", || {
         gaps(Cluster::pause, 2, &[], &[])
     });
-    // It matters whether a client also asks this one for metadata.
+    // The result depends on whether the client also uses this broker for metadata.
     for id in 1..=3 {
         report.check(&format!("clients as advised, host {id} silent"), || {
             gaps(Cluster::pause, id, LIBRDKAFKA, JAVA)
@@ -34,7 +35,7 @@ pub fn checks(report: &mut Report) {
     }
 }
 
-/// The host carries the active controller and a broker, and does not come back.
+/// Measures client gaps when a host with the active controller and a broker is lost for good.
 fn gaps(inject: InjectFault, id: u32, librdkafka: &[(&str, &str)], java: &[(&str, &str)]) -> Result<String> {
     let mut cluster = Cluster::builder().controllers(3).brokers(3).start()?;
     let client_config = ConnectionConfig::from(cluster.bootstrap().as_str());

@@ -1,4 +1,4 @@
-//! Four applications that promise exactly once, and what each must have written in the end.
+//! Four exactly-once applications, and the output that each must produce.
 
 use std::fs;
 use std::path::PathBuf;
@@ -18,7 +18,7 @@ use crate::{kafka, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// Which application.
+/// The kind of application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AppKind {
     Streams,
@@ -35,7 +35,7 @@ impl AppKind {
         AppKind::Librdkafka,
     ];
 
-    /// The topic that it writes.
+    /// Returns the output topic.
     pub(super) fn output(self) -> &'static str {
         match self {
             AppKind::Streams => "counts",
@@ -45,7 +45,7 @@ impl AppKind {
         }
     }
 
-    /// What it must write for so many numbers, in any order.
+    /// Returns the expected output for this many input numbers, in any order.
     pub(super) fn expected_output(self, numbers: u64) -> Vec<String> {
         let value = |number: u64| match self {
             AppKind::Streams => format!("{} {}", number % 10, number / 10 + 1),
@@ -56,7 +56,7 @@ impl AppKind {
     }
 }
 
-/// A thread that is told when it is over: at the latest when this is dropped.
+/// A background thread with a stop flag, which is set on drop at the latest.
 pub(super) struct Background<T> {
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<T>>,
@@ -83,7 +83,7 @@ impl<T> Drop for Background<T> {
     }
 }
 
-/// One that runs. Dropping a process kills it.
+/// A running application. Dropping a process kills it.
 pub(super) enum Application {
     Java { process: Process, log: PathBuf },
     Connect { worker: Worker, failures: Vec<String> },
@@ -106,14 +106,14 @@ impl Application {
             }
         };
         command.arg(bootstrap).arg(dir.join("streams"));
-        // As for the tools: the optimising compiler would take more than it gives.
+        // As with the tools, the optimizing JIT costs more than it gains.
         command.env("JDK_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1");
         let log = dir.join(format!("{kind:?}.log"));
         let process = Process::start(command, &log)?;
         Ok(Application::Java { process, log })
     }
 
-    /// Starts a task of Connect again that has failed, as its operator would. The others do that themselves.
+    /// Restarts a failed Connect task, as an operator would. The other applications restart themselves.
     pub(super) fn restart_failed_task(&mut self) -> Result<()> {
         if let Application::Connect { worker, failures } = self {
             let task = &worker.request("GET", "/counter/status", &Value::Null)?["tasks"][0];
@@ -134,7 +134,8 @@ impl Application {
         Ok(())
     }
 
-    /// How many numbers it was given, of which so many were fed. The source makes its own: it is stopped, and its offset tells.
+    /// Returns the number of inputs, normally `fed`. The Connect source generates its own, so it is stopped and its
+    /// offset is read.
     pub(super) fn input_count(&self, fed: u64) -> Result<u64> {
         let Application::Connect { worker, .. } = self else {
             return Ok(fed);
@@ -151,7 +152,7 @@ impl Application {
         worker.offset("counter")?.as_u64().context("it has no offset")
     }
 
-    /// Ends it. Gives the failures after which it began anew.
+    /// Stops the application and returns the failures that made it restart.
     pub(super) fn finish(self) -> Result<Vec<String>> {
         match self {
             Application::Java { log, .. } => {

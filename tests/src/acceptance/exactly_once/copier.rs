@@ -1,4 +1,4 @@
-//! What `Copier.java` does, with librdkafka.
+//! The equivalent of `Copier.java` with librdkafka.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,7 +18,7 @@ pub(super) const OUTPUT: &str = "copied-by-librdkafka";
 const CALL_TIMEOUT: Duration = Duration::from_secs(60);
 const RECORDS_MAX: usize = 500;
 
-/// Copies until it is over. Gives the failures after which it began anew with new clients.
+/// Copies until stopped. Returns the failures after which it restarted with new clients.
 pub(super) fn run(bootstrap: &str, stop: &AtomicBool) -> Vec<String> {
     let mut failures = Vec::new();
     while !stop.load(Ordering::Relaxed) {
@@ -73,7 +73,7 @@ fn copy(bootstrap: &str, stop: &AtomicBool) -> Result<()> {
             ends,
             consumer.group_metadata().context("it is in a group")?,
         )?;
-        // The binding's own flush, which a commit begins with, looks only ten times a second.
+        // The binding's own flush, which starts a commit, polls only ten times a second.
         crate::wait::until("the acknowledgements", CALL_TIMEOUT, || {
             Ok(producer.flush(Duration::ZERO)?)
         })?;
@@ -91,8 +91,8 @@ fn copy(bootstrap: &str, stop: &AtomicBool) -> Result<()> {
     Ok(())
 }
 
-/// librdkafka 2.12 can stay in this call for ever, past its timeout, when the group's coordinator has left the cluster. So a
-/// thread of its own makes it, and is left behind then.
+/// librdkafka 2.12 can hang in this call past its timeout when the group's coordinator has left the cluster. The call
+/// therefore runs on its own thread, which is abandoned in that case.
 fn send_offsets(
     producer: &ThreadedProducer<DefaultProducerContext>,
     ends: TopicPartitionList,
@@ -103,7 +103,7 @@ fn send_offsets(
     let caller = std::thread::spawn(move || {
         retry(|| {
             let result = producer.send_offsets_to_transaction(&ends, &group, TIMEOUT);
-            // Nobody listens to one that was left behind.
+            // An abandoned thread has no receiver.
             let _ = returned.send(());
             result
         })
@@ -117,14 +117,14 @@ fn send_offsets(
     }
 }
 
-/// The client recovers by itself from the errors that it reports here, unless one is fatal.
+/// Polls the next records. The client recovers from non-fatal errors by itself.
 fn next_records(consumer: &BaseConsumer) -> Vec<OwnedMessage> {
     let waits = (0..RECORDS_MAX).map(|at| Duration::from_millis(if at == 0 { 100 } else { 0 }));
     let records = waits.map_while(|wait| Some(consumer.poll(wait)?.ok()?.detach()));
     records.collect()
 }
 
-/// Calls again where librdkafka says so.
+/// Retries a call while librdkafka reports a retriable error.
 fn retry(call: impl Fn() -> KafkaResult<()>) -> Result<()> {
     let result = crate::wait::until("a call of the producer", CALL_TIMEOUT, || match call() {
         Err(KafkaError::Transaction(error)) if error.is_retriable() => Err(error.into()),

@@ -1,7 +1,8 @@
-//! All applications at once on three brokers and three controllers, which are killed in turn. Half way, the Java copier and Streams
-//! are killed too, and leave their transactions open.
+//! Runs all applications at once on three brokers and three controllers, which are killed in turn. Halfway through, the
+//! Java copier and Streams are killed too and leave their transactions open.
 //!
-//! Transactions are counted by their markers in the logs, and a reader with `read_committed` follows each output all along.
+//! Transactions are counted by their markers in the logs, and a `read_committed` consumer follows each output
+//! throughout.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,16 +24,16 @@ use crate::scenarios::transactions::{OFFSETS_TOPIC, TXN_STATE_TOPIC};
 use crate::{queries, quorum, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(180);
-/// A look costs what the applications would like to have.
+/// Frequent polling would take CPU time from the applications.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const PARTITIONS: i32 = 3;
 const KILLS: u64 = 20;
-/// Committed by all four together. Fewer applications owe their share.
+/// Transactions that all four applications commit together. Fewer applications commit a proportional share.
 const TRANSACTIONS: u64 = 5_000;
-/// What each application commits before the next kill, so that every kill meets all of them at work.
+/// Transactions that each application commits between kills, so that every kill finds all of them working.
 const BETWEEN_KILLS: u64 = 10;
 
-/// The transactions that have ended in the first partition of a topic: never more than there were.
+/// Counts the completed transactions in a topic's first partition, which is a lower bound for the topic.
 #[derive(Default)]
 struct MarkerCounts {
     next: i64,
@@ -47,7 +48,7 @@ impl MarkerCounts {
         let fetched = leader.fetch(topic, 0, self.next, FetchLimits::default())?;
         ensure!(fetched.error == code::NONE, "{topic}: error {}", fetched.error);
         let mut batches = bytes::Reader::new(&fetched.records);
-        // The last batch may be cut off.
+        // The last batch may be truncated.
         while let (Ok(base), Ok(batch)) = (batches.i64(), batches.sized_bytes()) {
             let mut header = bytes::Reader::new(batch);
             header.raw(9)?;
@@ -108,7 +109,7 @@ pub(super) fn checks(report: &mut Report) {
     }
     report.setup("kills: the nodes' logs", || {
         let unexpected = cluster.unexpected_log_lines();
-        // They are told here, and not once more by a panic when the cluster ends.
+        // Report them here only, not again through a panic when the cluster is dropped.
         cluster.expect_in_logs("");
         ensure!(unexpected.is_empty(), "{}", unexpected.join("\n"));
         Ok(((), "no error and no panic".to_owned()))
@@ -157,7 +158,7 @@ fn kill_in_turn(kill_run: &mut KillRun, min: u64) -> Result<String> {
         if kill == KILLS / 2 {
             kill_run.restart_applications()?;
         }
-        // Two of three come back at once, the third when all have gone on without it.
+        // Two of three nodes restart at once, and the third only after all applications have progressed without it.
         if kill % 3 == 0 {
             kill_run
                 .wait_for_commits(0)
@@ -174,7 +175,7 @@ fn kill_in_turn(kill_run: &mut KillRun, min: u64) -> Result<String> {
     ))
 }
 
-/// Writes 0, 1, 2, … until it is over, and tells how many.
+/// Writes 0, 1, 2, … until stopped, and returns the count.
 fn feed(bootstrap: &str, stop: &AtomicBool) -> Result<u64> {
     let writer = KeyedProducer::new(bootstrap, &[("reconnect.backoff.max.ms", "500")])?;
     let mut fed = 0;
@@ -222,7 +223,7 @@ impl KillRun {
             .try_for_each(|it| it.markers.read_more(&bootstrap, it.kind.output()))
     }
 
-    /// Waits until each application has committed some more, and all together so many.
+    /// Waits until each application has committed more, and all together at least `total`.
     fn wait_for_commits(&mut self, total: u64) -> Result<()> {
         wait::until("the markers so far", TIMEOUT, || self.count())?;
         let before: Vec<u64> = self.apps.iter().map(|it| it.markers.commits).collect();
@@ -270,7 +271,7 @@ fn verify(mut app: MonitoredApp, bootstrap: &str, fed: u64) -> Result<String> {
         wait::sleep(POLL_INTERVAL);
         at_least("records", committed()?.len() as u64, expected.len() as u64)
     });
-    // Whatever it would write twice has time to come.
+    // Leave time for any duplicates to appear.
     wait::sleep(Duration::from_secs(1));
     let failures = app.application.finish()?;
     let committed = committed()?;
@@ -295,7 +296,7 @@ fn verify(mut app: MonitoredApp, bootstrap: &str, fed: u64) -> Result<String> {
     Ok(output)
 }
 
-/// Fails unless each value that is wanted is there once, and no other.
+/// Fails unless each expected value appears exactly once, and no other value appears.
 fn expect_exactly_once(committed: &[KeyedRecord], expected: &[String]) -> Result<()> {
     let mut surplus: BTreeMap<&str, i64> = expected.iter().map(|value| (value.as_str(), -1)).collect();
     for record in committed {
@@ -322,7 +323,7 @@ fn expect_exactly_once(committed: &[KeyedRecord], expected: &[String]) -> Result
     Ok(())
 }
 
-/// Fails unless what was read during the kills is how each partition begins now, and nearly all of it.
+/// Fails unless the records read during the kills are a prefix of each final partition and cover nearly all of it.
 fn verify_tail_reads(reads: &[Read], committed: &[KeyedRecord]) -> Result<u64> {
     for partition in 0..PARTITIONS {
         let mut now = committed.iter().filter(|it| it.partition == partition);

@@ -1,4 +1,5 @@
-//! `cargo show exactly-once`: transactions under stock clients while nodes are killed, under Apache Kafka's tools, and beside it.
+//! `cargo show exactly-once`: transactions with stock clients while nodes are killed, with Apache Kafka's tools, and
+//! compared with Apache Kafka.
 
 mod applications;
 mod copier;
@@ -20,7 +21,7 @@ use crate::conformance;
 use crate::scenarios::transactions::{acls, coordinator, epochs, hanging, keys, offsets, peers, reading};
 use crate::scenarios::{produce, rolling_restart};
 
-/// How the names of the probes of transactions and of Produce begin.
+/// Name prefixes of the transaction and Produce probes.
 const PROBES: [&str; 10] = [
     "txn/",
     "produce/",
@@ -33,7 +34,7 @@ const PROBES: [&str; 10] = [
     "fetch/produce-plain-while-transaction-open",
     "fetch/transaction-limits-wait",
 ];
-/// So many begin so.
+/// The number of probes with these prefixes.
 const PROBES_MIN: u64 = 79;
 
 const MUTANTS: [&str; 8] = [
@@ -47,7 +48,7 @@ const MUTANTS: [&str; 8] = [
     "stable_past_open_transaction",
 ];
 
-/// Measures every row.
+/// Runs all checks.
 pub fn run_suite(report: &mut Report) {
     kills::checks(report);
     tools::checks(report);
@@ -121,7 +122,7 @@ fn simulated(report: &mut Report) {
     }
 }
 
-/// Half of them have transactions, and each rare branch of those must be reached often.
+/// Runs seeds, half of which have transactions. Each rare transaction branch must be reached often.
 fn seeds() -> Result<String> {
     let found = search_seeds(&SearchConfig {
         first: 1,

@@ -1,6 +1,6 @@
-//! Transactions a second, and how long a record takes to a `read_committed` reader: here and in Apache Kafka, by turns.
+//! Transaction throughput and end-to-end `read_committed` latency, measured alternately on Millrace and Apache Kafka.
 //!
-//! Both have three brokers and three replicas. One stock Java client measures both, after it has warmed both up.
+//! Both have three brokers and three replicas. One stock Java client warms up and measures both.
 
 use anyhow::{Result, ensure};
 
@@ -9,9 +9,9 @@ use crate::cluster::{Cluster, Role};
 use crate::raw::requests::NewTopic;
 use crate::{clients, kafka, queries};
 
-/// For each system.
+/// Warm-up time for each system.
 const WARM_UP_SECONDS: u32 = 30;
-/// For each rate; twice that for latencies.
+/// Duration of each throughput measurement. Latency measurements take twice as long.
 const EACH_SECONDS: u32 = 4;
 const ROUNDS: u32 = 3;
 
@@ -60,7 +60,7 @@ fn compare_with_kafka() -> Result<String> {
     Ok(lines.join("\n"))
 }
 
-/// Of the figures of one kind that were printed for one cluster.
+/// Returns a quantile of one kind of measurement for one cluster.
 fn quantile(printed: &str, cluster: usize, what: &str, share: f64) -> Result<f64> {
     let prefix = format!("figure {cluster} {what} ");
     let stats = printed.lines().filter_map(|line| line.strip_prefix(&prefix));

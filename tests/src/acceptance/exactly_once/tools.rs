@@ -1,4 +1,4 @@
-//! `kafka-transactions` and `kafka-dump-log` print here what they print for Apache Kafka, after the same requests to both.
+//! `kafka-transactions` and `kafka-dump-log` print the same for Millrace as for Apache Kafka after the same requests.
 
 use anyhow::{Context, Result, ensure};
 use wire::ErrorCode;
@@ -10,7 +10,7 @@ use crate::load::transactional::{TxnProducer, TxnVersion, stable_offset};
 use crate::raw::transactions::TxnResult;
 use crate::scenarios::transactions::{ORDERS, brokers, start_with_topic};
 
-/// In this order: some see what others did. With each, how many lines it prints at least.
+/// Commands with their minimum number of output lines. Order matters, because some depend on earlier ones.
 const TRANSACTIONS: [(&str, usize); 14] = [
     ("list", 6),
     ("list --transactional-id-pattern op.*", 2),
@@ -28,7 +28,7 @@ const TRANSACTIONS: [(&str, usize); 14] = [
     ("list", 6),
 ];
 
-/// The same for files, which are named from the broker's folder.
+/// Dump commands with their minimum number of output lines. Paths are relative to the log directory.
 const DUMPS: [(&str, usize); 4] = [
     (
         "--transaction-log-decoder --files __transaction_state-0/00000000000000000000.log",
@@ -118,7 +118,7 @@ fn compare([ours, theirs]: &[Cluster; 2], tool: &str, all: &[(&str, usize)]) -> 
     ))
 }
 
-/// How a tool ended, and what it printed.
+/// Returns a tool's exit status and output.
 fn tool_output(cluster: &Cluster, tool: &str, arguments: &str) -> Result<Vec<String>> {
     let mut command = kafka::tool(tool)?;
     let is_table = tool == "kafka-transactions";
@@ -130,21 +130,21 @@ fn tool_output(cluster: &Cluster, tool: &str, arguments: &str) -> Result<Vec<Str
         .args(arguments.split(' '))
         .output()?;
     let text = String::from_utf8([output.stdout, output.stderr].concat())?;
-    // Where in its code the tool gave up is its own affair.
+    // Ignore stack traces.
     let lines = text
         .lines()
         .filter(|line| !line.trim().is_empty() && !line.starts_with('\t'));
     let mut lines: Vec<String> = lines.map(normalize).collect();
     if is_table {
         without_durations(&mut lines);
-        // Rows come as they came out of a hash table.
+        // Rows come in hash table order.
         lines.sort();
     }
     lines.insert(0, output.status.to_string());
     Ok(lines)
 }
 
-/// A line without what differs from run to run: times, and checksums over them, and topic ids.
+/// Masks what differs between runs: timestamps, checksums and topic IDs.
 fn normalize(line: &str) -> String {
     let mut words: Vec<&str> = line
         .split([' ', '\t', ',', ':', '{', '}'])
@@ -156,7 +156,7 @@ fn normalize(line: &str) -> String {
             words[at] = "*";
         }
     }
-    // The topics of a transaction come out of a hash table; each takes four words here.
+    // A transaction's topics come in hash table order. Each takes four words here.
     let is_topic = |at: &usize| words[*at] == "\"topic\"" && words.get(at + 2) == Some(&"\"partitionIds\"");
     let topics: Vec<usize> = (0..words.len()).filter(is_topic).collect();
     if let Some(first) = topics.first() {

@@ -1,4 +1,4 @@
-//! Clients take all descriptors of one broker, and leave.
+//! Clients use up all file descriptors of one broker, then disconnect.
 
 use std::io::ErrorKind;
 use std::net::TcpStream;
@@ -10,12 +10,12 @@ use super::fault_run::{FAULTY_BROKER, FaultRun, three_brokers};
 use crate::acceptance::{Report, at_least};
 use crate::wait;
 
-/// What the broker may have open.
+/// The broker's file descriptor limit.
 const FD_LIMIT: usize = 256;
-/// How long clients want everything.
+/// Duration of the connection flood.
 const HOLD_DURATION: Duration = Duration::from_secs(20);
 
-/// The row.
+/// Runs the check.
 pub fn checks(report: &mut Report) {
     report.check("descriptors taken, and free again", || {
         let mut cluster = three_brokers().prepare()?;
@@ -32,7 +32,7 @@ fn exhaust_descriptors(run: &mut FaultRun<'_>) -> Result<String> {
     let (started, mut held, mut max) = (Instant::now(), Vec::new(), 0);
     let (mut opened, mut closed) = (0, 0);
     while started.elapsed() < HOLD_DURATION {
-        // They come back at once when they are sent away.
+        // Reconnect at once whenever the broker closes a connection.
         while held.len() < FD_LIMIT {
             match TcpStream::connect_timeout(&address, Duration::from_millis(100)) {
                 Ok(client) => held.push(client),

@@ -1,4 +1,4 @@
-//! The disk of one broker fills and gets room again, or fails a write and loses its power later.
+//! One broker's disk fills up and is freed again, or fails a write and later loses power.
 
 use std::time::{Duration, Instant};
 
@@ -11,15 +11,15 @@ use crate::disk::Disk;
 use crate::wait;
 
 const MIB: usize = 400;
-/// How long the disk is full.
+/// Time for which the disk stays full.
 const FULL_DURATION: Duration = Duration::from_secs(30);
-/// How long the disk goes on failing after the first write that did.
+/// Time for which the disk keeps failing after the first failed write.
 const FAILING_DURATION: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How long it may take until something is written to the failing disk.
+/// Timeout for the first write to the failing disk.
 const WRITE_FAILURE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// One row for each trouble.
+/// Runs one check per fault.
 pub fn checks(report: &mut Report) {
     report.check("disk full, and room again", || {
         let (mut cluster, disk) = cluster_with_disk()?;
@@ -31,7 +31,7 @@ pub fn checks(report: &mut Report) {
     });
 }
 
-/// The disk must be dropped first: a cluster cannot remove a folder while something is mounted there.
+/// Starts a cluster with a faultable disk. Drop the disk first, because the cluster cannot remove a mount point.
 fn cluster_with_disk() -> Result<(Cluster, Disk)> {
     let mut cluster = three_brokers().prepare()?;
     let disk = Disk::mount_at(&cluster.data_dir(FAULTY_BROKER)?, MIB)?;
@@ -43,7 +43,7 @@ fn cluster_with_disk() -> Result<(Cluster, Disk)> {
 fn fill(run: &mut FaultRun<'_>, disk: &Disk) -> Result<String> {
     let started = Instant::now();
     while started.elapsed() < FULL_DURATION {
-        // What the broker gives back is taken as well.
+        // Also take any space that the broker frees.
         disk.fill()?;
         ensure!(
             run.cluster.is_running(FAULTY_BROKER),
@@ -52,7 +52,7 @@ fn fill(run: &mut FaultRun<'_>, disk: &Disk) -> Result<String> {
         wait::sleep(POLL_INTERVAL);
     }
     disk.free_space()?;
-    // An operator must be told, and a disk that the broker did not notice proves nothing.
+    // The operator must be notified, and a full disk that the broker never noticed proves nothing.
     let log = run.cluster.log(FAULTY_BROKER)?.to_lowercase();
     ensure!(
         log.contains("no space left"),
@@ -67,7 +67,7 @@ fn fail(run: &mut FaultRun<'_>, disk: &Disk) -> Result<String> {
         ensure!(disk.failed_writes()? > 0, "none yet");
         Ok(())
     })?;
-    // A broker that ends for it is started again while the disk is no better.
+    // If the broker exits, restart it while the disk still fails.
     let (started, mut starts) = (Instant::now(), 0);
     while started.elapsed() < FAILING_DURATION {
         starts += u32::from(run.cluster.restart_if_exited(FAULTY_BROKER)?.is_some());

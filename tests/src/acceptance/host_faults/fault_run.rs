@@ -1,5 +1,5 @@
-//! One trial: a cluster of three replicas under the load of two stock clients, something that its hosts do to it, and an
-//! account of every record. It must not know what the trouble is.
+//! One fault run: three replicas under load from two stock clients, a host fault, and an audit of every record. It must
+//! not know what the fault is.
 
 use std::time::{Duration, Instant};
 
@@ -16,17 +16,17 @@ use crate::{http_probe, queries, wait};
 /// The topics: one for each client, since the oracle must know every record.
 const TOPICS: [&str; 2] = ["librdkafka", "java"];
 const PARTITIONS: i32 = 6;
-/// Small, so that segments are finished, and synced, while the trouble lasts.
+/// Small, so that segments roll and sync during the fault.
 const SEGMENT_BYTES: &str = "1048576";
 const PAYLOAD_BYTES: usize = 500;
-/// The fewest records acknowledged to a client under which a row proves anything.
+/// Minimum acknowledged records per client for a check to be meaningful.
 const RECORDS_MIN: usize = 10_000;
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
-/// A follower hears how far the last records are committed with the next answer: `replica.fetch.wait.max.ms` later at most. Who
-/// is left alone before that, with fewer in sync than the minimum, holds them and may not show them.
+/// A follower learns the high watermark from its next fetch response, within `replica.fetch.wait.max.ms`. If it is left
+/// alone before that, below min ISR, it has the last records but cannot expose them.
 const HIGH_WATERMARK_DELAY: Duration = Duration::from_millis(1500);
 
-/// The broker whose host is in trouble, where it is one.
+/// The broker that single-host faults target.
 pub const FAULTY_BROKER: NodeId = NodeId(1);
 
 /// Three replicas, each with a host of its own.
@@ -36,14 +36,14 @@ pub fn three_brokers() -> ClusterBuilder {
 
 /// A cluster under load.
 pub struct FaultRun<'a> {
-    /// The cluster.
     pub cluster: &'a mut Cluster,
     load: Load,
     java: JavaLoad,
 }
 
 impl FaultRun<'_> {
-    /// Makes trouble under load, waits until the cluster is whole, and counts. `trouble` says what it did.
+    /// Runs `fault` under load, waits for recovery, and audits the records. `fault` returns a description of what it
+    /// did.
     pub fn run(
         cluster: &mut Cluster,
         fault: impl FnOnce(&mut FaultRun<'_>) -> Result<String>,
@@ -52,7 +52,7 @@ impl FaultRun<'_> {
         verify(cluster, summary, &audits)
     }
 
-    /// The same, and every record must be there on `id` alone too: the others could hide what it has lost.
+    /// Like `run`, but also checks that broker `id` alone has every record, because the others could hide a loss.
     pub fn run_and_verify_replica(
         cluster: &mut Cluster,
         id: NodeId,
@@ -89,7 +89,7 @@ impl FaultRun<'_> {
         let from = Instant::now();
         let summary = fault(&mut run).and_then(|summary| run.wait_until_healthy().map(|()| summary));
         let to = Instant::now();
-        // The figures are wanted above all where something went wrong.
+        // Collect the measurements even after a failure, when they matter most.
         let (written, java_report) = (run.load.finish_lenient(), run.java.finish_lenient());
         let audit = |client, acknowledgements: &Acknowledgements, sends, failed| RecordAudit {
             client,
@@ -113,13 +113,13 @@ impl FaultRun<'_> {
         Ok((summary, audits))
     }
 
-    /// Waits for so many further records of each client.
+    /// Waits until each client has this many more acknowledged records.
     pub fn wait_for_acks(&self, records: usize) -> Result<()> {
         self.load.wait_for_more(records, RECOVERY_TIMEOUT)?;
         self.java.wait_for_more(records, RECOVERY_TIMEOUT)
     }
 
-    /// Starts `id` again, as often as it ends, until it serves: what a service manager does. How often that was.
+    /// Restarts `id` whenever it exits, as a service manager does, until it is ready. Returns the number of restarts.
     pub fn restart_until_ready(&mut self, id: NodeId) -> Result<u32> {
         let (mut starts, address) = (0, self.cluster.metrics_address(id)?);
         wait::until(&format!("broker {id} serves again"), RECOVERY_TIMEOUT, || {
@@ -129,7 +129,7 @@ impl FaultRun<'_> {
         Ok(starts)
     }
 
-    /// Waits until every replica is in sync and every partition acknowledges to both clients.
+    /// Waits until every ISR is full and every partition acknowledges writes from both clients.
     pub fn wait_until_healthy(&mut self) -> Result<()> {
         self.cluster.wait_until_serving()?;
         for topic in TOPICS {
@@ -149,7 +149,7 @@ impl FaultRun<'_> {
     }
 }
 
-/// Stops all other brokers in order, and waits until `id` leads everything.
+/// Stops all other brokers gracefully, and waits until `id` leads every partition.
 fn stop_other_brokers(cluster: &mut Cluster, id: NodeId) -> Result<()> {
     wait::sleep(HIGH_WATERMARK_DELAY);
     for other in cluster.brokers().into_iter().filter(|other| *other != id) {

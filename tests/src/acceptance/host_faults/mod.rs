@@ -1,5 +1,5 @@
-//! `cargo show hosts`: what hosts do to brokers, and that clients lose nothing by it. Three replicas under idempotent load
-//! while a disk fills, a disk fails a write, descriptors run out, and all brokers stop at once.
+//! `cargo show hosts`: host faults lose no client data. Three replicas run under idempotent load while a disk fills, a
+//! disk fails a write, file descriptors run out, and all brokers stop at once.
 
 mod descriptors;
 mod disks;
@@ -15,10 +15,10 @@ use super::Report;
 use crate::wait;
 use fault_run::{FaultRun, three_brokers};
 
-/// How long nothing is done, to have something to compare with.
+/// Duration of the fault-free baseline.
 const BASELINE_DURATION: Duration = Duration::from_secs(20);
 
-/// All rows.
+/// Runs all checks.
 pub fn run_suite(report: &mut Report) {
     report.check("quiet", || {
         FaultRun::run(&mut three_brokers().start()?, |_| {

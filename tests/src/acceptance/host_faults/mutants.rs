@@ -1,4 +1,4 @@
-//! Planted faults that the table must show: records that are lost, and records that stand there twice.
+//! Mutants that the audit must expose: lost and duplicated records.
 
 use super::shutdowns::restart_all_brokers;
 use crate::acceptance::Report;
@@ -26,7 +26,7 @@ const fn checker(message: &'static str) -> Checker {
     }
 }
 
-/// One row for each fault.
+/// Runs one check per mutant.
 pub fn checks(report: &mut Report) {
     mutants::checks(report, MUTANTS);
 }

@@ -1,5 +1,5 @@
-//! Reads whatever can be read of a topic, batch by batch: where a log has a hole, a client would give up or worse, and
-//! nobody would learn how much is missing.
+//! Reads as much of a topic as possible, batch by batch. A normal client would fail at a hole in the log without
+//! showing how much is missing.
 
 use anyhow::{Result, ensure};
 
@@ -9,7 +9,7 @@ use crate::raw::Connection;
 use crate::raw::batch::decode_records;
 use crate::raw::requests::{FetchLimits, code};
 
-/// Little, since what stands in one answer with a damaged batch is not read.
+/// Small, because a corrupt batch makes the whole response unreadable.
 const LIMITS: FetchLimits = FetchLimits {
     wait_ms: 1_000,
     min_bytes: 1,
@@ -17,22 +17,21 @@ const LIMITS: FetchLimits = FetchLimits {
     partition_max_bytes: 256 << 10,
 };
 
-/// What was read, and where it could not go on.
+/// The records that were read, and the errors that stopped reading.
 #[derive(Default)]
 pub struct ReadResult {
-    /// The records.
     pub reads: Vec<Read>,
-    /// Why the rest of a partition was not read.
+    /// The reasons that partitions were not read to the end.
     pub errors: Vec<String>,
 }
 
-/// Everything in a topic that its leaders give.
+/// Reads everything that a topic's leaders serve.
 pub fn read(bootstrap: &str, topic: &str, partitions: i32) -> ReadResult {
     let mut reading = ReadResult::default();
     for index in 0..partitions {
         let mut leader = match queries::leader(bootstrap, topic, index) {
             Ok(leader) => leader,
-            // Each further one would be waited for as long.
+            // Give up, because every further partition would wait just as long.
             Err(error) => {
                 reading.errors.push(format!("{error:#}"));
                 return reading;

@@ -1,4 +1,4 @@
-//! What became of the records of one client: how long it waited, what it gave up, what is lost or doubled.
+//! The audit of one client's records: its longest wait, its failed sends, and lost or duplicated records.
 
 use std::fmt::{self, Write as _};
 use std::time::Duration;
@@ -8,22 +8,20 @@ use crate::oracle::{AnomalyClass, History, Reader, Send, Verdict, check};
 
 /// The records of one client, and what readers found of them.
 pub struct RecordAudit {
-    /// Which client.
     pub client: &'static str,
-    /// How many were acknowledged.
     pub acknowledged: usize,
     /// The longest time between two acknowledgements of a partition.
     pub gap: Duration,
-    /// Errors that the client did not get over.
+    /// Errors that the client could not recover from.
     pub failed: Vec<String>,
     /// Every record that was sent.
     pub sends: Vec<Send>,
-    /// What was read from whom, judged, and why not more was read.
+    /// For each source: its name, the oracle's verdict, and any read errors.
     pub read_results: Vec<(String, Verdict, Vec<String>)>,
 }
 
 impl RecordAudit {
-    /// Judges everything that was read from `source`.
+    /// Checks the records read from `source`.
     pub fn verify(&mut self, source: &str, reading: ReadResult) {
         let ReadResult { reads, errors } = reading;
         let verdict = check(&History {
@@ -35,7 +33,7 @@ impl RecordAudit {
         self.read_results.push((source.to_owned(), verdict, errors));
     }
 
-    /// Whether nothing was lost, doubled, given up or otherwise wrong.
+    /// Returns true if there was no loss, duplicate, failed send or other anomaly.
     pub fn is_clean(&self) -> bool {
         let mut readings = self.read_results.iter();
         self.failed.is_empty() && readings.all(|(_, verdict, errors)| verdict.is_valid() && errors.is_empty())

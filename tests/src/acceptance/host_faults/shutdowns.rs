@@ -1,4 +1,4 @@
-//! All brokers are stopped in order at the same moment, and started again.
+//! All brokers shut down gracefully at the same time and restart.
 
 use std::time::{Duration, Instant};
 
@@ -8,17 +8,16 @@ use super::fault_run::{FaultRun, three_brokers};
 use crate::acceptance::Report;
 use crate::cluster::Cluster;
 
-/// How often.
 const ROUNDS: u32 = 3;
 
-/// The row.
+/// Runs the check.
 pub fn checks(report: &mut Report) {
     report.check("all brokers stop at once, and start", || {
         restart_all_brokers(&mut three_brokers().start()?)
     });
 }
 
-/// The trial.
+/// Restarts all brokers at once, several times, under load.
 pub fn restart_all_brokers(cluster: &mut Cluster) -> Result<String> {
     FaultRun::run(cluster, |run| {
         let mut longest = Duration::ZERO;

@@ -1,4 +1,4 @@
-//! What happens to pods and machines while their volumes stay.
+//! Drills on pods and worker nodes that keep their volumes.
 
 use std::time::{Duration, Instant};
 
@@ -9,10 +9,10 @@ use super::pod_client::under_load;
 use super::release::{NODES, Pod, Release, pods};
 use crate::{chart, wait};
 
-/// How long a machine or the DNS stays away.
+/// Duration of a node or DNS outage.
 const OUTAGE: Duration = Duration::from_secs(30);
 
-/// The pods once they are ready; none may be one of before, nor have needed a second start.
+/// Waits until the pods are ready and returns them. Each must be new and must not have restarted.
 fn replaced(release: &Release, before: &[Pod]) -> Result<Vec<Pod>> {
     let after = release.wait_until_ready()?;
     for (before, after) in before.iter().zip(&after) {
@@ -24,7 +24,7 @@ fn replaced(release: &Release, before: &[Pod]) -> Result<Vec<Pod>> {
     Ok(after)
 }
 
-/// Both StatefulSets at once.
+/// Restarts both StatefulSets at once.
 pub fn restart(release: &Release) -> Result<String> {
     under_load(release, "", |before| {
         release.namespace.kubectl("rollout restart statefulset")?;
@@ -33,7 +33,7 @@ pub fn restart(release: &Release) -> Result<String> {
     })
 }
 
-/// For every container.
+/// Rolls out a new image to every container.
 pub fn new_image(release: &Release) -> Result<String> {
     under_load(release, "", |before| {
         let image = &release.kube.next_image;
@@ -46,7 +46,7 @@ pub fn new_image(release: &Release) -> Result<String> {
     })
 }
 
-/// The machine of the active controller.
+/// Drains the worker node of the active controller.
 pub fn drain(release: &Release) -> Result<String> {
     let node = release.active()?.0.node;
     under_load(release, &node, |before| {
@@ -66,7 +66,7 @@ pub fn drain(release: &Release) -> Result<String> {
     })
 }
 
-/// In order, but at one moment.
+/// Deletes all pods gracefully at the same time.
 pub fn all_deleted(release: &Release) -> Result<String> {
     under_load(release, "", |before| {
         release.namespace.kubectl("delete pods --all --wait=false")?;
@@ -74,7 +74,8 @@ pub fn all_deleted(release: &Release) -> Result<String> {
     })
 }
 
-/// By SIGKILL, five times. That it takes a second at most is a goal, which a busy machine may miss.
+/// Kills the active controller five times with SIGKILL. Failover within a second is a goal, which a busy machine may
+/// miss.
 pub fn active_killed(release: &Release) -> Result<String> {
     under_load(release, "", |_| {
         let mut times = Vec::new();
@@ -101,7 +102,7 @@ pub fn active_killed(release: &Release) -> Result<String> {
     })
 }
 
-/// Without the time to say goodbye.
+/// Deletes all pods with almost no grace period, so that they return at new addresses.
 pub fn addresses_changed(release: &Release) -> Result<String> {
     under_load(release, "", |before| {
         release
@@ -117,7 +118,7 @@ pub fn addresses_changed(release: &Release) -> Result<String> {
     })
 }
 
-/// Of the machine of the active controller.
+/// Powers off the worker node of the active controller.
 pub fn power_cut(release: &Release) -> Result<String> {
     let (power, (active, _)) = (Hook::named("POWER")?, release.active()?);
     under_load(release, &active.node, |_| {
@@ -130,7 +131,7 @@ pub fn power_cut(release: &Release) -> Result<String> {
     })
 }
 
-/// While all nodes start.
+/// Takes DNS down while all nodes start.
 pub fn dns_outage(release: &Release) -> Result<String> {
     let dns = Hook::named("DNS")?;
     under_load(release, "", |before| {
@@ -147,7 +148,7 @@ pub fn dns_outage(release: &Release) -> Result<String> {
     })
 }
 
-/// The pods, when new ones have run for the time of an outage.
+/// Recreates all pods, lets them run for the length of an outage, and returns them.
 fn cold_start(release: &Release) -> Result<Vec<Pod>> {
     release.namespace.kubectl(&format!("delete {NODES}"))?;
     until("all run", || {
@@ -160,7 +161,7 @@ fn cold_start(release: &Release) -> Result<Vec<Pod>> {
     pods(&release.namespace, NODES)
 }
 
-/// By the rule that renews them in time: they are to hold so long that less than a third is left.
+/// Triggers the normal renewal by raising the requested validity until less than a third of it remains.
 pub fn certificates_renewed(release: &Release) -> Result<String> {
     let expiry = |pod: &Pod| {
         let scrape = release.http_get(pod, "metrics")?;
@@ -181,7 +182,7 @@ pub fn certificates_renewed(release: &Release) -> Result<String> {
     })
 }
 
-/// `millrace drill --pods`, as the manual has it.
+/// Runs `millrace drill --pods` as the manual describes.
 pub fn cli_drills(release: &Release) -> Result<String> {
     let manifests = String::from_utf8(chart::kustomize(&chart::path("drills"))?)?;
     let manifests = manifests.replace(

@@ -1,4 +1,5 @@
-//! What this program does inside of the cluster: it is the client, and it kills and times where `kubectl` would be too slow.
+//! The part of this program that runs in a pod: it is the client, and it kills and times processes where `kubectl`
+//! would be too slow.
 
 use std::fs;
 use std::io::{self, Read};
@@ -15,18 +16,18 @@ use crate::client_config::{ConnectionConfig, SaslCredentials};
 use crate::load::{Load, LoadConfig, under_load};
 use crate::{http_probe, librdkafka_metadata, wait};
 
-/// The first argument that asks for it.
+/// The first argument that selects this mode.
 pub const NAME: &str = "in-pod";
-/// Where the admin's name and password are, and whom to trust.
+/// The directory with the admin's name and password and the CA certificate.
 pub const CREDENTIALS_DIR: &str = "/etc/login";
 /// The line after which the drill may begin.
 pub const STARTED: &str = "begun";
-/// 1 at the active controller, which has committed in its term.
+/// The gauge that is 1 on the active controller once it has committed in its term.
 pub const ACTIVE: &str = "kafka_controller_kafkacontroller_activecontrollercount";
 
 const PARTITIONS: i32 = 6;
 
-/// Does what the words say, and prints what came of it.
+/// Runs the subcommand in `args` and prints its result.
 pub fn run(args: &[String]) -> ExitCode {
     let outcome = match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["stay"] => loop {
@@ -43,7 +44,7 @@ pub fn run(args: &[String]) -> ExitCode {
     code
 }
 
-/// As the admin.
+/// Returns a client configuration for the admin user.
 fn admin_config(bootstrap: &str) -> Result<ConnectionConfig> {
     let file = |name: &str| Path::new(CREDENTIALS_DIR).join(name);
     Ok(
@@ -60,7 +61,7 @@ fn load(bootstrap: &str, topic: &str, partitions: i32) -> Result<String> {
     under_load::run(&admin_config(bootstrap)?, topic, partitions, wait_for_drill)
 }
 
-/// The drill is over when the input ends.
+/// Waits for the end of the drill, which closes stdin.
 fn wait_for_drill() -> Result<()> {
     println!("{STARTED}");
     io::stdin().read_to_end(&mut Vec::new())?;
@@ -87,7 +88,7 @@ fn ballast(bootstrap: &str, topic: &str) -> Result<String> {
     ))
 }
 
-/// SIGKILL for the controller of a namespace on this machine; the milliseconds until one of the others is active.
+/// Sends SIGKILL to the namespace's controller on this node, and returns the milliseconds until another is active.
 fn kill(namespace: &str, others: &[&str]) -> Result<String> {
     let found = fs::read_dir("/proc")?.flatten().find_map(|entry| {
         let line = fs::read_to_string(entry.path().join("cmdline")).ok()?;

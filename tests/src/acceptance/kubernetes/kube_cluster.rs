@@ -1,4 +1,4 @@
-//! The cluster that `kubectl` speaks to, and what no `kubectl` can do to it: commands of whoever runs the show do that.
+//! The Kubernetes cluster that `kubectl` targets, and user-supplied hooks for what `kubectl` cannot do.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -11,10 +11,10 @@ use crate::acceptance::at_most;
 use crate::binaries::{binary, workspace};
 use crate::{chart, clients, wait};
 
-/// Nothing takes longer, unless it is broken.
+/// Only a broken step takes longer than this.
 pub const TIMEOUT: Duration = Duration::from_secs(240);
 
-/// The images that its machines can start.
+/// The images that the cluster's nodes can run.
 #[derive(Clone)]
 pub struct KubeCluster {
     /// Millrace.
@@ -26,7 +26,7 @@ pub struct KubeCluster {
 }
 
 impl KubeCluster {
-    /// Makes the images, and brings them to the machines.
+    /// Builds the images and publishes them to the nodes.
     pub fn prepare() -> Result<(KubeCluster, String)> {
         let publish = Hook::named("PUBLISH")?;
         let repository =
@@ -59,18 +59,18 @@ impl KubeCluster {
     }
 }
 
-/// A line for `sh` in a variable `MILLRACE_SHOW_…`.
+/// A shell command from a `MILLRACE_SHOW_…` variable.
 pub struct Hook(String);
 
 impl Hook {
-    /// The one of this name.
+    /// Reads the hook with this name.
     pub fn named(name: &str) -> Result<Hook> {
         let name = format!("MILLRACE_SHOW_{name}");
         let line = std::env::var(&name).with_context(|| format!("{name} is needed: see tests/README.md"));
         line.map(Hook)
     }
 
-    /// Runs it with these as `$1` and so on.
+    /// Runs the hook with `arguments` as `$1` and so on.
     pub fn run(&self, arguments: &[&str]) -> Result<()> {
         let mut command = Command::new("sh");
         command.args(["-c", &self.0, "sh"]).args(arguments);
@@ -78,16 +78,16 @@ impl Hook {
     }
 }
 
-/// Whether what was made stays, to be looked at.
+/// Returns true if resources should be kept for inspection.
 pub fn should_keep() -> bool {
     std::env::var_os("MILLRACE_TEST_KEEP").is_some()
 }
 
-/// A namespace of the show's own, which goes with all that is in it.
+/// A namespace owned by the suite, deleted with its contents on drop.
 pub struct Namespace(pub String);
 
 impl Namespace {
-    /// A new one; one of that name that is there already is somebody else's.
+    /// Creates a namespace. Fails if it exists, because the suite does not own it then.
     pub fn create(name: &str) -> Result<Namespace> {
         let mut create = chart::tool("kubectl")?;
         create.args(["create", "namespace", name]);
@@ -95,7 +95,7 @@ impl Namespace {
         Ok(Namespace(name.to_owned()))
     }
 
-    /// `kubectl` in it, with the words of a line.
+    /// Builds a `kubectl` command in this namespace from a line of arguments.
     pub fn command(&self, line: &str) -> Result<Command> {
         let mut command = chart::tool("kubectl")?;
         command
@@ -104,18 +104,18 @@ impl Namespace {
         Ok(command)
     }
 
-    /// What that prints.
+    /// Runs `kubectl` and returns its output.
     pub fn kubectl(&self, line: &str) -> Result<String> {
         self.kubectl_with_input(line, "")
     }
 
-    /// The same with an input.
+    /// Runs `kubectl` with `input` on stdin.
     pub fn kubectl_with_input(&self, line: &str, input: impl ToString) -> Result<String> {
         let output = clients::run(self.command(line)?, input.to_string().as_bytes())?;
         Ok(String::from_utf8(output)?.trim().to_owned())
     }
 
-    /// An object, or a list of them.
+    /// Gets an object or a list as JSON.
     pub fn get(&self, what: &str) -> Result<Value> {
         Ok(self.kubectl(&format!("get {what} -o json"))?.parse()?)
     }
@@ -124,13 +124,13 @@ impl Namespace {
 impl Drop for Namespace {
     fn drop(&mut self) {
         if !should_keep() {
-            // The next run says so if it is still there.
+            // If the deletion fails, the next run reports the leftover.
             let _ = self.kubectl(&format!("delete namespace {} --timeout=120s", self.0));
         }
     }
 }
 
-/// Asks until there is an answer, at a pace at which `kubectl` leaves the processor to the cluster.
+/// Polls until success, slowly enough that `kubectl` does not starve the cluster of CPU.
 pub fn until<T>(what: &str, mut poll: impl FnMut() -> Result<T>) -> Result<T> {
     wait::until(what, TIMEOUT, || {
         poll().inspect_err(|_| wait::sleep(Duration::from_millis(400)))

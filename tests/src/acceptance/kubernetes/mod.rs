@@ -1,8 +1,8 @@
-//! `cargo show kubernetes`: the image and the manifests on whatever cluster `kubectl` speaks to. It drains machines and cuts their
-//! power, so the cluster must be one to spare, of three machines or more. `tests/README.md` lists what it must be told.
+//! `cargo show kubernetes`: the image and manifests on the cluster that `kubectl` targets. It drains nodes and cuts
+//! their power, so it needs a spare cluster of at least three nodes. `tests/README.md` lists the required variables.
 //!
-//! `site` is that cluster, `release` one Millrace in it, `trial` the load and its verdict, `in_pod` what of this program runs
-//! inside. `drills`, `losses`, `scaling` and `variants` are the rows.
+//! `kube_cluster` is that cluster, `release` one Millrace installation in it, `pod_client` the load and its verdict,
+//! and `in_pod` the part that runs in a pod. `drills`, `volume_loss`, `scaling` and `variants` hold the checks.
 
 mod drills;
 pub mod in_pod;
@@ -22,7 +22,7 @@ use crate::chart;
 
 type Check<On> = (&'static str, fn(&On) -> Result<String>);
 
-/// On one release, one after the other.
+/// Checks that run in order on one release.
 const DRILLS: &[Check<Release>] = &[
     ("rollout restart", drills::restart),
     ("new image", drills::new_image),
@@ -43,14 +43,14 @@ const DRILLS: &[Check<Release>] = &[
     ),
 ];
 
-/// Each on a release of its own, by Helm.
+/// Checks that each install their own Helm release.
 const VARIANTS: &[Check<KubeCluster>] = &[
     ("helm: laptop", variants::laptop),
     ("helm: NodePort", variants::node_port),
     ("helm: given Secrets", variants::existing_secrets),
 ];
 
-/// Measures every row.
+/// Runs all checks.
 pub fn run_suite(report: &mut Report) {
     report.check("schemas", || {
         let output = chart::run_checker("schemas", &chart::kustomize(&chart::path("plain"))?)?;
@@ -71,7 +71,7 @@ pub fn run_suite(report: &mut Report) {
     }
 }
 
-/// The rows of `cargo show membership` that need Kubernetes, with five machines.
+/// Runs the checks of `cargo show membership` that need Kubernetes, with five worker nodes.
 pub fn membership(report: &mut Report) {
     if !report.selects_any("kubernetes") {
         return;

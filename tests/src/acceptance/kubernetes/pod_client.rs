@@ -1,4 +1,4 @@
-//! A drill under the eyes of a client inside of the cluster, on a topic of its own.
+//! Runs a drill under load from an in-cluster client with its own topic.
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, ChildStdout, Stdio};
@@ -10,14 +10,14 @@ use anyhow::{Context, Result, ensure};
 use super::in_pod::STARTED;
 use super::release::{Pod, Release};
 
-/// A client that has begun.
+/// A running in-cluster client.
 pub struct PodClient {
     process: Child,
     stdout: BufReader<ChildStdout>,
 }
 
 impl PodClient {
-    /// Starts `load` or `ballast` on another machine than `not_on`.
+    /// Starts `load` or `ballast` on a node other than `not_on`.
     pub fn start(release: &Release, kind: &str, not_on: &str) -> Result<PodClient> {
         static TOPICS: AtomicUsize = AtomicUsize::new(0);
         let (number, namespace) = (TOPICS.fetch_add(1, Ordering::Relaxed), &release.namespace.0);
@@ -37,7 +37,7 @@ impl PodClient {
         Ok(client)
     }
 
-    /// Has it read everything back.
+    /// Makes the client read everything back, and returns its verdict.
     pub fn verdict(mut self) -> Result<String> {
         drop(self.process.stdin.take());
         let mut output = String::new();
@@ -49,12 +49,12 @@ impl PodClient {
 
 impl Drop for PodClient {
     fn drop(&mut self) {
-        // It has ended already, unless the drill failed.
+        // The client has exited already, unless the drill failed.
         let _ = self.process.kill().and_then(|()| self.process.wait());
     }
 }
 
-/// Plays a drill on the pods as they are, until all are ready again. The load runs on another machine than `not_on`.
+/// Runs a drill on the current pods and waits until all are ready again. The load runs on a node other than `not_on`.
 pub fn under_load(
     release: &Release,
     not_on: &str,

@@ -1,4 +1,4 @@
-//! Millrace with its defaults, installed as the manual says, and beside it a namespace with a client on each machine.
+//! A default Millrace installation, as the manual describes it, and a second namespace with a client on each node.
 
 use std::fs;
 use std::time::Instant;
@@ -11,20 +11,19 @@ use super::kube_cluster::{KubeCluster, Namespace, should_keep, until};
 use crate::{chart, http_probe};
 
 const NAME: &str = "millrace-show";
-/// The words for `kubectl` that select controllers and brokers.
+/// The `kubectl` selector for controller and broker pods.
 pub const NODES: &str = "pods -l apps.kubernetes.io/pod-index";
 
 /// Three brokers and their controllers.
 pub struct Release {
-    /// Where they are.
+    /// The namespace of the nodes.
     pub namespace: Namespace,
-    /// Where their clients are.
+    /// The namespace of the clients.
     pub clients: Namespace,
-    /// The cluster around both.
     pub kube: KubeCluster,
 }
 
-/// What Kubernetes says of a pod.
+/// A pod's status in Kubernetes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Pod {
     pub name: String,
@@ -67,7 +66,7 @@ pub fn pods(namespace: &Namespace, what: &str) -> Result<Vec<Pod>> {
         .collect())
 }
 
-/// The pods of the nodes, if they are as many as are wanted, and ready.
+/// Returns the node pods if the desired number exists and all are ready.
 pub fn all_ready(namespace: &Namespace) -> Result<Vec<Pod>> {
     let expected = namespace.kubectl("get statefulsets -o jsonpath={.items[*].spec.replicas}")?;
     let expected: usize = expected
@@ -88,7 +87,7 @@ pub fn all_ready(namespace: &Namespace) -> Result<Vec<Pod>> {
     Ok(all)
 }
 
-/// The manual's commands from an install to a record that is acknowledged.
+/// Runs the manual's commands from installation to the first acknowledged record.
 pub fn first_record(namespace: &Namespace) -> Result<()> {
     namespace.kubectl("rollout status statefulset/millrace-broker --timeout=240s")?;
     namespace.kubectl("exec millrace-broker-0 -- millrace topic create orders --partitions 12")?;
@@ -98,7 +97,7 @@ pub fn first_record(namespace: &Namespace) -> Result<()> {
 }
 
 impl Release {
-    /// From nothing to the first acknowledged record.
+    /// Installs a release and produces the first record.
     pub fn install(kube: &KubeCluster, controllers: u32) -> Result<(Release, String)> {
         let overlay = overlay(kube, controllers)?;
         let (clients, started) = (Namespace::create(&format!("{NAME}-clients"))?, Instant::now());
@@ -120,7 +119,7 @@ impl Release {
         ))
     }
 
-    /// The rack of each broker, which must be the zone of its machine.
+    /// Returns each broker's rack, which must be the zone of its node.
     fn racks(&self) -> Result<Vec<String>> {
         let status: Value = self.millrace("status --json")?.parse()?;
         let rack = |(id, pod): (usize, &Pod)| {
@@ -140,7 +139,7 @@ impl Release {
             .collect()
     }
 
-    /// They run as the nodes' user and see the machine's processes, so that they can kill a node.
+    /// Starts the client pods. They run as the nodes' user in the host PID namespace, so that they can kill a node.
     fn start_clients(&self) -> Result<()> {
         let mut data = self.namespace.get("secret millrace-admin")?["data"].take();
         data["ca.crt"] = self.namespace.get("secret millrace-trust")?["data"]["ca.crt"].take();
@@ -167,7 +166,7 @@ impl Release {
             .map(drop)
     }
 
-    /// How the words for `kubectl` begin that run something in the client on a machine.
+    /// Returns the `kubectl` prefix that runs a command in the client pod on a chosen node.
     pub fn client_on(&self, is_chosen: impl Fn(&str) -> bool) -> Result<String> {
         until("a client", || {
             let mut all = pods(&self.clients, "pods")?.into_iter();
@@ -185,8 +184,8 @@ impl Release {
         ))
     }
 
-    /// Brokers, then controllers, once all are ready: to Kubernetes, which hears late of a machine that was away, and by their
-    /// own word.
+    /// Waits until all pods are ready and returns brokers, then controllers. Also probes each pod, because Kubernetes
+    /// notices a node outage late.
     pub fn wait_until_ready(&self) -> Result<Vec<Pod>> {
         until("all pods are ready", || {
             let all = all_ready(&self.namespace)?;
@@ -196,14 +195,14 @@ impl Release {
         })
     }
 
-    /// Waits until both StatefulSets have replaced what they are to.
+    /// Waits until both StatefulSets have finished their rollout.
     pub fn wait_for_rollout(&self) -> Result<()> {
         self.namespace
             .kubectl("rollout status statefulset --timeout=240s")
             .map(drop)
     }
 
-    /// What a node answers by HTTP.
+    /// Sends an HTTP GET to a pod.
     pub fn http_get(&self, pod: &Pod, path: &str) -> Result<String> {
         self.namespace.kubectl(&format!(
             "get --request-timeout=5s --raw /api/v1/namespaces/{NAME}/pods/{}:9404/proxy/{path}",
@@ -226,14 +225,14 @@ impl Release {
         Ok((controllers.remove(at), controllers))
     }
 
-    /// Asks for an eviction, as a drain does.
+    /// Requests an eviction, as a drain does.
     pub fn evict(&self, pod: &str) -> Result<()> {
         let eviction = json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": { "name": pod } });
         let line = format!("create --raw /api/v1/namespaces/{NAME}/pods/{pod}/eviction -f -");
         self.namespace.kubectl_with_input(&line, eviction).map(drop)
     }
 
-    /// Replaces something of the main container of a workload.
+    /// Patches the main container of a workload and waits for the rollout.
     pub fn patch(&self, workload: &str, changes: &[(&str, &str)]) -> Result<()> {
         let replace = |(path, value): &(&str, &str)| json!({ "op": "replace", "path": format!("/spec/template/spec/containers/0/{path}"), "value": value });
         let patch: Value = changes.iter().map(replace).collect();
@@ -246,7 +245,7 @@ impl Release {
 impl Drop for Release {
     fn drop(&mut self) {
         if !should_keep() {
-            // What is left of them binds nobody.
+            // Any leftover role binds no account.
             let _ = self
                 .namespace
                 .kubectl(&format!("delete clusterrole,clusterrolebinding {NAME}"));
@@ -254,7 +253,8 @@ impl Drop for Release {
     }
 }
 
-/// The plain manifests with the show's image, and with names that take nothing from a Millrace that is there.
+/// Builds an overlay of the plain manifests with the suite's image, and with names that do not collide with an existing
+/// Millrace.
 fn overlay(kube: &KubeCluster, controllers: u32) -> Result<tempfile::TempDir> {
     let dir = tempfile::tempdir()?;
     fs::write(

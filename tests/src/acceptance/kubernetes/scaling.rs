@@ -1,4 +1,4 @@
-//! `kubectl scale`, and nothing else, under load.
+//! Scaling under load with only `kubectl scale`.
 
 use std::time::Instant;
 
@@ -9,7 +9,7 @@ use super::kube_cluster::{Namespace, until};
 use super::pod_client::{PodClient, under_load};
 use super::release::{Release, all_ready};
 
-/// Waits until the pods are ready, and the cluster is well and has just so many voters and brokers.
+/// Waits until the pods are ready and the cluster is healthy with exactly this many voters and brokers.
 pub fn wait_for_size(namespace: &Namespace, expected: [usize; 2]) -> Result<()> {
     until(&format!("{expected:?} controllers and brokers"), || {
         all_ready(namespace)?;
@@ -24,7 +24,7 @@ pub fn wait_for_size(namespace: &Namespace, expected: [usize; 2]) -> Result<()> 
     })
 }
 
-/// How long it took, in words.
+/// Scales a role and describes how long it took.
 fn scale(release: &Release, role: &str, replicas: usize) -> Result<String> {
     let started = Instant::now();
     release.namespace.kubectl(&format!(
@@ -41,7 +41,8 @@ fn scale(release: &Release, role: &str, replicas: usize) -> Result<String> {
     Ok(format!("{replicas} in {} s", started.elapsed().as_secs()))
 }
 
-/// From one; every controller loses its volume once, and those that have gone come back on theirs.
+/// Scales the controllers up from one and down again. Each loses its volume once, and removed ones return on their old
+/// volumes.
 pub fn controllers(release: &Release) -> Result<String> {
     under_load(release, "", |_| {
         let mut steps = Vec::new();
@@ -59,7 +60,7 @@ pub fn controllers(release: &Release) -> Result<String> {
     })
 }
 
-/// With 300 partitions.
+/// Scales the brokers up and down with 300 partitions.
 pub fn brokers(release: &Release) -> Result<String> {
     scale(release, "controller", 3)?;
     let client = PodClient::start(release, "wide", "")?;
@@ -75,7 +76,7 @@ pub fn brokers(release: &Release) -> Result<String> {
     ))
 }
 
-/// Two brokers cannot hold three replicas: the third says so and goes on serving, until it is wanted again.
+/// Two brokers cannot hold three replicas, so the third logs the reason and keeps serving until it is scaled back up.
 pub fn too_few(release: &Release) -> Result<String> {
     scale(release, "controller", 3)?;
     under_load(release, "", |_| {

@@ -1,4 +1,4 @@
-//! The chart by Helm, with other values than its own.
+//! Helm installations of the chart with non-default values.
 
 use std::fs;
 use std::time::Instant;
@@ -21,7 +21,7 @@ struct HelmRelease {
 }
 
 impl HelmRelease {
-    /// Nothing is installed yet.
+    /// Creates the namespace without installing anything.
     fn in_namespace(suffix: &str) -> Result<HelmRelease> {
         Ok(HelmRelease {
             namespace: Namespace::create(&format!("millrace-show-{suffix}"))?,
@@ -29,7 +29,7 @@ impl HelmRelease {
         })
     }
 
-    /// Up to the first record.
+    /// Installs the chart and produces the first record.
     fn install(&self, kube: &KubeCluster, mut values: Value) -> Result<String> {
         let (repository, tag) = kube.image.rsplit_once(':').context("a tag")?;
         values["image"] = json!({ "repository": repository, "tag": tag });
@@ -51,7 +51,7 @@ impl HelmRelease {
         Ok(String::from_utf8(clients::run(command, &[])?)?)
     }
 
-    /// The way in for the user of one Secret, who trusts the authority of another.
+    /// Returns a client configuration with the user of the Secret `admin` and the CA of the Secret `trust`.
     fn client_config(&self, bootstrap: &str, admin: &str, trust: &str) -> Result<ConnectionConfig> {
         let trusted = self.files.path().join("ca.crt");
         fs::write(&trusted, self.secret(trust, "ca.crt")?)?;
@@ -64,7 +64,7 @@ impl HelmRelease {
         )
     }
 
-    /// Has kcat write and read through `kubectl port-forward`.
+    /// Produces and consumes with kcat through `kubectl port-forward`.
     fn check_port_forward(&self, client_config: &ConnectionConfig) -> Result<()> {
         let log = self.files.path().join("forward.log");
         let _forward = Process::start(
@@ -83,7 +83,7 @@ impl HelmRelease {
 impl Drop for HelmRelease {
     fn drop(&mut self) {
         if let (false, Ok(mut helm)) = (should_keep(), chart::tool("helm")) {
-            // For what is outside of the namespace; there is nothing where the install failed.
+            // Remove cluster-scoped resources. There are none if the install failed.
             let _ = helm
                 .args(["uninstall", "millrace", "--namespace", &self.namespace.0])
                 .output();
@@ -91,7 +91,7 @@ impl Drop for HelmRelease {
     }
 }
 
-/// With `laptop.yaml`, as its first lines say.
+/// Installs with `laptop.yaml`, as its header describes.
 pub fn laptop(kube: &KubeCluster) -> Result<String> {
     let release = HelmRelease::in_namespace("laptop")?;
     let first = release.install(kube, chart::values("laptop.yaml")?)?;
@@ -99,7 +99,7 @@ pub fn laptop(kube: &KubeCluster) -> Result<String> {
     Ok(format!("{first}; kcat writes and reads at localhost:9094"))
 }
 
-/// From this machine, which must reach those of the cluster.
+/// Connects through a NodePort. This machine must be able to reach the cluster's nodes.
 pub fn node_port(kube: &KubeCluster) -> Result<String> {
     let release = HelmRelease::in_namespace("external")?;
     let first = release.install(kube, json!({ "external": { "type": "NodePort" } }))?;
@@ -132,7 +132,8 @@ pub fn node_port(kube: &KubeCluster) -> Result<String> {
     ))
 }
 
-/// A certificate of another authority, and a password that means something to each syntax on its way.
+/// Installs with a certificate from another CA, and a password with characters that are special in every syntax it
+/// passes through.
 pub fn existing_secrets(kube: &KubeCluster) -> Result<String> {
     let (release, ca) = (
         HelmRelease::in_namespace("given")?,
@@ -177,7 +178,7 @@ pub fn existing_secrets(kube: &KubeCluster) -> Result<String> {
     Ok(format!("{first}; the given user logs in"))
 }
 
-/// By the values of the chart, from one node of each kind and back.
+/// Scales through chart values, from one node of each kind and back.
 pub fn scaled(kube: &KubeCluster) -> Result<String> {
     let release = HelmRelease::in_namespace("scaled")?;
     let mut values = chart::values("laptop.yaml")?;

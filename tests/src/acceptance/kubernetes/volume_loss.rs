@@ -1,4 +1,5 @@
-//! Volumes that go with their pods: as fast as the budget allows, and faster, with the manual's way back.
+//! Pods lost together with their volumes: as fast as the disruption budget allows, and faster, followed by the manual's
+//! recovery.
 
 use std::time::Instant;
 
@@ -9,7 +10,7 @@ use super::pod_client::{PodClient, under_load};
 use super::release::Release;
 use crate::wait;
 
-/// Evicts all pods of a role with their volumes, each at the first moment at which Kubernetes lets it.
+/// Evicts all pods of a role with their volumes, each as soon as Kubernetes allows.
 fn evict_in_turn(release: &Release, role: &str) -> Result<String> {
     let volume = |n| {
         release.namespace.kubectl(&format!(
@@ -34,7 +35,7 @@ fn evict_in_turn(release: &Release, role: &str) -> Result<String> {
     Ok(format!("evicted at {moments:?} s"))
 }
 
-/// Three times round, on a twentieth of a processor each.
+/// Evicts the controllers in three rounds, each limited to a twentieth of a CPU.
 pub fn evict_controllers(release: &Release) -> Result<String> {
     let set_cpu = |cpu| {
         release.patch(
@@ -54,7 +55,7 @@ pub fn evict_controllers(release: &Release) -> Result<String> {
     Ok(seen)
 }
 
-/// So slow that copying the ballast takes longer than a pod takes to start.
+/// Slows the brokers until copying the ballast takes longer than starting a pod.
 fn slow_brokers(release: &Release, probe: &str) -> Result<()> {
     let changes = [
         ("resources/requests/cpu", "100m"),
@@ -68,7 +69,7 @@ fn fast_brokers(release: &Release) -> Result<()> {
     release.patch("statefulset/millrace-broker", &[("resources/limits/cpu", "4")])
 }
 
-/// With something to copy.
+/// Evicts the brokers while they hold data to copy.
 pub fn evict_brokers(release: &Release) -> Result<String> {
     let ballast = PodClient::start(release, "ballast", "")?;
     slow_brokers(release, "/readyz")?;
@@ -77,7 +78,7 @@ pub fn evict_brokers(release: &Release) -> Result<String> {
     Ok(format!("at 100m: {seen}\n{}", ballast.verdict()?))
 }
 
-/// Two controllers are deleted with their volumes, past the budget.
+/// Deletes two controllers with their volumes, bypassing the disruption budget.
 pub fn quorum_lost(release: &Release) -> Result<String> {
     under_load(release, "", |_| {
         let (active, others) = release.active()?;
@@ -100,7 +101,7 @@ pub fn quorum_lost(release: &Release) -> Result<String> {
     })
 }
 
-/// The drill for brokers must be one that can fail: with a probe that only asks whether they serve, it loses records.
+/// Proves that the broker drill can fail: with a probe that checks only serving, records are lost.
 pub fn without_readiness(release: &Release) -> Result<String> {
     let ballast = PodClient::start(release, "ballast", "")?;
     slow_brokers(release, "/servingz")?;

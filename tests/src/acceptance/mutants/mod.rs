@@ -1,5 +1,5 @@
-//! Planted faults: each must be caught by the judge that it names, for the reason that it names, and the judge must hold
-//! without the fault. They exist only in builds with the cargo feature `mutants`, and are chosen at run time.
+//! Mutants. Each must be caught by its named checker for its named reason, and the checker must pass without it.
+//! Mutants exist only in builds with the cargo feature `mutants`, and are selected at run time.
 
 mod mutant;
 mod runner;
@@ -11,14 +11,14 @@ pub use mutant::{Checker, Mutant};
 pub use runner::check_caught;
 pub use table::ALL;
 
-/// One row for each fault of a table.
+/// Runs one check per mutant of a table.
 pub fn checks(report: &mut Report, table: &[Mutant]) {
     for mutant in table {
         report.check(&format!("mutant {}", mutant.name), || check_caught(mutant));
     }
 }
 
-/// The table of the simulator's README.
+/// Returns the table for the simulator's README.
 pub fn markdown_table() -> String {
     let mut table = "| Bug | Judge | Needs | Command |\n|---|---|---|---|\n".to_owned();
     for Mutant { name, checker } in ALL {

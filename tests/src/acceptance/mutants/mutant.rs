@@ -1,56 +1,50 @@
-//! What a planted fault is: its name, and the judge that must notice it.
+//! The definition of a mutant: its name, and the checker that must catch it.
 
 use anyhow::Result;
 
 use crate::cluster::{Cluster, Role};
 
-/// A fault, and the judge that must notice it.
+/// A mutant and the checker that must catch it.
 pub struct Mutant {
-    /// What is planted.
     pub name: &'static str,
-    /// Who must notice.
     pub checker: Checker,
 }
 
-/// What notices a fault.
+/// The check that catches a mutant.
 pub enum Checker {
     /// The simulator, in one of the first seeds.
     Seeds {
-        /// From seed 1 on, at most so many are run.
+        /// The maximum number of seeds, counted from 1.
         max_seeds: u64,
-        /// What is held fixed, in words of `cargo sim`.
+        /// Options for `cargo sim`.
         options: &'static str,
-        /// The invariant that is broken, by the beginning of its name.
+        /// The start of the violated invariant's name.
         invariant: &'static str,
     },
     /// A test, by program and full name.
     Test {
-        /// Its package.
         package: &'static str,
-        /// The program that it is in.
+        /// The test binary.
         program: &'static str,
-        /// Its name.
         test: &'static str,
-        /// What it says when it fails.
+        /// Text in the failure message.
         message: &'static str,
     },
-    /// A case on one controller and brokers, as processes with real disks and sockets.
+    /// A scenario on real processes: one controller and some brokers, with real disks and sockets.
     Scenario {
-        /// What it is a row of.
+        /// The suite that contains the check.
         suite: &'static str,
-        /// The fault is in nodes of these roles.
+        /// The roles that run the mutant.
         roles: &'static [Role],
-        /// How many brokers.
         brokers: u32,
-        /// The case.
         scenario: fn(&mut Cluster) -> Result<String>,
-        /// What it says when it fails.
+        /// Text in the failure message.
         message: &'static str,
     },
 }
 
 impl Checker {
-    /// In a few words.
+    /// Returns a short description.
     pub fn description(&self) -> String {
         match self {
             Self::Seeds { invariant, .. } => format!("core sim: {invariant}"),
@@ -62,7 +56,7 @@ impl Checker {
         }
     }
 
-    /// How a person runs it.
+    /// Returns the command that runs the checker by hand.
     pub fn command(&self, mutant: &str) -> String {
         match self {
             Self::Seeds {
@@ -86,7 +80,7 @@ impl Checker {
         }
     }
 
-    /// What it takes.
+    /// Describes how long the checker takes.
     pub fn needs(&self) -> String {
         match self {
             Self::Seeds { max_seeds, .. } => format!("up to {max_seeds} seeds"),

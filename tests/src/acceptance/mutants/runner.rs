@@ -1,4 +1,4 @@
-//! Runs a judge without a fault, when it must hold, and with it, when it must not, for the reason that is named.
+//! Runs a checker without its mutant, when it must pass, and with it, when it must fail for the named reason.
 
 use std::process::{Command, Output};
 
@@ -8,10 +8,10 @@ use super::{Checker, Mutant};
 use crate::binaries::{mutants, workspace};
 use crate::cluster::{Cluster, Role};
 
-/// How a fault was caught.
+/// Describes how a mutant was caught.
 ///
 /// # Errors
-/// When it was not, or not for the reason that its judge should name, or when the judge does not hold without it.
+/// The mutant was not caught, was caught for another reason, or the checker fails without it.
 pub fn check_caught(mutant: &Mutant) -> Result<String> {
     let name = mutant.name;
     match &mutant.checker {
@@ -110,7 +110,7 @@ fn run_scenario(
         for role in mutated {
             builder = builder.environment(*role, "MILLRACE_MUTANT", name);
         }
-        // A cluster that does not even start catches nothing.
+        // A cluster that fails to start does not count as a catch.
         let mut cluster = builder.start().context("the cluster did not start")?;
         cluster.expect_in_logs("");
         Ok::<_, anyhow::Error>(cluster)

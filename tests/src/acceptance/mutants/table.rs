@@ -1,8 +1,8 @@
-//! The faults that the proof of the control plane and of replication stands on.
+//! The mutants that validate the tests of the control plane and of replication.
 
 use super::{Checker, Mutant};
 
-/// A fault that the simulator sees in one of its first runs.
+/// A mutant that the simulator catches in one of its first runs.
 const fn by_sim(name: &'static str, max_seeds: u64, invariant: &'static str) -> Mutant {
     Mutant {
         name,
@@ -14,7 +14,7 @@ const fn by_sim(name: &'static str, max_seeds: u64, invariant: &'static str) -> 
     }
 }
 
-/// A fault that needs runs which are held to these options.
+/// A mutant that the simulator catches only with these options.
 const fn by_sim_with(name: &'static str, options: &'static str, invariant: &'static str) -> Mutant {
     Mutant {
         name,
@@ -26,12 +26,12 @@ const fn by_sim_with(name: &'static str, options: &'static str, invariant: &'sta
     }
 }
 
-/// A fault of compaction, in runs that all have it.
+/// A compaction mutant, with options that enable compaction in every run.
 const fn by_cleaner_sim(name: &'static str, invariant: &'static str) -> Mutant {
     by_sim_with(name, "--only cleaner-crash,isolate", invariant)
 }
 
-/// A fault that a test sees; `package` and `program` as in `cargo test -p PACKAGE --test PROGRAM`.
+/// A mutant that a test catches. `package` and `program` are as in `cargo test -p PACKAGE --test PROGRAM`.
 const fn by_test(
     name: &'static str,
     (package, program): (&'static str, &'static str),
@@ -49,9 +49,9 @@ const fn by_test(
     }
 }
 
-/// Seeds for a fault that shows wherever it can.
+/// Seeds for a mutant that shows in every run that can expose it.
 const FEW: u64 = 20;
-/// For one that takes some luck.
+/// Seeds for a mutant that needs some luck.
 const MANY: u64 = 100;
 
 const DRIVER: (&str, &str) = ("controller-core", "it");
@@ -59,7 +59,7 @@ const FOLLOWER: (&str, &str) = ("broker-core", "properties");
 const STORE: (&str, &str) = ("controller", "power_loss");
 const QUORUM: (&str, &str) = ("controller", "turmoil");
 
-/// All of them.
+/// Every mutant.
 pub const ALL: &[Mutant] = &[
     by_sim(
         "watermark_ignores_min_isr",
@@ -126,7 +126,7 @@ pub const ALL: &[Mutant] = &[
         name: "parked_reply_released_by_index",
         checker: Checker::Seeds {
             max_seeds: MANY,
-            // A broker that starts among others may wait for a word that went to somebody else.
+            // With these extensions, a starting broker may wait for a reply that went to another broker.
             options: "--without stop-all,reassign",
             invariant: "what is granted is committed",
         },
@@ -140,8 +140,8 @@ pub const ALL: &[Mutant] = &[
         name: "unclean_restart_keeps_its_place",
         checker: Checker::Seeds {
             max_seeds: MANY,
-            // Nobody is eligible without being in sync before the set is below its minimum, and it must be one that
-            // lost its power: both at once are rare where everything else happens too.
+            // This needs an ISR below its minimum and a power loss on an ELR member. Both together are rare when all
+            // faults are enabled.
             options: "--only power-loss,cut-controllers --topology 3+3",
             invariant: "who comes back eligible holds what was acknowledged",
         },
@@ -166,7 +166,7 @@ pub const ALL: &[Mutant] = &[
         name: "reassigned_before_in_sync",
         checker: Checker::Seeds {
             max_seeds: MANY,
-            // With other faults a fenced broker is called in sync before anything is lost.
+            // With other faults, a fenced broker appears in the ISR before anything is lost.
             options: "--only reassign",
             invariant: "who comes back eligible holds what was acknowledged",
         },

@@ -1,5 +1,5 @@
-//! Clients as their users run them: each logs in by each mechanism that it speaks, in plain text and by TLS, makes a topic,
-//! writes it, reads it back in a group, and finds what it wrote.
+//! Stock clients authenticate with each mechanism that they support, over plaintext and TLS. Each creates a topic,
+//! produces to it, and reads the same records back in a group.
 
 use std::process::Command;
 
@@ -11,7 +11,7 @@ use crate::acceptance::tls_cluster::clients::CLIENTS;
 
 const MECHANISMS: [&str; 4] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
 
-/// A row for each client and mechanism.
+/// Runs one check per client and mechanism.
 pub fn checks(report: &mut Report, sasl: &SaslCluster) {
     for (client, round_trip) in CLIENTS {
         for mechanism in MECHANISMS {
@@ -25,7 +25,7 @@ pub fn checks(report: &mut Report, sasl: &SaslCluster) {
                 };
                 let [plain, over_tls] = sasl.cluster.sasl_configs(&credentials);
                 let topic = format!("of-{client}-by-{mechanism}");
-                // Most of a trip is waiting: both are made at once.
+                // A round trip is mostly waiting, so run both at once.
                 let output = std::thread::scope(|scope| {
                     let tls_run = scope.spawn(|| round_trip(&over_tls, &format!("{topic}-and-tls")));
                     let output = round_trip(&plain, &topic).context("in plain text")?;
@@ -38,7 +38,8 @@ pub fn checks(report: &mut Report, sasl: &SaslCluster) {
     }
 }
 
-/// In librdkafka an application gets its tokens itself, or the library does where it was built with libcurl.
+/// Returns true if the client can fetch tokens. librdkafka does so only when built with libcurl; otherwise the
+/// application must.
 pub fn supports_oauth(client: &str) -> bool {
     let output = Command::new("kcat").arg("-V").output();
     match client {

@@ -1,4 +1,4 @@
-//! What rules and logins cost.
+//! The performance cost of ACLs and authentication.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -21,25 +21,25 @@ use crate::raw::bytes::{Reader, Writer};
 
 /// The topic of the load.
 const TOPIC: &str = "orders";
-/// How often both clusters take the load, in turn: this machine is never as quick twice.
+/// Number of alternating runs on both clusters, to even out machine noise.
 const ROUNDS: usize = 5;
 
-/// How many log in at the same time, and for how long.
+/// Number of clients that authenticate concurrently.
 const CLIENT_THREADS: usize = 8;
 const AUTHENTICATION_DURATION: Duration = Duration::from_secs(5);
 
-/// The rows that need no cluster at which clients log in.
+/// Runs the checks that need no SASL cluster.
 pub fn checks(report: &mut Report) {
     report.check("cost of 10,000 rules", acl_overhead);
     report.check("cost of a snapshot with 100,000 rules", snapshot);
 }
 
-/// The row that needs one.
+/// Runs the check that needs a SASL cluster.
 pub fn sasl_checks(report: &mut Report, sasl: &SaslCluster) {
     report.check("cost of logins", || authentication_rate(sasl));
 }
 
-/// The same load on a cluster without an authorizer and on one with 10,000 rules.
+/// Compares the same load on a cluster without an authorizer and on one with 10,000 ACLs.
 fn acl_overhead() -> Result<String> {
     let open = Cluster::builder().start()?;
     let with_acls = Cluster::builder()
@@ -85,7 +85,8 @@ fn median(stats: &mut Measurements, name: &str) -> f64 {
     stats[stats.len() / 2]
 }
 
-/// Every tenth rule is about the topic of the load, one of them lets it through; the others are about names like it.
+/// Generates an ACL. Every tenth names the load's topic, and one of those allows the load. The others have similar
+/// names.
 fn acl(number: usize) -> Acl {
     let (pattern_type, name) = match number % 10 {
         0 => (PatternType::Literal, TOPIC.to_owned()),
@@ -135,7 +136,7 @@ fn create(connection: &mut Connection, acls: &[Acl]) -> Result<()> {
     Ok(())
 }
 
-/// Records a second, and what a million of them cost the broker.
+/// Returns records per second and the broker's CPU seconds per million records.
 fn load(bootstrap: &str) -> Result<(f64, f64)> {
     let output = Command::new(binary("millrace")?)
         .args(["bench", "--bootstrap", bootstrap, "--topic", TOPIC, "--json"])
@@ -154,8 +155,8 @@ fn load(bootstrap: &str) -> Result<(f64, f64)> {
     ))
 }
 
-/// Logins by SCRAM in a second, each on a connection of its own. Whoever logs in works on the same processors, and hashes his
-/// password once.
+/// Measures SCRAM authentications per second, each on a new connection. The clients share the broker's CPUs and hash
+/// the password once.
 fn authentication_rate(sasl: &SaslCluster) -> Result<String> {
     let [client_config, _] = sasl
         .cluster
@@ -215,7 +216,7 @@ fn authenticate(sasl_client: &sasl::SaslClient, broker: &str) -> Result<()> {
     Ok(())
 }
 
-/// Loads a dump, as a node does at its start, and asks it.
+/// Measures loading a snapshot, as a node does at startup, and checks the result.
 fn snapshot() -> Result<String> {
     const COUNT: usize = 100_000;
     let mut image = Image::default();

@@ -1,5 +1,5 @@
-//! `cargo show access`: real clients log in by each mechanism that they speak, those who may not hear why, and Apache Kafka's
-//! tools print what they print against Apache Kafka.
+//! `cargo show access`: real clients authenticate with each mechanism that they support, rejected clients see the
+//! reason, and Apache Kafka's tools print the same as against Apache Kafka.
 
 mod clients;
 mod costs;
@@ -10,7 +10,7 @@ mod tools;
 use super::Report;
 use sasl_cluster::SaslCluster;
 
-/// All rows.
+/// Runs all checks.
 pub fn run_suite(report: &mut Report) {
     if report.selects_any("client") || report.selects_any("refused") || report.selects_any("cost of logins") {
         match SaslCluster::start() {

@@ -1,4 +1,4 @@
-//! Who may not log in hears why from his client, soon, and not that the network failed.
+//! A client that fails authentication promptly reports the reason, not a network error.
 
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
@@ -15,10 +15,10 @@ use crate::clients;
 use crate::kafka;
 use crate::oauth_server::OAuthServer;
 
-/// Java alone takes seconds until it speaks.
+/// The JVM alone takes seconds to start.
 const REJECTION_TIMEOUT: Duration = Duration::from_secs(45);
 
-/// How a client asks for what every one is told; all that it says.
+/// Sends a basic request with one client and returns all of its output.
 type ClientProbe = fn(&ConnectionConfig) -> Result<String>;
 
 const CLIENTS: &[(&str, ClientProbe)] = &[
@@ -45,7 +45,7 @@ const CLIENTS: &[(&str, ClientProbe)] = &[
     ("franz-go", |access| run_program(ClientProgram::Franz, access)),
 ];
 
-/// Two rows for passwords and two for tokens, for each client.
+/// Runs two password checks and two token checks per client.
 pub fn checks(report: &mut Report, sasl: &SaslCluster) {
     for (client, probe) in CLIENTS {
         let mut rejected = |reason: &str, credentials: Result<SaslCredentials>, expected: &str| {
@@ -94,7 +94,7 @@ pub fn checks(report: &mut Report, sasl: &SaslCluster) {
     }
 }
 
-/// What a client does with Apache Kafka as well, though it should not.
+/// Describes a client bug that also occurs with Apache Kafka.
 fn known_client_bug(client: &str, reason: &str) -> &'static str {
     match client {
         "kafka-python" => ": it drops an answer after which the connection ends, with Apache Kafka as well",
@@ -109,7 +109,7 @@ fn run_program(program: ClientProgram, client_config: &ConnectionConfig) -> Resu
     failure_output(&mut program.command(client_config, "never-made", 1)?)
 }
 
-/// What a command says that must fail.
+/// Runs a command that must fail and returns its output.
 fn failure_output(command: &mut Command) -> Result<String> {
     let Output {
         status,

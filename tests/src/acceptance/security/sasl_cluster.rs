@@ -1,4 +1,4 @@
-//! A cluster at which clients log in by every mechanism.
+//! A cluster that supports every SASL mechanism.
 
 use anyhow::Result;
 
@@ -8,23 +8,22 @@ use crate::kafka;
 use crate::oauth_server::OAuthServer;
 
 const MODULES: &str = "org.apache.kafka.common.security";
-/// Who may.
+/// The valid user.
 pub const USER: &str = "alice";
-/// With this.
+/// The password of [`USER`].
 pub const PASSWORD: &str = "wonder";
 
-/// A cluster at which clients log in, and who gives tokens for it.
+/// A SASL-enabled cluster and its OAuth server.
 pub struct SaslCluster {
-    /// Its nodes.
     pub cluster: Cluster,
     oauth_server: OAuthServer,
 }
 
 impl SaslCluster {
-    /// Starts it, and lets [`USER`] in.
+    /// Starts the cluster and creates the credentials of [`USER`].
     ///
     /// # Errors
-    /// When it does not serve in time.
+    /// The cluster does not serve in time.
     pub fn start() -> Result<SaslCluster> {
         let oauth_server = OAuthServer::start()?;
         let allowed = format!(
@@ -61,7 +60,7 @@ impl SaslCluster {
             builder = builder.set(&key, &validator);
         }
         let cluster = builder.start()?;
-        // One mechanism at a time: Apache Kafka takes no two of a user in one request.
+        // One mechanism at a time, because Apache Kafka rejects two for one user in a request.
         for mechanism in ["SCRAM-SHA-256", "SCRAM-SHA-512"] {
             let credential = format!("{mechanism}=[password={PASSWORD}]");
             let alter = [
@@ -81,7 +80,7 @@ impl SaslCluster {
         })
     }
 
-    /// [`USER`] with some password.
+    /// Returns credentials for [`USER`] with the given password.
     pub fn password_credentials(mechanism: &'static str, password: &str) -> SaslCredentials {
         SaslCredentials::Password {
             mechanism,
@@ -90,10 +89,10 @@ impl SaslCluster {
         }
     }
 
-    /// Whoever the issuer takes for `client`.
+    /// Returns token credentials for the OAuth client `client`.
     ///
     /// # Errors
-    /// When no token can be signed.
+    /// The token cannot be signed.
     pub fn token_credentials(&self, client: &str) -> Result<SaslCredentials> {
         Ok(SaslCredentials::Token {
             endpoint: self.oauth_server.token_url(),

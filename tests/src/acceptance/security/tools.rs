@@ -1,4 +1,4 @@
-//! `kafka-acls` and `kafka-configs` print against this project's cluster what they print against Apache Kafka.
+//! `kafka-acls` and `kafka-configs` print the same against Millrace as against Apache Kafka.
 
 use anyhow::{Result, anyhow, ensure};
 
@@ -6,7 +6,7 @@ use crate::acceptance::Report;
 use crate::cluster::Cluster;
 use crate::kafka;
 
-/// In this order: some see what others did.
+/// Order matters, because some commands depend on earlier ones.
 const ACLS: &[&str] = &[
     "--add --allow-principal User:alice --operation Read --operation Write --topic orders",
     "--add --deny-principal User:bob --deny-host 10.0.0.1 --operation All --topic ord --resource-pattern-type prefixed",
@@ -54,7 +54,7 @@ const CONFIGS: &[&str] = &[
     "--describe --entity-type ips",
 ];
 
-/// A row for each tool.
+/// Runs one check per tool.
 pub fn checks(report: &mut Report) {
     if !report.selects_any("tool") {
         return;
@@ -109,7 +109,7 @@ fn compare(tool: &str, all: &[&str], ours: &Cluster, theirs: &Cluster) -> Result
     Ok(format!("{} commands print the same", all.len()))
 }
 
-/// What a tool says, in order: what it lists comes as it came out of a hash table. The first line is how it ended.
+/// Returns a tool's exit status and then its output, sorted because listings come in hash table order.
 fn tool_output(tool: &str, arguments: &str, cluster: &Cluster) -> Result<Vec<String>> {
     let bootstrap = cluster.bootstrap();
     let mut command = kafka::tool(tool)?;
@@ -119,7 +119,7 @@ fn tool_output(tool: &str, arguments: &str, cluster: &Cluster) -> Result<Vec<Str
     let output = command.output()?;
     let text = [output.stdout, output.stderr].concat();
     let text = String::from_utf8_lossy(&text).replace(&bootstrap, "BOOTSTRAP");
-    // Where in its code the tool gave up is its own affair, and each broker words its refusals itself: which error it is counts.
+    // Ignore stack traces and each broker's own error wording. Only the error type must match.
     let lines = text
         .lines()
         .filter(|line| !line.trim().is_empty() && !line.starts_with("\tat "));
@@ -129,7 +129,7 @@ fn tool_output(tool: &str, arguments: &str, cluster: &Cluster) -> Result<Vec<Str
     Ok(lines)
 }
 
-/// A line up to the words of a broker's refusal.
+/// Removes the broker's error message from a line.
 fn strip_error_message(line: &str) -> &str {
     let error = line.find("org.apache.kafka.common.errors.");
     let end = error.and_then(|from| Some(from + line[from..].find(": ")?));

@@ -1,4 +1,4 @@
-//! Everything that passes the switch of a network, searched for what nobody may read there.
+//! Captures all traffic on a network's switch and searches it for text that must not be readable.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,21 +12,21 @@ use rustix::net::{AddressFamily, RecvFlags, SocketType, eth, recv, socket};
 
 use super::lan::Lan;
 
-/// What waits while the reader is busy.
+/// Buffer for packets that arrive while the reader is busy.
 const RECV_BUFFER_BYTES: usize = 256 << 20;
-/// The largest packet: segments are put together before they come here.
+/// The largest packet. Segments are coalesced before they are captured.
 const PACKET_BYTES_MAX: usize = 128 << 10;
-/// How long nothing passes before it is asked whether the capture is over.
+/// Idle time after which the reader checks whether the capture has ended.
 const RECV_TIMEOUT: Duration = Duration::from_millis(50);
-/// How long what was waiting is still read, where nodes are never silent.
+/// Time to keep draining buffered packets if the traffic never stops.
 const DRAIN_DURATION: Duration = Duration::from_secs(1);
 
-/// What was seen so far.
+/// The result of a capture.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CaptureResult {
     /// Bytes of all packets.
     pub bytes: usize,
-    /// In how many packets each text was.
+    /// Each text with the number of packets that contained it.
     pub texts: Vec<(String, usize)>,
 }
 
@@ -45,7 +45,7 @@ impl CaptureResult {
         }
     }
 
-    /// The texts that were there to read.
+    /// Returns the texts that appeared in any packet.
     pub fn readable(&self) -> Vec<&str> {
         let found = self.texts.iter().filter(|(_, count)| *count > 0);
         found.map(|(text, _)| text.as_str()).collect()
@@ -63,7 +63,7 @@ pub struct Capture {
 }
 
 impl Capture {
-    /// Begins to search all packets for `texts`.
+    /// Starts searching all packets for `texts`.
     pub fn start(lan: &Lan, texts: &[&str]) -> Result<Capture> {
         let packets = lan.run_on_switch(|| {
             let packets = socket(AddressFamily::PACKET, SocketType::RAW, Some(eth::ALL))?;
@@ -96,7 +96,7 @@ impl Capture {
         })
     }
 
-    /// Reads what waits, and gives what was seen.
+    /// Drains the buffered packets and returns the result.
     pub fn finish(mut self) -> Result<CaptureResult> {
         self.stop.store(true, Ordering::Relaxed);
         let thread = self.thread.take().context("a capture finishes once")?;

@@ -1,5 +1,5 @@
-//! Clients as their users run them, with and without a certificate of their own: each makes a topic, writes it, reads it back
-//! in a group, and finds what it wrote.
+//! Stock clients with and without a client certificate. Each creates a topic, produces to it, and reads the same
+//! records back in a group.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -20,10 +20,10 @@ use crate::{clients, kafka, librdkafka_metadata};
 const RECORDS: usize = 1_000;
 const CONSUME_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// One round trip: what it saw.
+/// One client's round trip, which returns a summary.
 pub type RoundTrip = fn(&ConnectionConfig, &str) -> Result<String>;
 
-/// By their names.
+/// The round trip of each client, by name.
 pub const CLIENTS: &[(&str, RoundTrip)] = &[
     ("Java", java),
     ("kcat", kcat),
@@ -41,14 +41,15 @@ pub const CLIENTS: &[(&str, RoundTrip)] = &[
 const KAFKA_PYTHON: ClientProgram = ClientProgram::Python("with_kafka_python.py");
 const AIOKAFKA: ClientProgram = ClientProgram::Python("with_aiokafka.py");
 
-/// Fetches what clients need, while there is a network to fetch it from. Who lacks something says so in its row.
+/// Downloads the clients' dependencies while the network is still reachable. A missing one fails that client's check
+/// later.
 pub fn prepare() {
     for program in [KAFKA_PYTHON, ClientProgram::Franz] {
         let _ = program.prepare();
     }
 }
 
-/// Two rows for each client.
+/// Runs two checks per client.
 pub fn checks(report: &mut Report, cluster: &NetworkedCluster<'_>) {
     for (client, round_trip) in CLIENTS {
         report.check(&format!("client {client}"), || {
@@ -98,7 +99,7 @@ fn java(client_config: &ConnectionConfig, topic: &str) -> Result<String> {
     let summary = compare(&run("kafka-console-consumer", consume, "")?)?;
     let described = run("kafka-consumer-groups", format!("--describe --group {group}"), "")?;
     let described = String::from_utf8(described)?;
-    // A partition without records may have been left before its place was known. The fourth column is how far the group has read.
+    // An empty partition may have no committed offset. The fourth column is the committed offset.
     let read = described.lines().filter(|line| line.starts_with(&group));
     let read: usize = read
         .filter_map(|line| line.split_whitespace().nth(3)?.parse::<usize>().ok())
@@ -143,7 +144,7 @@ fn millrace(client_config: &ConnectionConfig, topic: &str) -> Result<String> {
     compare(&run(consume, "")?)
 }
 
-/// librdkafka as this project's tests have it, newer than kcat's.
+/// Uses the librdkafka that these tests link, which is newer than kcat's.
 fn rdkafka(client_config: &ConnectionConfig, topic: &str) -> Result<String> {
     librdkafka_metadata::create_topic(client_config, topic, 3)?;
     let producer: FutureProducer = client_config.rdkafka_config().set("acks", "all").create()?;

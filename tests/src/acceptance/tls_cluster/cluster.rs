@@ -1,5 +1,5 @@
-//! A cluster with a machine for each node: three controllers, three brokers. What it is told is what an operator would write;
-//! it must decide nothing about Kafka.
+//! A cluster with one host per node: three controllers and three brokers. Its configuration is what an operator would
+//! write; it must decide nothing about Kafka.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -18,9 +18,9 @@ use crate::cluster::{NodeId, Role, broker, controller};
 use crate::process::Process;
 use crate::{kafka, librdkafka_metadata, wait};
 
-/// Where clients are.
+/// The clients' host.
 pub const CLIENT: &str = "client";
-/// The machines, clients' last.
+/// All hosts, with the clients' host last.
 pub const MACHINES: [&str; 7] = [
     "controller-101",
     "controller-102",
@@ -31,38 +31,34 @@ pub const MACHINES: [&str; 7] = [
     CLIENT,
 ];
 
-/// Where controllers are heard.
+/// The controllers' listener port.
 pub const CONTROLLER_PORT: u16 = 9093;
 /// The key and the certificate of a node or a client.
 pub const KEYSTORE: &str = "keystore.pem";
-/// Whom it trusts.
+/// The trusted CA certificates.
 pub const TRUSTSTORE: &str = "truststore.pem";
 const SERVING_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// What nodes and clients speak.
+/// The security protocol of nodes and clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SecurityMode {
-    /// Plain text.
     Plain,
-    /// TLS.
     Tls,
-    /// TLS, and listeners that are set up wrongly beside those that are not.
+    /// TLS, with misconfigured listeners in addition to the correct ones.
     TlsMisconfigured,
 }
 
 /// The cluster. Dropping it kills all nodes.
 pub struct NetworkedCluster<'a> {
-    /// The network that it is in.
     pub lan: &'a Lan,
     /// The certificates of nodes and clients.
     pub pki: Pki,
-    /// A client of the listener that brokers use as well.
+    /// A client configuration for the inter-broker listener.
     pub client_config: ConnectionConfig,
     nodes: BTreeMap<NodeId, NetworkedNode>,
     dir: tempfile::TempDir,
 }
 
-/// One node.
 struct NetworkedNode {
     program: Program,
     properties: PathBuf,
@@ -72,7 +68,7 @@ struct NetworkedNode {
     process: Option<Process>,
 }
 
-/// The name of the machine of a node.
+/// Returns the host name of a node.
 pub fn hostname(id: NodeId) -> String {
     match id.role() {
         Role::Controller => format!("controller-{id}"),
@@ -80,7 +76,7 @@ pub fn hostname(id: NodeId) -> String {
     }
 }
 
-/// The brokers, as clients are told, by a port of theirs.
+/// Returns the bootstrap servers for the listener on this port.
 pub fn bootstrap_servers(port: u16) -> String {
     let ports = (1..=3).map(|n| format!("{}:{port}", lan::fqdn(&hostname(broker(n)))));
     ports.collect::<Vec<_>>().join(",")
@@ -132,7 +128,7 @@ impl<'a> NetworkedCluster<'a> {
             text.extend(extra.map(|(key, value)| format!("{key}={value}\n")));
         }
         if mode == SecurityMode::Plain {
-            // A network of its own is what it may be trusted for.
+            // The network is private to the cluster, so it can be trusted.
             text += "controller.listener.trusted.network=true\n";
         } else {
             let created = self.pki.node(&name);
@@ -160,7 +156,7 @@ impl<'a> NetworkedCluster<'a> {
         })
     }
 
-    /// Gives every node the files that are made for it now, as Kubernetes does it with a secret that has changed.
+    /// Gives every node its current certificate files, as Kubernetes does when a Secret changes.
     pub fn distribute_certificates(&mut self) -> Result<()> {
         for (id, node) in &mut self.nodes {
             distribute_certificates(&self.pki.node(&hostname(*id)), &mut node.secret)?;
@@ -173,7 +169,7 @@ impl<'a> NetworkedCluster<'a> {
         self.nodes.keys().copied().collect()
     }
 
-    /// Keeps a text for a client, as long as the cluster lives: where.
+    /// Writes a file that lives as long as the cluster, and returns its path.
     pub fn write_file(&self, name: &str, text: &str) -> Result<PathBuf> {
         let file = self.dir.path().join(name);
         std::fs::write(&file, text)?;
@@ -213,7 +209,7 @@ impl<'a> NetworkedCluster<'a> {
         Ok(())
     }
 
-    /// SIGKILL.
+    /// Kills a node with SIGKILL.
     pub fn kill(&mut self, id: NodeId) -> Result<()> {
         let process = self.node_mut(id)?.process.take();
         process.with_context(|| format!("node {id} is down"))?.kill()
@@ -224,7 +220,7 @@ impl<'a> NetworkedCluster<'a> {
         let dead = wait::until("three brokers serve", SERVING_TIMEOUT, || {
             for (id, node) in &mut self.nodes {
                 if let Some(status) = node.process.as_mut().and_then(Process::exit_status) {
-                    // It will not come back: nothing is left to wait for.
+                    // The node will not come back, so stop waiting.
                     return Ok(Some(format!("node {id} ended: {status}\n{}", log_tail(node))));
                 }
             }
@@ -236,31 +232,31 @@ impl<'a> NetworkedCluster<'a> {
         Ok(())
     }
 
-    /// The controller that is active, as Kafka's own tool is told.
+    /// Returns the active controller, according to Kafka's own tool.
     pub fn active(&self) -> Result<NodeId> {
         self.active_with(&self.client_config)
     }
 
-    /// The same, asked by another client.
+    /// Returns the active controller, using another client configuration.
     pub fn active_with(&self, client_config: &ConnectionConfig) -> Result<NodeId> {
         let output = kafka::run_with(client_config, "kafka-metadata-quorum", &["describe", "--status"])?;
         let leader = output.lines().find_map(|line| line.strip_prefix("LeaderId:"));
         Ok(NodeId(leader.context("no LeaderId")?.trim().parse()?))
     }
 
-    /// What a node has logged so far.
+    /// Returns a node's log so far.
     pub fn log(&self, id: NodeId) -> Result<String> {
         let bytes = std::fs::read(&self.node(id)?.log)?;
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    /// The processes as they are now: who was started again has another one.
+    /// Returns the current process IDs, which change when a node restarts.
     pub fn pids(&self) -> Vec<Option<u32>> {
         let processes = self.nodes.values().map(|node| node.process.as_ref());
         processes.map(|process| process.map(Process::id)).collect()
     }
 
-    /// Fails if a node has logged an alarm.
+    /// Fails if a node has logged an error.
     pub fn expect_no_errors(&self) -> Result<()> {
         for (id, node) in &self.nodes {
             if matches!(node.program, Program::Millrace(_)) {
@@ -294,7 +290,8 @@ fn display_path(path: &Path) -> String {
     path.display().to_string()
 }
 
-/// Ours, or Apache Kafka's with `MILLRACE_TEST_PEER=apache-kafka`: it shows what the rows demand of the reference.
+/// Returns the Millrace binary, or Apache Kafka with `MILLRACE_TEST_PEER=apache-kafka`, which runs the checks against
+/// the reference.
 fn program(id: NodeId) -> Result<Program> {
     if std::env::var("MILLRACE_TEST_PEER").is_ok_and(|peer| peer == "apache-kafka") {
         return Ok(Program::ApacheKafka(kafka::jars()?));
@@ -306,8 +303,8 @@ fn program(id: NodeId) -> Result<Program> {
     Ok(Program::Millrace(crate::binaries::binary(name)?))
 }
 
-/// What every node of the cluster is told. Its listeners have no host: a node listens at all of its addresses, and others are
-/// told the name of its machine.
+/// Returns the settings common to all nodes. Listeners have no host, so a node binds all its addresses and advertises
+/// its host name.
 fn properties(id: NodeId, data: &Path) -> String {
     let voters = (1..=3).map(controller).map(|id| {
         let host = lan::fqdn(&hostname(id));

@@ -1,5 +1,5 @@
-//! Six machines and everything that passes between them: a topic is made, written and read, its leader's machine and the active
-//! controller's fall, and it goes on. Whoever listens to the cables reads nothing by TLS, and all of it in plain text.
+//! Captures all traffic between six hosts while a topic is created, written and read, and its leader and the active
+//! controller are killed. An eavesdropper can read nothing with TLS, and everything with plaintext.
 
 use anyhow::{Result, ensure};
 
@@ -13,12 +13,12 @@ use crate::kafka;
 use crate::load::LoadConfig;
 use crate::load::write::payload;
 
-/// What an operator sets: it is refused or kept, and passes the cables either way.
+/// A password that an operator sets. It crosses the network whether or not it is accepted.
 const PASSWORD: &str = "a-password-on-the-way";
 /// One of the first records that every load writes.
 const RECORD: usize = 100;
 
-/// The rows.
+/// Runs the plaintext check and the TLS check.
 pub fn checks(report: &mut Report, lan: &Lan) {
     report.check("machines in plain text: all can be read", || {
         let (seen, summary) = run_failover(lan, SecurityMode::Plain)?;
@@ -37,7 +37,7 @@ pub fn checks(report: &mut Report, lan: &Lan) {
     });
 }
 
-/// What was seen on the cables, and what clients say.
+/// Runs the failover and returns the capture and the clients' summary.
 fn run_failover(lan: &Lan, protocol: SecurityMode) -> Result<(CaptureResult, String)> {
     let mut cluster = NetworkedCluster::start(lan, protocol)?;
     let plan = LoadConfig::new("", "", 1);
@@ -68,7 +68,7 @@ fn run_failover(lan: &Lan, protocol: SecurityMode) -> Result<(CaptureResult, Str
     Ok((capture.finish()?, summary))
 }
 
-/// As operators do for a keystore. Whether it is taken is no matter here.
+/// Sets a keystore password as an operator would. The result does not matter here.
 fn set_a_password(cluster: &NetworkedCluster<'_>) -> Result<()> {
     let (mut command, _settings) = kafka::tool_with(&cluster.client_config, "kafka-configs")?;
     let setting = format!("listener.name.internal.ssl.keystore.password={PASSWORD}");

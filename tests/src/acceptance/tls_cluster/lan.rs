@@ -1,5 +1,6 @@
-//! Machines in a network: each a network namespace with a host name and addresses of its own, IPv4 and IPv6, on one bridge.
-//! Everything is made with `ip`, inside the enclosure, and ends with it. It must know nothing of what the machines run.
+//! Hosts on a network: each is a network namespace with its own host name and IPv4 and IPv6 addresses, on one bridge.
+//! Everything is created with `ip` inside the suite's namespace and disappears with it. It must know nothing of what
+//! the hosts run.
 
 use std::ffi::OsStr;
 use std::fmt::Write as _;
@@ -11,20 +12,20 @@ use std::process::Command;
 use anyhow::{Context, Result, anyhow, ensure};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
-/// Where the bridge is: all that the machines say to each other passes here.
+/// The namespace of the bridge, through which all traffic between hosts passes.
 const SWITCH: &str = "switch";
-/// What stands after the name of each machine.
+/// The domain of every host name.
 const DOMAIN: &str = "millrace.test";
-/// Where `ip` keeps the namespaces that it has named.
+/// The directory of the named network namespaces.
 const NETNS_DIR: &str = "/run/netns";
 
-/// The machines. There is one network in an enclosure.
+/// The network of hosts. Each suite namespace has only one.
 pub struct Lan(());
 
 impl Lan {
-    /// Lays cables between so many machines, and gives each a name that all of them can resolve.
+    /// Connects the hosts and gives each a name that all of them can resolve.
     pub fn create(dir: &Path, machines: &[&str]) -> Result<Lan> {
-        // What `ip` writes there is seen in the enclosure alone.
+        // Keep what `ip` writes there private to this mount namespace.
         run("mount", ["-t", "tmpfs", "none", "/run"])?;
         ip(&["netns", "add", SWITCH])?;
         let bridge = ["link", "add", "bridge", "type", "bridge", "mcast_snooping", "0"];
@@ -46,7 +47,7 @@ impl Lan {
         Ok(Lan(()))
     }
 
-    /// The same command on a machine. The process keeps its id.
+    /// Wraps a command to run on a host. The process keeps its ID.
     pub fn command_on(&self, machine: &str, command: &Command) -> Command {
         let mut remote = Command::new("ip");
         remote.args(["netns", "exec", machine, "unshare", "--uts", "sh", "-c"]);
@@ -55,7 +56,7 @@ impl Lan {
         remote
     }
 
-    /// Does something on a machine, in a thread of its own.
+    /// Runs a closure on a host, in its own thread.
     pub fn run_on<T: Send>(&self, machine: &str, what: impl FnOnce() -> Result<T> + Send) -> Result<T> {
         std::thread::scope(|scope| {
             let remote = scope.spawn(|| enter(machine).and_then(|()| what()));
@@ -65,23 +66,23 @@ impl Lan {
         })
     }
 
-    /// From now on this thread, and all that it starts, is on a machine.
+    /// Moves this thread, and everything that it starts, to a host.
     pub fn enter(&self, machine: &str) -> Result<()> {
         enter(machine)
     }
 
-    /// Does something where all that the machines say to each other passes.
+    /// Runs a closure on the switch, which sees all traffic between hosts.
     pub fn run_on_switch<T: Send>(&self, what: impl FnOnce() -> Result<T> + Send) -> Result<T> {
         self.run_on(SWITCH, what)
     }
 }
 
-/// What others call a machine.
+/// Returns the fully qualified name of a host.
 pub fn fqdn(machine: &str) -> String {
     format!("{machine}.{DOMAIN}")
 }
 
-/// The addresses of the machine with this number.
+/// Returns the addresses of the host with this number.
 fn addresses(number: u8) -> [String; 2] {
     [format!("10.83.0.{number}"), format!("fd83::{number:x}")]
 }
@@ -104,7 +105,7 @@ fn connect(number: u8, machine: &str) -> Result<()> {
         "dev",
         "eth0",
     ])?;
-    // Nobody else has the address: it need not be asked for.
+    // The address is unique, so skip duplicate address detection.
     let six = format!("{six}/64");
     ip(&["-n", machine, "address", "add", &six, "dev", "eth0", "nodad"])?;
     ip(&["-n", machine, "link", "set", "eth0", "up"])?;

@@ -1,4 +1,4 @@
-//! The listeners of a broker in these trials: those that are as they should be, and beside them what is set up wrongly.
+//! Broker listeners for the TLS checks, both correct and misconfigured.
 
 use std::fmt::Write;
 use std::fs;
@@ -13,9 +13,9 @@ use crate::certificates::CertificateAuthority;
 pub const SSL: u16 = 9092;
 /// Clients without a certificate.
 pub const NO_CLIENT_AUTH: u16 = 9094;
-/// It shows a certificate that has expired: soon after the start, for no node starts with one of the past.
+/// Presents a certificate that expires soon after startup, because a node does not start with an expired one.
 pub const EXPIRED: u16 = 9095;
-/// It shows a certificate for another host.
+/// Presents a certificate for another host.
 pub const WRONG_HOST: u16 = 9096;
 /// Plain text.
 pub const PLAINTEXT: u16 = 9097;
@@ -23,12 +23,12 @@ pub const PLAINTEXT: u16 = 9097;
 /// Long enough for a cluster to start.
 const EXPIRES_AFTER: Duration = Duration::from_secs(60);
 
-/// The listener of a broker that speaks plain text, at the port where others speak TLS.
+/// Returns a plaintext listener on the port that TLS otherwise uses.
 pub fn plain() -> String {
     format!("listeners=PLAINTEXT://:{SSL}\n")
 }
 
-/// Those of a broker that speaks TLS, and `further` ones.
+/// Returns the TLS listeners, plus those in `extra`.
 pub fn tls(extra: &str) -> String {
     format!(
         "listeners=SSL://:{SSL},GUESTS://:{NO_CLIENT_AUTH}{extra}\nlistener.name.guests.ssl.client.auth=none\n\
@@ -36,7 +36,7 @@ pub fn tls(extra: &str) -> String {
     )
 }
 
-/// The same, and those that are wrong. Their certificates are kept in `folder`.
+/// Returns the TLS listeners and the misconfigured ones, whose certificates are written to `dir`.
 pub fn misconfigured(dir: &Path, ca: &CertificateAuthority, host: &str) -> Result<String> {
     let mut text = tls(&format!(
         ",EXPIRED://:{EXPIRED},ELSEWHERE://:{WRONG_HOST},PLAINTEXT://:{PLAINTEXT}"

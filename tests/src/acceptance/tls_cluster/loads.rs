@@ -1,5 +1,5 @@
-//! Two stock clients that write without a pause, idempotently, and an account of every record. It must not know what is done
-//! to the cluster meanwhile.
+//! Two stock clients that produce continuously and idempotently, with an audit of every record. It must not know what
+//! is done to the cluster meanwhile.
 
 use std::time::{Duration, Instant};
 
@@ -17,10 +17,10 @@ use crate::{librdkafka_metadata, wait};
 pub const TOPICS: [&str; 2] = ["payroll-by-librdkafka", "payroll-by-java"];
 const PARTITIONS: i32 = 6;
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
-/// The fewest records acknowledged to a client under which a row proves anything.
+/// Minimum acknowledged records per client for a check to be meaningful.
 const RECORDS_MIN: usize = 5_000;
 
-/// The loads, while they run.
+/// The running loads.
 pub struct Loads {
     client_config: ConnectionConfig,
     load: Load,
@@ -29,7 +29,7 @@ pub struct Loads {
 }
 
 impl Loads {
-    /// Makes the topics and begins to write.
+    /// Creates the topics and starts producing.
     pub fn start(client_config: &ConnectionConfig) -> Result<Loads> {
         for topic in TOPICS {
             librdkafka_metadata::create_topic(client_config, topic, PARTITIONS)?;
@@ -45,7 +45,7 @@ impl Loads {
         Ok(loads)
     }
 
-    /// Waits until every partition acknowledges to both clients anew.
+    /// Waits until every partition has acknowledged a new write from both clients.
     pub fn wait_for_progress(&self) -> Result<()> {
         let (since, all) = (Instant::now(), PARTITIONS.unsigned_abs() as usize);
         wait::until_equal(
@@ -75,7 +75,7 @@ impl Loads {
         Ok(leaders.into_iter().collect::<Result<Vec<_>>>()?.concat())
     }
 
-    /// Ends both, reads everything, and fails where a record is lost, doubled or was given up.
+    /// Stops both loads, reads everything, and fails on a lost, duplicated or failed record.
     pub fn finish(self) -> Result<String> {
         let (written, java_report, ended) = (
             self.load.finish_lenient(),

@@ -1,5 +1,5 @@
-//! `cargo show network`: a cluster of six machines by TLS, each in a network namespace of its own, and real clients on a
-//! seventh. What may pass passes, also while certificates are exchanged; what may not is refused with its reason.
+//! `cargo show network`: a TLS cluster of six hosts, each in its own network namespace, with real clients on a seventh.
+//! Valid connections work, even during certificate rotation, and invalid ones are rejected with a reason.
 
 mod capture;
 pub(super) mod clients;
@@ -21,7 +21,7 @@ use crate::binaries;
 use cluster::{CLIENT, MACHINES, NetworkedCluster, SecurityMode};
 use lan::Lan;
 
-/// All rows.
+/// Runs all checks.
 pub fn run_suite(report: &mut Report) {
     let lan = match create_lan(report) {
         Ok(lan) => lan,
@@ -41,7 +41,7 @@ pub fn run_suite(report: &mut Report) {
     }
 }
 
-/// The machines; from now on this process is on the clients' one, where nothing can be fetched any more.
+/// Creates the hosts and moves this process to the clients' host, where nothing can be downloaded.
 fn create_lan(report: &Report) -> Result<Lan> {
     binaries::binary("millrace")?;
     if report.selects_any("client") {

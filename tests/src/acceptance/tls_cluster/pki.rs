@@ -1,4 +1,4 @@
-//! Certificates as an operator makes them: with `millrace certificates`, each node's in a folder of its own.
+//! Certificates created as an operator would, with `millrace certificates` and one directory per node.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,11 +13,11 @@ use crate::clients;
 /// The client that has a certificate.
 const CLIENT: &str = "orders";
 
-/// The directory with all of them.
+/// The directory with all certificates.
 pub struct Pki(PathBuf);
 
 impl Pki {
-    /// Certificates for all machines of a fleet, and for a client.
+    /// Creates certificates for all hosts of the cluster and for a client.
     pub fn create(dir: PathBuf) -> Result<Pki> {
         let named = |pattern: &str| format!("{pattern}={}", lan::fqdn(pattern));
         let pki = Pki(dir);
@@ -26,7 +26,7 @@ impl Pki {
         Ok(pki)
     }
 
-    /// Takes a step of an exchange of the authority. It reaches nobody until the files are handed out.
+    /// Runs one step of a CA rotation. It has no effect until the files are distributed.
     pub fn exchange(&self, step: &str) -> Result<()> {
         self.run("exchange", &[step])
     }
@@ -50,12 +50,12 @@ impl Pki {
         self.0.join(CLIENT)
     }
 
-    /// What signs now.
+    /// Returns the current CA.
     pub fn ca(&self) -> Result<CertificateAuthority> {
         self.read("authority.pem")
     }
 
-    /// What will sign next, while an exchange is under way.
+    /// Returns the next CA during a rotation.
     pub fn next_ca(&self) -> Result<CertificateAuthority> {
         self.read("next.pem")
     }

@@ -1,5 +1,5 @@
-//! The programs in `tests/clients`: client libraries of other languages, in the versions that are named there. What they need
-//! is fetched once, into a cache outside the workspace.
+//! The programs in `tests/clients`: client libraries in other languages, at the versions pinned there. Their
+//! dependencies are downloaded once, into a cache outside the workspace.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -13,14 +13,14 @@ use crate::kafka::cache;
 /// A client program.
 #[derive(Clone, Copy, Debug)]
 pub enum ClientProgram {
-    /// Of Python: the name of its file.
+    /// A Python program, by file name.
     Python(&'static str),
     /// franz-go.
     Franz,
 }
 
 impl ClientProgram {
-    /// Fetches and builds what it needs.
+    /// Downloads the dependencies and builds the program.
     pub fn prepare(self) -> Result<()> {
         match self {
             ClientProgram::Python(_) => python().map(drop),
@@ -28,7 +28,7 @@ impl ClientProgram {
         }
     }
 
-    /// What runs it: a topic is created, written and read back.
+    /// Returns the command that creates a topic, writes to it and reads it back.
     pub fn command(self, client_config: &ConnectionConfig, topic: &str, records: usize) -> Result<Command> {
         let mut command = match self {
             ClientProgram::Python(file) => {
@@ -43,7 +43,7 @@ impl ClientProgram {
         Ok(command)
     }
 
-    /// Runs it. What it says at the end.
+    /// Runs the program and returns its output.
     pub fn run(self, client_config: &ConnectionConfig, topic: &str, records: usize) -> Result<String> {
         let output = self.command(client_config, topic, records)?.output()?;
         if !output.status.success() {
@@ -83,7 +83,7 @@ fn python() -> Result<PathBuf> {
     Ok(python)
 }
 
-/// The program of `tests/clients/franz`, built unless it is.
+/// Builds the program in `tests/clients/franz` if needed, and returns its path.
 fn franz() -> Result<PathBuf> {
     let program = cache()?.join("franz");
     let mut build = Command::new("go");

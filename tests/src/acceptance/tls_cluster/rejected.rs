@@ -1,5 +1,5 @@
-//! Connections that must not come to be: each is refused with the reason in the node's log, and with an error that the user of
-//! the client understands.
+//! Connections that must fail. Each is rejected with the reason in the node's log and with an error that the client's
+//! user can understand.
 
 use std::process::Output;
 use std::time::Duration;
@@ -14,26 +14,26 @@ use crate::client_config::ConnectionConfig;
 use crate::cluster::{NodeId, Role, broker, controller};
 use crate::{clients, kafka, wait};
 
-/// How soon the log has what the client was told already.
+/// Time for the log to show a rejection that the client has already seen.
 const LOG_TIMEOUT: Duration = Duration::from_secs(10);
-/// How soon the certificate that is to expire has done so.
+/// Time within which the short-lived certificate expires.
 const EXPIRY_TIMEOUT: Duration = Duration::from_secs(70);
-/// How long a client tries.
+/// The clients' timeout, in seconds.
 const CLIENT_TIMEOUT_S: &str = "10";
-/// So much of what was said is shown where the right words are missing.
+/// Number of output lines shown when the expected text is missing.
 const LINES: usize = 12;
 
-/// A client at a listener where it cannot stay, and what must be said of it.
+/// A connection that must be rejected, and the messages that it must cause.
 struct Attempt {
     what: &'static str,
     node: NodeId,
     port: u16,
     client: fn(&NetworkedCluster<'_>) -> Result<ConnectionConfig>,
-    /// In one line of the node's log.
+    /// Texts that one line of the node's log must contain.
     logged: &'static [&'static str],
-    /// By Kafka's own client.
+    /// Text that Kafka's Java client must print.
     java: &'static str,
-    /// By kcat.
+    /// Text that kcat must print.
     librdkafka: &'static str,
 }
 
@@ -135,12 +135,12 @@ fn without_certificate(cluster: &NetworkedCluster<'_>) -> Result<ConnectionConfi
     Ok(ConnectionConfig::tls("", &cluster.pki.client().join(TRUSTSTORE)))
 }
 
-/// A client that trusts the nodes, and shows a certificate of its own.
+/// A client that trusts the nodes and presents this certificate.
 fn with_certificate(cluster: &NetworkedCluster<'_>, keystore: &str) -> Result<ConnectionConfig> {
     Ok(without_certificate(cluster)?.with_keystore(&cluster.write_file("shown.pem", keystore)?))
 }
 
-/// One row for each.
+/// Runs one check per attempt.
 pub fn checks(report: &mut Report, cluster: &NetworkedCluster<'_>) {
     for attempt in ATTEMPTS {
         report.check(&format!("refused: {}", attempt.what), || {
@@ -152,14 +152,14 @@ pub fn checks(report: &mut Report, cluster: &NetworkedCluster<'_>) {
 fn expect_rejected(cluster: &NetworkedCluster<'_>, attempt: &Attempt) -> Result<String> {
     let address = format!("{}:{}", lan::fqdn(&cluster::hostname(attempt.node)), attempt.port);
     let client_config = (attempt.client)(cluster)?.with_bootstrap(&address);
-    // A certificate that is still good when the cluster starts is not refused at once.
+    // The short-lived certificate is accepted until it expires.
     let (java, kcat) = wait::until("both clients are refused", EXPIRY_TIMEOUT, || {
         Ok((java(&client_config, attempt.node)?, kcat(&client_config)?))
     })?;
     let logged = wait::until("the reason in the log", LOG_TIMEOUT, || {
         line_with(&cluster.log(attempt.node)?, attempt.logged)
     });
-    // All three are wanted where one of them is wrong.
+    // Show all three outputs if any is wrong.
     let lines = [
         ("log", logged),
         ("Java", line_with(&java, &[attempt.java])),
@@ -172,7 +172,7 @@ fn expect_rejected(cluster: &NetworkedCluster<'_>, attempt: &Attempt) -> Result<
     Ok(summary.join("\n"))
 }
 
-/// The last line of a text with all that must be there.
+/// Returns the last line that contains all of `expected`.
 fn line_with(text: &str, expected: &[&str]) -> Result<String> {
     let matches = |line: &&str| expected.iter().all(|part| line.contains(part));
     let last: Vec<&str> = text.lines().rev().take(LINES).collect();
@@ -185,7 +185,7 @@ fn line_with(text: &str, expected: &[&str]) -> Result<String> {
     })
 }
 
-/// What Kafka's own tool says when it is to list topics, or to describe the quorum where a controller is asked.
+/// Returns the error output of Kafka's tool when it lists topics or, on a controller, describes the quorum.
 fn java(client_config: &ConnectionConfig, node: NodeId) -> Result<String> {
     let settings = tempfile::NamedTempFile::new()?;
     let limits = format!("default.api.timeout.ms={CLIENT_TIMEOUT_S}000\nrequest.timeout.ms=5000\n");
@@ -215,7 +215,7 @@ fn kcat(client_config: &ConnectionConfig) -> Result<String> {
     )
 }
 
-/// Everything that a client said, which must have failed.
+/// Returns all output of a client, which must have failed.
 fn failure_output(output: Output) -> Result<String> {
     let both = [output.stdout, output.stderr].concat();
     let text = String::from_utf8_lossy(&both).into_owned();

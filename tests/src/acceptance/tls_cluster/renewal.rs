@@ -1,5 +1,5 @@
-//! All certificates are exchanged, and with them their authority, under load: no client errs, no leader moves, no node is
-//! started again. Each step has reached all nodes before the next one begins.
+//! Rotates the CA and all certificates under load, with no client error, leader change or restart. Each step reaches
+//! all nodes before the next begins.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -17,10 +17,10 @@ use crate::client_config::ConnectionConfig;
 use crate::cluster::{NodeId, Role};
 use crate::{librdkafka_metadata, wait};
 
-/// How soon replaced files are taken.
+/// Timeout for nodes to reload replaced files.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The row.
+/// Runs the check.
 pub fn checks(report: &mut Report, lan: &Lan) {
     report.check("certificates and authority exchanged", || rotate_ca(lan));
 }
@@ -30,7 +30,8 @@ fn rotate_ca(lan: &Lan) -> Result<String> {
     let old = cluster.pki.ca()?;
     cluster.pki.exchange("trust-both")?;
     let new = cluster.pki.next_ca()?;
-    // Clients read whom they trust when they start: they are given both before any node shows a certificate of the new one.
+    // Clients load their truststore at startup, so they get both CAs before any node presents a certificate from the
+    // new one.
     let loads = Loads::start(&cluster.client_config)?;
     let state = |cluster: &NetworkedCluster<'_>| -> Result<_> {
         Ok((cluster.pids(), loads.leaders()?, cluster.active()?))
@@ -75,7 +76,7 @@ fn rotate_ca(lan: &Lan) -> Result<String> {
     Ok(format!("{}\n{summary}", elapsed.join(", ")))
 }
 
-/// Somebody with a node's name, whom `signer` has certified.
+/// Returns a client with a node's name, certified by `signer`.
 fn probe(
     cluster: &NetworkedCluster<'_>,
     name: &str,
@@ -87,7 +88,7 @@ fn probe(
     Ok(ConnectionConfig::tls(&cluster.client_config.bootstrap, &truststore).with_keystore(&keystore))
 }
 
-/// Waits until each node has taken a step: only then is the probe accepted, or refused.
+/// Waits until every node has reloaded, which shows in whether it accepts the probe.
 fn wait_for_reload(
     cluster: &NetworkedCluster<'_>,
     step: &str,
@@ -105,7 +106,7 @@ fn wait_for_reload(
     Ok(())
 }
 
-/// What comes of a handshake with a node: who signed its certificate, or why there is no connection.
+/// Runs a handshake with a node. Returns the issuer of its certificate, or the error.
 fn handshake(id: NodeId, client_config: &ConnectionConfig) -> Result<Result<String, String>> {
     let port = match id.role() {
         Role::Controller => cluster::CONTROLLER_PORT,

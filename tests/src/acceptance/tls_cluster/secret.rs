@@ -1,5 +1,5 @@
-//! A folder as Kubernetes shows a secret: each file is a link by way of `..data`, and all of them change at once when that
-//! link is replaced.
+//! A directory laid out like a mounted Kubernetes Secret: each file links through `..data`, so replacing that link
+//! changes all files at once.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -9,25 +9,25 @@ use anyhow::Result;
 
 const CURRENT: &str = "..data";
 
-/// The folder.
+/// A directory that emulates a mounted Secret.
 pub struct Secret {
     dir: PathBuf,
     versions: u32,
 }
 
 impl Secret {
-    /// An empty one.
+    /// Creates an empty directory.
     pub fn mount(dir: PathBuf) -> Result<Secret> {
         fs::create_dir_all(&dir)?;
         Ok(Secret { dir, versions: 0 })
     }
 
-    /// Where a file of it is.
+    /// Returns the path of a file.
     pub fn file(&self, name: &str) -> PathBuf {
         self.dir.join(name)
     }
 
-    /// Replaces all files by these.
+    /// Replaces all files atomically.
     pub fn put(&mut self, files: &[(&str, &str)]) -> Result<()> {
         let before = fs::read_link(self.file(CURRENT)).ok();
         self.versions += 1;

@@ -1,4 +1,5 @@
-//! `cargo show versions`: Apache Kafka's tools on both, an upgrade and its way back, explanations, and a million partitions.
+//! `cargo show versions`: Apache Kafka's tools on both systems, an upgrade and its rollback, explanations, and a
+//! million partitions.
 
 mod scale;
 mod tools;
@@ -25,7 +26,7 @@ const MUTANTS: [&str; 3] = [
     "unclean_takes_the_first",
 ];
 
-/// Measures every row.
+/// Runs all checks.
 pub fn run_suite(report: &mut Report) {
     tools::checks(report);
     report.check("probes", probes);
@@ -102,7 +103,7 @@ fn scenarios(report: &mut Report) {
     report.check("BC-161", || store::store_stays_small(50_000, 5_000));
 }
 
-/// So many seeds with these faults, in which each rare branch must be reached at least so often.
+/// Runs `count` seeds with these faults. Each rare branch must be reached at least `min` times.
 fn seeds(count: u64, only: Option<Vec<FaultKind>>, min: u64) -> Result<String> {
     let limits = Constraints {
         only,

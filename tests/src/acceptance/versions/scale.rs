@@ -1,4 +1,4 @@
-//! Controllers with very many partitions. Their brokers are stand-ins that keep a session and have no logs.
+//! Controllers with very many partitions. Their brokers are fakes that keep a session and have no logs.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -20,9 +20,9 @@ use crate::{http_probe, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(300);
 const TOPIC_PARTITIONS: i32 = 5_000;
-/// Twenty times as often as a broker does it, to see every pause.
+/// Twenty times as frequent as a real broker's, to see every pause.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
-/// An answer is late when a broker's next heartbeat is due.
+/// A response is late if a real broker's next heartbeat would be due.
 const LATE_MS: u64 = 2_000;
 
 #[derive(Default)]
@@ -34,7 +34,7 @@ struct FakeBroker {
 }
 
 impl FakeBroker {
-    /// With whichever controller is active.
+    /// Keeps a session with whichever controller is active.
     async fn run(self: Arc<Self>, broker: i32, controllers: Vec<String>) {
         let mut attempts = tokio::time::interval(HEARTBEAT_INTERVAL);
         for address in controllers.iter().cycle() {
@@ -75,7 +75,7 @@ impl FakeBroker {
             else {
                 bail!("it is not active any more");
             };
-            // The one that asks for the fence waits for its elections, which are measured by themselves.
+            // A fence request waits for its elections, which are measured separately.
             if !want_fence {
                 self.slowest_ms
                     .fetch_max(sent_at.elapsed().as_millis().try_into()?, Relaxed);
@@ -169,7 +169,7 @@ impl LargeCluster {
         )
     }
 
-    /// The answer that it is fenced comes when all elections are committed.
+    /// Fences a broker and returns the seconds until the response, which comes once all elections are committed.
     fn fence(&mut self) -> Result<f64> {
         let started = Instant::now();
         self.brokers[0].wants_fence.store(true, Relaxed);
@@ -177,7 +177,7 @@ impl LargeCluster {
             Ok(self.brokers[0].unfenced.load(Relaxed))
         })?;
         let seconds = started.elapsed().as_secs_f64();
-        // Gauges are counted now and then.
+        // Gauges are updated only periodically.
         let elected = wait::until("the gauges", TIMEOUT, || {
             at_least(
                 "new leaders",
@@ -194,7 +194,7 @@ impl LargeCluster {
         Ok(seconds)
     }
 
-    /// From the start of the process until it has all again, and is active if it is the only one.
+    /// Returns the seconds from process start until the controller has caught up and, if it is the only one, is active.
     fn restart_from_a_snapshot(&mut self, id: NodeId) -> Result<f64> {
         const INTERVAL: &str = "metadata.log.max.snapshot.interval.ms";
         let cluster = &mut self.cluster;
@@ -230,7 +230,7 @@ impl LargeCluster {
         Ok(seconds)
     }
 
-    /// Gives what was measured, and fails with it where a figure is above its goal.
+    /// Returns the measurements, or fails with them if one exceeds its goal.
     fn finish(mut self, goals: &[(&str, f64, f64)]) -> Result<String> {
         let heartbeats: u64 = self.brokers.iter().map(|it| it.heartbeats.load(Relaxed)).sum();
         let slowest = self

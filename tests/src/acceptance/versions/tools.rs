@@ -1,8 +1,9 @@
-//! Apache Kafka's tools of the control plane, by one table of commands and what they print: `tools.txt`. Both must print that.
+//! Apache Kafka's control plane tools, driven by the commands and expected output in `tools.txt`. Both systems must
+//! match it.
 //!
-//! `$ TOOL ARGUMENTS` is followed by the exit code and the lines. One that begins with `kafka: ` or `millrace: ` is printed by that
-//! one alone: those are the differences. `! WHAT` is done to the cluster. With `MILLRACE_TRANSCRIPTS=write` the lines are written
-//! instead of compared.
+//! `$ TOOL ARGUMENTS` is followed by the exit code and the output. A line that starts with `kafka: ` or `millrace: ` is
+//! printed by that system only. `! WHAT` is an action on the cluster. With `MILLRACE_TRANSCRIPTS=write` the file is
+//! rewritten instead of compared.
 
 use anyhow::{Context, Result, bail, ensure};
 
@@ -72,7 +73,7 @@ fn table() -> Result<String> {
     ))
 }
 
-/// What each line of the script prints.
+/// Returns the output of each line of the script.
 fn run_script(builder: ClusterBuilder, script: &[&str]) -> Result<Vec<Vec<String>>> {
     let mut cluster = builder.start()?;
     let one = |line: &&str| match line.split(' ').collect::<Vec<_>>().as_slice() {
@@ -111,7 +112,7 @@ fn tool_output(cluster: &Cluster, tool: &str, arguments: &[&str]) -> Result<Vec<
         .args(arguments)
         .output()?;
     let text = String::from_utf8([output.stdout, output.stderr].concat())?;
-    // Where in its code the tool gave up is its own affair, and so is its log.
+    // Ignore the tool's stack traces and log lines.
     let lines = text.lines().filter(|line| {
         !line.trim().is_empty()
             && !line.starts_with(['['])
@@ -123,7 +124,7 @@ fn tool_output(cluster: &Cluster, tool: &str, arguments: &[&str]) -> Result<Vec<
         .collect())
 }
 
-/// Without ids and offsets, and without the words of a refusal: those are each one's own.
+/// Removes IDs, offsets and error wording, which differ between the systems.
 fn normalize(line: &str) -> String {
     let behind_its_name = line
         .find("errors.")

@@ -1,4 +1,4 @@
-//! What an operator sees of the cleaner, and can tell it.
+//! Log cleaner scenarios: its metrics, log lines and settings.
 
 use std::fs;
 use std::time::Duration;
@@ -16,11 +16,11 @@ use crate::scenarios::expect_failure;
 use crate::{queries, wait};
 
 const CLEANER_IO_METRIC: &str = "kafka_utils_throttler_cleaner_io_total";
-/// Twenty looks of a cleaner that has nothing to do.
+/// Twenty backoff intervals of an idle cleaner.
 const IDLE_PERIOD: Duration = Duration::from_secs(1);
 const COMPACT: &str = "cleanup.policy=compact max.compaction.lag.ms=300";
 
-/// A topic of many small segments that is not compacted yet, with `keys` keys written three times.
+/// Creates an uncompacted topic with many small segments and writes `keys` keys three times.
 fn create_dirty_topic(cluster: &Cluster, topic: &str, keys: usize) -> Result<Vec<KeyedRecord>> {
     let bootstrap = cluster.bootstrap();
     let new = NewTopic::new(topic, 1, 1).with("internal.segment.bytes", "16384");
@@ -29,7 +29,7 @@ fn create_dirty_topic(cluster: &Cluster, topic: &str, keys: usize) -> Result<Vec
     writer.write(topic, (0..3).flat_map(|number| round(keys, number)))
 }
 
-/// BC-097.
+/// BC-097: the cleaner does no I/O once the log is clean.
 pub fn idles_when_clean() -> Result<String> {
     let mut cluster = fast_cleaner().start()?;
     let bootstrap = cluster.bootstrap();
@@ -49,7 +49,7 @@ pub fn idles_when_clean() -> Result<String> {
     Ok(format!("{moved} bytes since the start, and no more"))
 }
 
-/// BC-101, with a cleaning that its throttle holds back.
+/// BC-101: changing the cleanup policy aborts a throttled compaction pass.
 pub fn aborts_on_policy_change() -> Result<String> {
     let cluster = fast_cleaner().start()?;
     let bootstrap = cluster.bootstrap();
@@ -78,7 +78,7 @@ pub fn aborts_on_policy_change() -> Result<String> {
     Ok(format!("called off, all {} records stay", written.len()))
 }
 
-/// `log.cleaner.enable`, `log.cleaner.threads`, and a buffer for fewer keys than there are.
+/// Checks `log.cleaner.enable`, `log.cleaner.threads`, and a dedupe buffer too small for all keys.
 pub fn respects_configured_limits() -> Result<String> {
     let mut cluster = fast_cleaner().set("log.cleaner.enable", false).start()?;
     let bootstrap = cluster.bootstrap();
@@ -101,7 +101,7 @@ pub fn respects_configured_limits() -> Result<String> {
     let cleanings = log.lines().filter(|line| line.contains("log cleaned"));
     let keys = cleanings.filter_map(|line| line.split(' ').find_map(|it| it.strip_prefix("keys=")));
     let keys: Vec<u32> = keys.map(str::parse).collect::<Result<_, _>>()?;
-    // Half of one thread's share, at 20 bytes or more for a key.
+    // Half of one thread's share of the buffer, at 20 or more bytes per key.
     ensure!(
         keys.iter().all(|keys| *keys <= 600),
         "keys in each round: {keys:?}"
@@ -109,7 +109,8 @@ pub fn respects_configured_limits() -> Result<String> {
     Ok(format!("{} rounds for 2000 keys", keys.len()))
 }
 
-/// BC-096's bad log: it is told in three places, holds no other up, and is cleaned once it is mended.
+/// BC-096: a corrupt log is reported in the broker log, the metrics and `status`. It does not block other logs, and is
+/// cleaned once repaired.
 pub fn reports_uncleanable_log() -> Result<String> {
     let mut cluster = fast_cleaner().start()?;
     cluster.expect_in_logs("a log is uncleanable");

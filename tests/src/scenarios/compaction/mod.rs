@@ -1,4 +1,4 @@
-//! Topics that keep the newest value of each key, on processes. Each case starts the cluster that it needs.
+//! Log compaction scenarios on real processes. Each starts its own cluster.
 
 pub mod cleaner;
 pub mod topics;
@@ -15,19 +15,19 @@ use crate::{http_probe, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Brokers whose cleaner looks for work often.
+/// Returns a builder for brokers with a short cleaner backoff.
 pub fn fast_cleaner() -> ClusterBuilder {
     Cluster::builder().set("log.cleaner.backoff.ms", 50)
 }
 
-/// A topic that is compacted up to its last record soon after that was written.
+/// Returns a topic that is compacted up to its last record shortly after each write.
 pub fn compacted_topic(name: &str, partitions: i32, replicas: i16) -> NewTopic {
     NewTopic::new(name, partitions, replicas)
         .with("cleanup.policy", "compact")
         .with("max.compaction.lag.ms", "300")
 }
 
-/// The sizes of the files in a folder whose names end so.
+/// Returns the sizes of the files in `dir` whose names end with `suffix`.
 pub fn file_sizes(dir: &Path, suffix: &str) -> Result<Vec<u64>> {
     let files = fs::read_dir(dir)?.flatten();
     let files = files.filter(|file| file.file_name().to_string_lossy().ends_with(suffix));
@@ -40,7 +40,7 @@ fn metric(cluster: &Cluster, id: NodeId, series: &str) -> Result<f64> {
     http_probe::value(&http_probe::scrape(&cluster.metrics_address(id)?)?.body, series)
 }
 
-/// The first line with these words that a node logs.
+/// Waits for a node to log a line that contains all `words`, and returns the first such line.
 pub fn wait_for_log_line(cluster: &Cluster, id: NodeId, words: &[&str]) -> Result<String> {
     wait::until(&format!("{id} logs {words:?}"), TIMEOUT, || {
         let log = cluster.log(id)?;

@@ -1,4 +1,4 @@
-//! What readers of a compacted topic see.
+//! Scenarios that check what consumers read from a compacted topic.
 
 use anyhow::{Result, ensure};
 
@@ -11,13 +11,13 @@ use crate::raw::requests::{NewTopic, code};
 use crate::scenarios::expect;
 use crate::{queries, wait};
 
-/// Every codec, three replicas, and one of them built anew from what compaction has left.
+/// Compacts records of every codec on three replicas, then rebuilds one replica from the compacted log.
 pub fn latest_values_on_every_replica() -> Result<String> {
     let mut cluster = fast_cleaner().brokers(3).start()?;
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, compacted_topic("users", 3, 3))?;
     let mut written = Vec::new();
-    // Each round has fewer keys, so that a part of each batch stays.
+    // Each round writes fewer keys, so part of each batch survives.
     for (number, codec) in ["none", "gzip", "snappy", "lz4", "zstd"].into_iter().enumerate() {
         let writer = KeyedProducer::new(&bootstrap, &[("compression.type", codec)])?;
         let pairs = round(600 - 100 * number, number).enumerate();
@@ -44,7 +44,7 @@ pub fn latest_values_on_every_replica() -> Result<String> {
     ))
 }
 
-/// BC-099, and a replica that is away while a key is deleted: it must not bring the value back.
+/// BC-099: a replica that is offline while a key is deleted must not bring the value back.
 pub fn tombstones_wait_for_all_replicas() -> Result<String> {
     let mut cluster = fast_cleaner().brokers(2).start()?;
     let first = cluster.address(broker(1))?;
@@ -62,7 +62,7 @@ pub fn tombstones_wait_for_all_replicas() -> Result<String> {
     let with_tombstone = [&values[1..], &tombstone].concat();
     wait_for_records(&first, ("shared", 1), &with_tombstone)?;
 
-    // When this one has gone, the other is long past its horizon.
+    // Once this tombstone is removed, the other is long past its delete horizon.
     writer.write("alone", deletion())?;
     wait_for_records(&first, ("alone", 1), &[])?;
     expect_same(&read(&first, "shared", 1)?, &with_tombstone)?;
@@ -76,7 +76,7 @@ pub fn tombstones_wait_for_all_replicas() -> Result<String> {
     Ok("kept while a replica was away, gone on both after its return".to_owned())
 }
 
-/// BC-098, on a topic that is compacted and deleted.
+/// BC-098: DeleteRecords on a topic with `cleanup.policy=compact,delete`.
 pub fn delete_records_during_compaction() -> Result<String> {
     let cluster = fast_cleaner()
         .set("log.retention.check.interval.ms", 100)
@@ -105,7 +105,7 @@ pub fn delete_records_during_compaction() -> Result<String> {
     Ok("cleaned from the log's start on, and deleted by age".to_owned())
 }
 
-/// The offsets topic stays small however often a group commits, and a new coordinator finds the last commits in it.
+/// The offsets topic stays small under frequent commits, and a new coordinator loads the latest commits from it.
 pub fn commits_are_compacted() -> Result<String> {
     const COMMITS: i64 = 1_000;
     let mut cluster = fast_cleaner()

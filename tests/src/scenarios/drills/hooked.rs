@@ -1,4 +1,4 @@
-//! `millrace drill --hook` on a cluster of the harness: the hook is a script that asks this process.
+//! Runs `millrace drill --hook` on a harness cluster. The hook is a script that calls back into this process.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
@@ -10,7 +10,7 @@ use super::output::DrillOutput;
 use crate::clients;
 use crate::cluster::{Cluster, NodeId};
 
-/// Plays a drill, and does what its hook is asked for.
+/// Runs a drill and calls `act` for each hook invocation.
 pub fn run_with_hook(
     cluster: &mut Cluster,
     line: &str,
@@ -28,7 +28,7 @@ pub fn run_with_hook(
     command.arg("--hook").arg(hook);
     let drill = std::thread::spawn(move || {
         let output = command.output();
-        // Says nothing, and so ends the listening.
+        // An empty connection ends the accept loop.
         TcpStream::connect(address).and(output)
     });
     loop {
@@ -47,7 +47,7 @@ pub fn run_with_hook(
     DrillOutput::from_output(drill.join().ok().context("the thread of the drill")??)
 }
 
-/// By signals.
+/// Performs a hook action with signals.
 pub fn signal_hook(cluster: &mut Cluster, action: &str, id: NodeId) -> Result<()> {
     match action {
         "kill" => cluster.kill(id),
@@ -59,7 +59,7 @@ pub fn signal_hook(cluster: &mut Cluster, action: &str, id: NodeId) -> Result<()
     }
 }
 
-/// The same, but who is silent goes on running and is only cut off from the other nodes.
+/// Like `signal_hook`, but "pause" isolates the node from the others and leaves it running.
 pub fn partition_hook(cluster: &mut Cluster, action: &str, id: NodeId) -> Result<()> {
     let all = [cluster.controllers(), cluster.brokers()].concat();
     match action {

@@ -1,4 +1,4 @@
-//! `millrace drill` on real nodes, and what the controller makes of hosts that are lost or only seem so.
+//! `millrace drill` on real nodes, and the controller's handling of failed and partitioned hosts.
 
 mod hooked;
 mod output;
@@ -17,9 +17,9 @@ use super::versions::Cli;
 use crate::cluster::{Cluster, ClusterBuilder, broker};
 use crate::{http_probe, quorum, wait};
 
-/// So long that whoever is fenced in a test is fenced on other evidence.
+/// Long enough that no broker in these tests is fenced by session expiry.
 const SESSION_TIMEOUT: (&str, &str) = ("broker.session.timeout.ms", "600000");
-/// Little enough for a machine that runs other tests.
+/// Light enough for a machine that runs other tests.
 const LIGHT_LOAD: &str = "--partitions 3 --throughput 150 --limit 60";
 
 fn long_sessions() -> ClusterBuilder {
@@ -29,7 +29,7 @@ fn long_sessions() -> ClusterBuilder {
         .set(SESSION_TIMEOUT.0, SESSION_TIMEOUT.1)
 }
 
-/// How many brokers the controllers have given up on this evidence.
+/// Returns the number of brokers that the controllers fenced on this evidence.
 fn fenced_count(cluster: &Cluster, evidence: &str) -> Result<f64> {
     let series = format!("millrace_controller_brokers_given_up_total{{evidence=\"{evidence}\"}}");
     let count_on = |id| http_probe::value(&http_probe::scrape(&cluster.metrics_address(id)?)?.body, &series);
@@ -44,7 +44,8 @@ fn has_every_phase(report: &Value) -> Result<()> {
     Ok(())
 }
 
-/// A host is lost twice, the second time for a baseline that it cannot meet; `up` then ends what the drill has begun.
+/// Runs the node-loss drill twice, the second time against an unreachable baseline. Stopping `up` must also stop the
+/// nodes that the drill restarted.
 pub fn node_loss_on_up() -> Result<String> {
     let up = LocalCluster::start(&format!(
         "--secure --set {}={}",
@@ -75,7 +76,7 @@ pub fn node_loss_on_up() -> Result<String> {
     Ok(events)
 }
 
-/// It does nothing where that would hurt, and brings everybody back when it stops at its limit.
+/// The drill refuses to run when it would cause harm, and restores all nodes when it stops at its `--limit`.
 pub fn preconditions_and_limit() -> Result<String> {
     let mut cluster = long_sessions().start()?;
     let cli = Cli::for_cluster(&cluster)?;
@@ -104,8 +105,8 @@ pub fn preconditions_and_limit() -> Result<String> {
     Ok(stopped.stderr)
 }
 
-/// A host that is cut off with the active controller is given up on the word of the others. A lost controller and a roll are
-/// timed too.
+/// A host that is isolated together with the active controller is fenced on the other brokers' reports. Also times a
+/// controller kill and a rolling restart.
 pub fn partition_roll_and_kill() -> Result<String> {
     let mut cluster = long_sessions().partitionable().start()?;
     has_every_phase(
@@ -139,7 +140,7 @@ pub fn partition_roll_and_kill() -> Result<String> {
     Ok(line)
 }
 
-/// The drill must be one that can fail: its hook brings back empty disks.
+/// Checks that the drill can fail: the hook restarts the brokers with empty disks.
 pub fn detects_lost_records() -> Result<String> {
     let mut cluster = long_sessions()
         .controllers(1)
@@ -165,12 +166,13 @@ pub fn detects_lost_records() -> Result<String> {
     Ok(output.stderr)
 }
 
-/// One witness and the controller miss a broker for much longer than a silence takes, and the other does not.
+/// A broker is not fenced while one peer can still reach it, even if the other peer and the controller cannot for much
+/// longer than the detection time.
 pub fn partial_partition() -> Result<String> {
     let cluster = long_sessions().controllers(1).partitionable().start()?;
     let active = quorum::active(&cluster)?;
     let suspected = || Ok(quorum::status(&cluster.address(active)?)?.doubted.contains(&1));
-    // Nothing is said of one that never answered, so the first cut may come too soon.
+    // A peer that never responded is not reported, so the first partition may be too early.
     wait::until("broker 1 is doubted", TIMEOUT, || {
         cluster.heal(broker(1), &[broker(2), active]);
         wait::sleep(Duration::from_secs(3));

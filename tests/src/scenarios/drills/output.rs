@@ -1,4 +1,4 @@
-//! What a drill has printed, and how it ended.
+//! The output and exit code of a drill.
 
 use std::process::Output;
 use std::time::Duration;
@@ -6,17 +6,14 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use serde_json::Value;
 
-/// Nothing takes longer unless it is broken.
+/// Only a broken run takes longer.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What a command has done.
+/// The result of a finished command.
 #[derive(Debug)]
 pub struct DrillOutput {
-    /// Its exit code.
     pub code: Option<i32>,
-    /// What it printed.
     pub stdout: String,
-    /// What it told beside that.
     pub stderr: String,
 }
 
@@ -29,7 +26,7 @@ impl DrillOutput {
         })
     }
 
-    /// The report of a drill that has passed with records that are all there.
+    /// Checks that the drill passed and wrote records, and returns its JSON report.
     pub fn passed(&self) -> Result<Value> {
         ensure!(self.code == Some(0), "{self:#?}");
         let report: Value = self.stdout.parse()?;

@@ -1,4 +1,4 @@
-//! A `millrace up` in a folder of its own, and commands that are typed beside it.
+//! Runs `millrace up` in a temporary directory, and other commands from that directory.
 
 use std::path::Path;
 use std::process::Command;
@@ -11,17 +11,17 @@ use crate::cluster::ports;
 use crate::process::Process;
 use crate::wait;
 
-/// Enough for five controllers and five brokers, protected.
+/// Enough for five controllers and five brokers with `--secure`.
 const PORTS: u16 = 25;
 
-/// It runs until it is stopped or dropped.
+/// A `millrace up` process that runs until it is stopped or dropped.
 pub struct LocalCluster {
     process: Process,
     dir: tempfile::TempDir,
 }
 
 impl LocalCluster {
-    /// With these options, once it serves.
+    /// Starts the cluster with `options` and waits until it serves requests.
     pub fn start(options: &str) -> Result<LocalCluster> {
         let dir = tempfile::tempdir()?;
         let line = format!("up --json --port {} {options}", ports::consecutive(PORTS)?);
@@ -35,17 +35,17 @@ impl LocalCluster {
         Ok(LocalCluster { process, dir })
     }
 
-    /// Where it was typed.
+    /// Returns the working directory.
     pub fn dir(&self) -> &Path {
         self.dir.path()
     }
 
-    /// Types a line there.
+    /// Runs a `millrace` command line in the working directory.
     pub fn run(&self, line: &str) -> Result<DrillOutput> {
         DrillOutput::from_output(command(self.dir(), line)?.output()?)
     }
 
-    /// Ctrl-C, after which no node is left, whoever has begun it.
+    /// Sends Ctrl-C and checks that no node is left, including nodes that a drill restarted.
     pub fn stop(mut self) -> Result<()> {
         let ended = self.process.interrupt(2 * TIMEOUT)?;
         let is_here = |process: &host::Process| {
@@ -64,7 +64,7 @@ impl LocalCluster {
 
 impl Drop for LocalCluster {
     fn drop(&mut self) {
-        // What a drill has begun again does not end with a command that is killed.
+        // Killing `up` would leak the nodes that a drill restarted.
         if self.process.exit_status().is_none() {
             let _ = self.process.interrupt(2 * TIMEOUT);
         }

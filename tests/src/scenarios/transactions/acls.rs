@@ -1,4 +1,4 @@
-//! Which right each request of transactions needs.
+//! Checks the ACL that each transaction request requires.
 
 use anyhow::{Result, ensure};
 use wire::ErrorCode;
@@ -18,7 +18,7 @@ use crate::wait;
 
 pub(super) const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
-// Kinds of resources, operations and verdicts, as Kafka numbers them.
+// Kafka's codes for resource types, operations and permissions.
 const TOPICS: i8 = 2;
 const GROUPS: i8 = 3;
 const CLUSTER: i8 = 4;
@@ -34,7 +34,8 @@ const TWO_PHASE_COMMIT: i8 = 15;
 const DENY: i8 = 2;
 const ALLOW: i8 = 3;
 
-/// A right that is denied, and all that is refused then with its code, or hidden.
+/// A denied resource type and operation, with the requests then rejected (and their error codes) or the results then
+/// hidden.
 const DENIED: [(i8, i8, &str); 8] = [
     (
         TRANSACTIONAL_IDS,
@@ -51,11 +52,11 @@ const DENIED: [(i8, i8, &str); 8] = [
     (TOPICS, READ, "stage 29, producers 29"),
     (TOPICS, DESCRIBE, "no topic"),
     (GROUPS, READ, "add group 30, stage 30"),
-    // Who may alter the cluster may still write markers: that is how an operator aborts.
+    // ALTER on the cluster still allows writing markers, which is how an operator aborts a transaction.
     (CLUSTER, CLUSTER_ACTION, "verify 31"),
 ];
 
-/// Rules for whoever does not log in, on every resource of a kind.
+/// Creates ACLs for the anonymous user on all resources of each given type.
 fn create_acls(connection: &mut Connection, acls: &[(i8, i8, i8)]) -> Result<()> {
     let creations = acls.iter().map(|(kind, operation, permission)| AclCreation {
         resource_type: *kind,
@@ -94,7 +95,7 @@ fn delete_deny_acls(connection: &mut Connection) -> Result<()> {
     Ok(())
 }
 
-/// Asks as a leader does.
+/// Sends a verify-only AddPartitionsToTxn, as a partition leader does.
 fn verify(connection: &mut Connection, identity: &TxnIdentity) -> Result<ErrorCode> {
     let transactions = vec![AddPartitionsToTxnTransaction {
         transactional_id: identity.transactional_id.clone(),
@@ -117,7 +118,7 @@ fn verify(connection: &mut Connection, identity: &TxnIdentity) -> Result<ErrorCo
         .error_code)
 }
 
-/// Asks as a coordinator does.
+/// Sends WriteTxnMarkers, as a coordinator does.
 fn write_marker(connection: &mut Connection, identity: &TxnIdentity) -> Result<ErrorCode> {
     let markers = vec![WritableTxnMarker {
         producer_id: identity.producer_id,
@@ -134,8 +135,8 @@ fn write_marker(connection: &mut Connection, identity: &TxnIdentity) -> Result<E
     )
 }
 
-/// Sends every request, and tells which were refused for want of a right. They come with a producer id that nobody has, so
-/// that the open transaction stays as it is.
+/// Sends every request and lists those that failed authorization. The requests use an unassigned producer id, so the
+/// open transaction is unaffected.
 fn denied_requests(connection: &mut Connection) -> Result<String> {
     let identity = TxnIdentity {
         producer_id: 1 << 40,
@@ -187,7 +188,7 @@ fn denied_requests(connection: &mut Connection) -> Result<String> {
     Ok(denied.join(", "))
 }
 
-/// Each right is denied in turn, which refuses the requests that need it and no others.
+/// Denies each operation in turn and checks that exactly the requests that need it are rejected.
 pub fn each_request_needs_its_acl() -> Result<String> {
     let builder = brokers(1)
         .tls()
@@ -226,7 +227,7 @@ pub fn each_request_needs_its_acl() -> Result<String> {
     Ok(format!("{} rights, 13 requests", DENIED.len() + 1))
 }
 
-/// Takes every right in the cluster as such from those who do not log in.
+/// Denies the anonymous user all operations on the cluster resource.
 pub(super) fn deny_cluster_operations(cluster: &Cluster) -> Result<()> {
     create_acls(
         &mut Connection::open(&cluster.address(cluster.brokers()[0])?)?,

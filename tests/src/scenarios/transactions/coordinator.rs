@@ -1,4 +1,4 @@
-//! Coordinators that are away, or have much to forget: BC-109, BC-110.
+//! Transaction coordinator outages and mass expiry of transactional ids: BC-109, BC-110.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,8 @@ use crate::raw::Connection;
 use crate::raw::transactions::{TxnIdentity, TxnResult};
 use crate::{queries, wait};
 
-/// BC-109: so many ids expire at one look, though their tombstones are several times what a batch may hold.
+/// BC-109: `ids` transactional ids expire in one check, although their tombstones are several times the batch size
+/// limit.
 pub fn many_ids_expire_together(ids: usize) -> Result<String> {
     const BATCH_BYTES: usize = 16 << 10;
     let name = |number: usize| format!("a-job-that-takes-a-new-id-for-each-checkpoint-{number}");
@@ -79,7 +80,7 @@ pub fn many_ids_expire_together(ids: usize) -> Result<String> {
     ))
 }
 
-/// BC-110: while the coordinator is dead or loading, old clients hear only what they know to be retriable.
+/// BC-110: while the coordinator is down or loading, old clients get only errors that they know to be retriable.
 pub fn old_clients_get_known_errors() -> Result<String> {
     let mut cluster = two_brokers_without_replication()?;
     let bootstrap = cluster.bootstrap();
@@ -170,7 +171,7 @@ fn group_at(bootstrap: &str, id: NodeId) -> Result<String> {
     stable_offset(bootstrap, &group, ORDERS).map(|_| group)
 }
 
-/// Asks as long as there is no answer or one of `meanwhile`; the next one must be no error.
+/// Retries while the request fails or returns a `retriable` code. The next response must be a success.
 fn retry_until_success(
     what: &str,
     retriable: &[ErrorCode],
@@ -184,8 +185,8 @@ fn retry_until_success(
     expect(what, code, &[ErrorCode::NONE])
 }
 
-/// As Flink recovers: somebody who has only the id and epoch from a checkpoint commits, and does so again after the next
-/// failure. The coordinator is killed before each.
+/// Recovers as Flink does: a client with only the producer id and epoch from a checkpoint commits, and commits again
+/// after the next failure. The coordinator is killed before each commit.
 pub fn commit_is_resumed() -> Result<String> {
     let (mut cluster, bootstrap) = start_with_topic(brokers(3))?;
     let mut checkpoint = Vec::new();

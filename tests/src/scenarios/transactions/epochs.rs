@@ -1,4 +1,4 @@
-//! Epochs are few: BC-107, and what happens at the last one.
+//! Producer epoch consumption (BC-107) and exhaustion.
 
 use std::io::Write as _;
 
@@ -13,10 +13,10 @@ use crate::raw::bytes::Writer;
 use crate::raw::transactions::{TxnIdentity, TxnResult};
 use crate::{queries, wait};
 
-/// The last that a producer is given; the one after it is for markers.
+/// The last epoch given to a producer. The next one is reserved for markers.
 const LAST_EPOCH: i16 = i16::MAX - 1;
 
-/// Who passes it, named after how.
+/// The producers, each named after how it passes the last epoch.
 const WRITERS: [(&str, TxnVersion); 4] = [
     ("commits", TxnVersion::Second),
     ("asks", TxnVersion::First),
@@ -24,7 +24,7 @@ const WRITERS: [(&str, TxnVersion); 4] = [
     ("hangs too", TxnVersion::Second),
 ];
 
-/// BC-107: a successor that asks again and again while the coordinator cannot write uses up no epochs.
+/// BC-107: a new producer instance that keeps retrying while the coordinator cannot write consumes no epochs.
 pub fn outage_consumes_no_epochs() -> Result<String> {
     let (mut cluster, bootstrap) = start_with_topic(brokers(3))?;
     let mut old = TxnProducer::start(&bootstrap, "writer", TxnVersion::First)?;
@@ -69,16 +69,17 @@ pub fn outage_consumes_no_epochs() -> Result<String> {
     Ok(format!("200 refusals, the epoch grew by {grown}"))
 }
 
-/// How producers come to their last epoch but one.
+/// The way in which producers reach their second-to-last epoch.
 #[derive(Clone, Copy, Debug)]
 pub enum EpochSetup {
-    /// By one InitProducerId for each.
+    /// One InitProducerId request per epoch.
     Bumped,
-    /// By a record in Kafka's format, which is put into the coordinator's log.
+    /// A record in Kafka's format, appended to the coordinator's log.
     Injected,
 }
 
-/// At the last epoch a producer gets a new id: by a commit, by asking for it, or as the successor of an open transaction.
+/// At the last epoch a producer gets a new producer id: on commit, on InitProducerId, or when it takes over an open
+/// transaction.
 pub fn exhaustion_rotates_producer_id(setup: EpochSetup) -> Result<String> {
     let (mut cluster, bootstrap) = start_with_topic(brokers(1))?;
     let start_all = || {
@@ -126,7 +127,7 @@ pub fn exhaustion_rotates_producer_id(setup: EpochSetup) -> Result<String> {
     );
 
     for ((old, new), (_, txn_version)) in old.iter().zip(new).zip(WRITERS) {
-        // A successor may have been counted once more, after the abort.
+        // A new instance's epoch may have been bumped once more, after the abort.
         let epoch_max = i16::from(old.identity.transactional_id.starts_with("hangs"));
         ensure!(
             new.producer_id != old.identity.producer_id && new.epoch <= epoch_max,
@@ -187,7 +188,7 @@ fn inject_epochs(cluster: &mut Cluster, producers: &[TxnProducer]) -> Result<()>
             .i64(identity.producer_id)
             .i16(LAST_EPOCH - 1)
             .i32(LONG_TIMEOUT_MS);
-        // Empty, without partitions, changed now and never begun.
+        // State Empty, no partitions, last updated now, no start time.
         value.i8(0).i32(-1).i64(now_ms()).i64(-1);
         record.value = Some(value.bytes().to_vec());
     }

@@ -1,4 +1,4 @@
-//! Transactions that no coordinator will end, and Apache Kafka's tool for them: BC-160.
+//! Hanging transactions and Apache Kafka's tool for them: BC-160.
 
 use anyhow::{Result, ensure};
 
@@ -8,7 +8,7 @@ use crate::raw::batch::now_ms;
 use crate::raw::transactions::TxnResult;
 use crate::{kafka, wait};
 
-/// The rows of the table that `kafka-transactions` prints, word by word.
+/// Runs `kafka-transactions` and returns the sorted rows of its table, split into words.
 fn tool(bootstrap: &str, line: &str) -> Result<Vec<Vec<String>>> {
     let line = format!("--bootstrap-server {bootstrap} {line}");
     let printed = kafka::run("kafka-transactions", &line.split(' ').collect::<Vec<_>>())?;
@@ -21,8 +21,8 @@ fn tool(bootstrap: &str, line: &str) -> Result<Vec<Vec<String>>> {
     Ok(rows)
 }
 
-/// BC-160: what was written past the coordinator, which has forgotten the id since, is found in a topic and among the offsets, and
-/// aborted. A transaction that is merely open is left alone.
+/// BC-160: writes that bypassed the coordinator, whose transactional id has since expired, are found in a topic and in
+/// the offsets topic, and aborted. A healthy open transaction is unaffected.
 pub fn found_and_aborted() -> Result<String> {
     let builder = brokers(1)
         .set("transaction.partition.verification.enable", false)
@@ -53,7 +53,7 @@ pub fn found_and_aborted() -> Result<String> {
     let found = find("--broker-id 1")?;
     ensure!(found.len() == 2, "{found:?}");
     for (row, (topic, start)) in found.iter().zip([(OFFSETS_TOPIC, 0), (TOPIC, 1)]) {
-        // No marker has told the partition a coordinator's epoch yet.
+        // The coordinator epoch is −1 because the partition has no marker yet.
         let expected = format!(
             "{topic} 0 {} {} -1 {start}",
             lost.identity.producer_id, lost.identity.epoch

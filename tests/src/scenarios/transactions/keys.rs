@@ -1,4 +1,4 @@
-//! Each key of transactions changes an outcome.
+//! Checks that each transaction setting takes effect.
 
 use std::time::{Duration, Instant};
 
@@ -19,10 +19,10 @@ use crate::{queries, wait};
 
 const ABORT_INTERVAL: &str = "transaction.abort.timed.out.transaction.cleanup.interval.ms";
 const HOUR_MS: &str = "3600000";
-/// Ten times the short intervals here: what has not happened by then is not about to.
+/// Ten times the short intervals used here, so anything that is due has happened by then.
 const QUIET: Duration = Duration::from_millis(500);
 
-/// `transaction.max.timeout.ms`, and the interval at which timeouts are looked for.
+/// Checks `transaction.max.timeout.ms` and the interval of the timeout check.
 pub fn timeouts() -> Result<String> {
     let builder = brokers(1).set("transaction.max.timeout.ms", 5_000);
     let (mut cluster, bootstrap) = start_with_topic(builder.set(ABORT_INTERVAL, HOUR_MS))?;
@@ -64,7 +64,7 @@ pub fn timeouts() -> Result<String> {
     Ok(format!("three timeouts, one after the other, in {elapsed:.1?}"))
 }
 
-/// `transactional.id.expiration.ms`, and the interval at which such ids are looked for: both must have passed.
+/// An id expires only after both `transactional.id.expiration.ms` and the cleanup interval have passed.
 pub fn expiry() -> Result<String> {
     let keys = |expiration, interval| {
         [
@@ -101,7 +101,7 @@ pub fn expiry() -> Result<String> {
     Ok("an idle id goes, one with an open transaction stays".to_owned())
 }
 
-/// `transaction.partition.verification.enable` is changed for all brokers while they run.
+/// Changes `transaction.partition.verification.enable` dynamically for all brokers.
 pub fn verification() -> Result<String> {
     let cluster = brokers(2).start()?;
     let bootstrap = cluster.bootstrap();
@@ -136,12 +136,13 @@ pub fn verification() -> Result<String> {
     Ok("refused, taken, refused again, at both brokers".to_owned())
 }
 
-/// `transaction.state.log.*` make the topic: with its minimum of one, a coordinator goes on alone.
+/// The `transaction.state.log.*` settings define the topic. With a minimum ISR of one, a coordinator keeps working
+/// alone.
 pub fn state_log() -> Result<String> {
     let builder = brokers(2).set("transaction.state.log.num.partitions", 3);
     let (mut cluster, bootstrap) =
         start_with_topic(builder.set("transaction.state.log.segment.bytes", 1 << 20))?;
-    // Each start writes the name once: 1.2 MB in all.
+    // Each start writes the name once, 1.2 MB in total.
     let name = "n".repeat(30_000);
     (0..40).try_for_each(|_| TxnProducer::start(&bootstrap, &name, TxnVersion::Second).map(drop))?;
     queries::wait_for_full_isr(&bootstrap, TXN_STATE_TOPIC, TIMEOUT)?;
@@ -164,7 +165,7 @@ pub fn state_log() -> Result<String> {
     Ok("3 partitions with 2 replicas, a new segment after 1 MiB, a commit with 1 in sync".to_owned())
 }
 
-/// `transaction.two.phase.commit.enable`: such a transaction waits for its external coordinator however long that takes.
+/// With `transaction.two.phase.commit.enable`, a two-phase transaction waits indefinitely for its external coordinator.
 pub fn two_phase_commit() -> Result<String> {
     let builder = brokers(1).set("unstable.api.versions.enable", true);
     let (mut cluster, bootstrap) = start_with_topic(builder.set(ABORT_INTERVAL, 50))?;
@@ -198,7 +199,8 @@ pub fn two_phase_commit() -> Result<String> {
     Ok("refused without the key; with it a transaction outlives its timeout and a kill".to_owned())
 }
 
-/// `add.partitions.to.txn.retry.backoff.max.ms`: so long a leader waits for the end of the transaction before, here in vain.
+/// `add.partitions.to.txn.retry.backoff.max.ms` limits how long a leader waits for the previous transaction to
+/// complete. Here the wait times out.
 pub fn backoff() -> Result<String> {
     let builder = brokers(2).set("transaction.state.log.replication.factor", 1);
     let mut cluster = builder

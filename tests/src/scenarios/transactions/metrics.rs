@@ -1,4 +1,4 @@
-//! What an operator's scrape says of transactions.
+//! Transaction metrics.
 
 use anyhow::{Result, ensure};
 use wire::ErrorCode;
@@ -16,7 +16,7 @@ const PRODUCERS: &str = "kafka_server_replicamanager_produceridcount";
 const LATE: &str = "kafka_server_replicamanager_partitionswithlatetransactionscount";
 const NOT_VERIFIED: &str = "kafka_server_addpartitionstotxnmanager_verificationfailurerate_total";
 
-/// Each outcome is counted, and a young transaction with records of long ago is not late.
+/// Each outcome is counted, and a recent transaction with old record timestamps does not count as late.
 pub fn outcomes_are_counted() -> Result<()> {
     let builder = brokers(1).set("transaction.abort.timed.out.transaction.cleanup.interval.ms", 50);
     let (cluster, bootstrap) = start_with_topic(builder)?;

@@ -1,4 +1,4 @@
-//! Transactions on processes. Each case starts the cluster that it needs.
+//! Transaction scenarios on real processes. Each starts its own cluster.
 
 pub mod acls;
 pub mod coordinator;
@@ -25,16 +25,17 @@ use crate::{queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Where coordinators keep transactions.
+/// The transaction coordinator's state topic.
 pub const TXN_STATE_TOPIC: &str = "__transaction_state";
-/// Where they keep groups.
+/// The group coordinator's state topic.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
-/// The topic of most cases.
+/// The topic that most scenarios use.
 pub const TOPIC: &str = "orders";
-/// Its first partition.
+/// Partition 0 of `TOPIC`.
 pub const ORDERS: TopicPartition<'static> = (TOPIC, 0);
 
-/// So many brokers, each of which holds the only partition of both internal topics. All but one must be in sync.
+/// Returns a builder for `count` brokers that each replicate the single partition of both internal topics. All but one
+/// must be in sync.
 pub fn brokers(count: u32) -> ClusterBuilder {
     Cluster::builder()
         .brokers(count)
@@ -45,7 +46,7 @@ pub fn brokers(count: u32) -> ClusterBuilder {
         .set("transaction.state.log.min.isr", (count - 1).max(1))
 }
 
-/// Starts them, with one partition of the topic on every broker.
+/// Starts the cluster and creates `TOPIC` with one partition replicated on every broker.
 pub fn start_with_topic(builder: ClusterBuilder) -> Result<(Cluster, String)> {
     let cluster = builder.start()?;
     let bootstrap = cluster.bootstrap();
@@ -56,7 +57,7 @@ pub fn start_with_topic(builder: ClusterBuilder) -> Result<(Cluster, String)> {
     Ok((cluster, bootstrap))
 }
 
-/// Gives each broker a partition of its own of a new topic: broker n has partition n − 1.
+/// Creates a topic with one partition per broker: broker n has partition n − 1.
 fn create_partition_per_broker(cluster: &Cluster, topic: &str) -> Result<()> {
     let mut new = NewTopic::new(topic, -1, -1);
     new.assignment = (0..)
@@ -78,8 +79,8 @@ fn expect(what: &str, actual: ErrorCode, allowed: &[ErrorCode]) -> Result<()> {
     Ok(())
 }
 
-/// Waits until librdkafka with `read_committed` gets exactly these values from the first partitions of the topic. Any other
-/// value fails at once.
+/// Waits until librdkafka with `read_committed` reads exactly `expected` from the first `partitions` partitions of the
+/// topic. Any other value fails immediately.
 fn expect_read(bootstrap: &str, partitions: i32, expected: &[&str]) -> Result<()> {
     let settings = [("isolation.level", "read_committed")];
     let mut expected = expected.to_vec();
@@ -106,7 +107,7 @@ fn expect_read(bootstrap: &str, partitions: i32, expected: &[&str]) -> Result<()
     Ok(())
 }
 
-/// Sets keys of a topic, and waits until every broker has them.
+/// Sets topic configs and waits until every broker has applied them.
 fn configure_topic(cluster: &Cluster, topic: &str, keys: &[(&str, &str)]) -> Result<()> {
     let changes: Vec<_> = keys
         .iter()
@@ -126,7 +127,7 @@ fn configure_topic(cluster: &Cluster, topic: &str, keys: &[(&str, &str)]) -> Res
     Ok(())
 }
 
-/// Stops every broker in order, and starts them with these keys.
+/// Shuts down every broker gracefully and restarts it with these settings.
 fn restart_with(cluster: &mut Cluster, keys: &[(&str, &str)]) -> Result<()> {
     for id in cluster.brokers() {
         cluster.terminate(id)?;

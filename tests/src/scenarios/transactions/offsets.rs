@@ -1,4 +1,4 @@
-//! Offsets that are committed in transactions: BC-106, BC-115, BC-116, BC-166.
+//! Transactional offset commits: BC-106, BC-115, BC-116, BC-166.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::raw::transactions::{IsolationLevel, TxnResult};
 use crate::scenarios::compaction::file_sizes;
 use crate::{queries, wait};
 
-/// Of the offsets topic, so that a few dozen commits fill a segment and one is worth a cleaning.
+/// Offsets topic configs under which a few dozen commits fill a segment and one segment triggers compaction.
 const SMALL: [(&str, &str); 2] = [
     ("internal.segment.bytes", "4096"),
     ("min.cleanable.dirty.ratio", "0.01"),
@@ -35,7 +35,7 @@ fn expect_offset(bootstrap: &str, group: &str, expected: i64, when: &str) -> Res
     Ok(())
 }
 
-/// Plain commits of these offsets, one after the other.
+/// Commits each offset in turn, outside any transaction.
 fn commit(bootstrap: &str, group: &str, offsets: impl IntoIterator<Item = i64>) -> Result<()> {
     stable_offset(bootstrap, "nobody", ORDERS)?;
     let mut coordinator = group_coordinator(bootstrap, group)?;
@@ -53,7 +53,7 @@ fn coordinator_of(bootstrap: &str, group: &str) -> Result<NodeId> {
     Ok(NodeId(queries::coordinator(bootstrap, group)?.0.cast_unsigned()))
 }
 
-/// How many records of each of these groups the offsets topic holds.
+/// Returns the number of records in the offsets topic for each group.
 fn records_of<const N: usize>(bootstrap: &str, groups: [&str; N]) -> Result<[i64; N]> {
     let records = read(bootstrap, OFFSETS_TOPIC, 1)?;
     Ok(groups.map(|group| records.iter().filter(|it| it.pair.0.contains(group)).count() as i64))
@@ -63,8 +63,8 @@ fn fast_cleaner(count: u32) -> ClusterBuilder {
     brokers(count).set("log.cleaner.backoff.ms", 50)
 }
 
-/// BC-106: once a commit has returned, nobody is told the offset before it. The group's coordinator is killed every so many
-/// rounds, by turns before and after the commit.
+/// BC-106: once a commit has returned, no stable fetch returns the previous offset. The group coordinator is killed
+/// every `kill_every` rounds, alternately before and after the commit.
 pub fn visible_once_commit_returns(rounds: i64, kill_every: i64) -> Result<String> {
     let (mut cluster, bootstrap) =
         start_with_topic(brokers(3).set("transaction.state.log.num.partitions", 3))?;
@@ -126,7 +126,7 @@ pub fn visible_once_commit_returns(rounds: i64, kill_every: i64) -> Result<Strin
     ))
 }
 
-/// BC-115: a group that has nothing but a staged offset is not cleaned away. One that is deleted does not come back by the commit.
+/// BC-115: a group that has only a pending offset does not expire. The commit does not bring back a deleted group.
 pub fn pending_offsets_keep_group() -> Result<String> {
     let (mut cluster, bootstrap) =
         start_with_topic(brokers(1).set("offsets.retention.check.interval.ms", 50))?;
@@ -152,8 +152,8 @@ pub fn pending_offsets_keep_group() -> Result<String> {
     Ok("listed through 10 cleanups, and committed; a deleted one stays away".to_owned())
 }
 
-/// BC-116: of a plain commit and a transactional one the later in the log counts: at once, at the next coordinator, and after a
-/// cleaning.
+/// BC-116: between a plain commit and a transactional one, the later in the log wins: immediately, after a coordinator
+/// failover, and after compaction.
 pub fn later_in_the_log_wins() -> Result<String> {
     let runs = [
         ("staged-plain-commit", TxnResult::Commit, 50),
@@ -187,7 +187,7 @@ pub fn later_in_the_log_wins() -> Result<String> {
 
     configure_topic(&cluster, OFFSETS_TOPIC, &SMALL)?;
     commit(&bootstrap, "filler", 0..100)?;
-    // Twice, so that a log that was seen clean is read.
+    // Twice, so that a coordinator loads a log that is known to be compacted.
     for _ in 0..2 {
         wait::until_equal("records of each group", TIMEOUT, [1; 4], || {
             records_of(&bootstrap, runs.map(|run| run.0))
@@ -201,8 +201,8 @@ pub fn later_in_the_log_wins() -> Result<String> {
     )
 }
 
-/// BC-166: the offsets topic is cleaned up to the oldest open transaction, and beyond it once that has ended. Before it stand so
-/// many plain commits, behind it as many, and those of so many producers.
+/// BC-166: the offsets topic is compacted up to the oldest open transaction, and past it once it ends. `commits` plain
+/// commits precede it. As many follow it, plus those of `producers` producers.
 pub fn compaction_stops_at_open_txn(commits: i64, producers: i64) -> Result<String> {
     let (mut cluster, bootstrap) = start_with_topic(fast_cleaner(1))?;
     commit(&bootstrap, "commits", [1])?;
@@ -245,7 +245,7 @@ pub fn compaction_stops_at_open_txn(commits: i64, producers: i64) -> Result<Stri
     cluster.restart(broker(1))?;
     open.iter_mut()
         .try_for_each(|(producer, end)| producer.complete(*end))?;
-    // Their markers leave the active segment.
+    // Roll the active segment past their markers.
     commit(&bootstrap, "filler", 0..commits / 2)?;
     let closed_bytes = wait::until("a cleaning of the rest", TIMEOUT, || {
         let (left, closed_bytes) = (

@@ -1,4 +1,4 @@
-//! Brokers call each other to add partitions and to write markers: BC-135, and behind TLS and logins.
+//! Inter-broker requests that add partitions and write markers: BC-135, and with TLS and SASL.
 
 use anyhow::{Context, Result, ensure};
 use wire::ErrorCode;
@@ -13,17 +13,17 @@ use crate::queries;
 use crate::raw::transactions::TxnResult;
 
 const ADD_PARTITIONS_TO_TXN: i16 = 24;
-/// The last version of it that is for clients, and the last that old brokers know.
+/// The last AddPartitionsToTxn version for clients, and the last that old brokers support.
 const OLD: i16 = 3;
 
-/// Two brokers, of which each coordinates some ids alone.
+/// Returns a builder for two brokers that each coordinate some ids, without replication.
 fn separate_coordinators() -> ClusterBuilder {
     brokers(2)
         .set("transaction.state.log.num.partitions", 4)
         .set("transaction.state.log.replication.factor", 1)
 }
 
-/// A transactional id of this coordinator.
+/// Finds a transactional id that broker `id` coordinates.
 fn txn_id_on(bootstrap: &str, id: NodeId, prefix: &str) -> Result<String> {
     for name in (0..16).map(|number| format!("{prefix}-{number}")) {
         if coordinator(bootstrap, &name)?.0 == id {
@@ -33,7 +33,7 @@ fn txn_id_on(bootstrap: &str, id: NodeId, prefix: &str) -> Result<String> {
     None.with_context(|| format!("broker {id} coordinates nothing"))
 }
 
-/// Commits and aborts a record at each broker, with each of them as the coordinator. Gives how many were committed.
+/// Commits and aborts a record on each broker, with each broker as the coordinator. Returns the number committed.
 fn write_across_brokers(cluster: &Cluster, txn_version: TxnVersion) -> Result<usize> {
     let (bootstrap, both) = (cluster.bootstrap(), cluster.brokers());
     for id in &both {
@@ -48,7 +48,7 @@ fn write_across_brokers(cluster: &Cluster, txn_version: TxnVersion) -> Result<us
     Ok(both.len() * both.len())
 }
 
-/// What the other broker says to a batch that its coordinator knows nothing of.
+/// Sends the other broker a batch that was never added at coordinator `id`, and returns the error code.
 fn send_unregistered(cluster: &Cluster, id: NodeId, step: usize) -> Result<ErrorCode> {
     let bootstrap = cluster.bootstrap();
     let name = txn_id_on(&bootstrap, id, &format!("stray-{step}"))?;
@@ -56,8 +56,8 @@ fn send_unregistered(cluster: &Cluster, id: NodeId, step: usize) -> Result<Error
         .send(("strays", 1 - partition_of(id)), &["stray"])
 }
 
-/// BC-135: brokers become old one after the other, and new again. A leader has a new coordinator verify, and sends an old one nothing
-/// that it does not know.
+/// BC-135: brokers are downgraded one by one, then upgraded. A leader verifies with a new coordinator, and never sends
+/// an old one a version that it does not support.
 pub fn old_coordinators_skip_verification() -> Result<String> {
     let mut cluster = separate_coordinators().prepare()?;
     let mut proxies = Vec::new();
@@ -111,7 +111,8 @@ pub fn old_coordinators_skip_verification() -> Result<String> {
     ))
 }
 
-/// Brokers that log in at each other by TLS, and alone have rights in the cluster, add partitions and write markers.
+/// Brokers that authenticate to each other over TLS, and are the only principals with cluster ACLs, add partitions and
+/// write markers.
 pub fn with_tls_and_sasl() -> Result<String> {
     let users = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"broker\" \
                  password=\"among-us\" user_broker=\"among-us\";";

@@ -1,4 +1,4 @@
-//! What `read_committed` is given: BC-065.
+//! Fetches with `read_committed`: BC-065.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,15 +15,15 @@ use crate::raw::requests::NewTopic;
 use crate::raw::transactions::{IsolationLevel, TxnResult};
 use crate::{queries, wait};
 
-/// Bytes of one aborted transaction in a `.txnindex`.
+/// The size of one aborted transaction entry in a `.txnindex`.
 const ENTRY_BYTES: usize = 34;
 
-/// What a fetch is told.
+/// The checked parts of a fetch response.
 #[derive(Debug, PartialEq, Eq)]
 struct FetchSummary {
     last_stable_offset: i64,
     high_watermark: i64,
-    /// With markers.
+    /// Includes markers.
     records: usize,
     /// Producer ids and first offsets.
     aborted: Vec<(i64, i64)>,
@@ -41,7 +41,7 @@ fn fetch_summary(address: &str, offset: i64, wait_ms: i32) -> Result<FetchSummar
     })
 }
 
-/// The first answer of a replica that has this watermark must be the right one.
+/// Waits for the replica to reach the expected high watermark. Its first response from then on must match.
 fn expect_fetch(cluster: &Cluster, id: NodeId, expected: &FetchSummary) -> Result<()> {
     let actual = wait::until("the watermark", TIMEOUT, || {
         let actual = fetch_summary(&cluster.address(id)?, 0, 0)?;
@@ -64,7 +64,8 @@ fn write_plain(bootstrap: &str, batch: &Batch) -> Result<()> {
     expect("plain records", ErrorCode(produced.error), &[ErrorCode::NONE])
 }
 
-/// BC-065: leader and follower serve up to an open transaction, and name it once it is aborted; so do both after a kill.
+/// BC-065: leader and follower serve records up to an open transaction, and list it once it is aborted. Both still do
+/// after a kill.
 pub fn stops_at_open_transaction() -> Result<String> {
     let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
     let mut cluster = brokers(2).set("replica.selector.class", selector).start()?;
@@ -101,7 +102,7 @@ pub fn stops_at_open_transaction() -> Result<String> {
         "the end and the offset of a time: {found:?}"
     );
 
-    // Its wait is longer than that for any answer: only the marker can end it.
+    // The fetch wait exceeds the response timeout, so only the marker can complete it.
     let follower = cluster.address(broker(2))?;
     let waiting = std::thread::spawn(move || fetch_summary(&follower, 3, 600_000));
     producer.end(TxnResult::Abort)?;
@@ -141,7 +142,7 @@ fn indexes(dir: &Path) -> Result<Vec<PathBuf>> {
         .collect())
 }
 
-/// Whatever happens to the lists of aborted transactions while the broker is stopped, nobody reads an aborted record.
+/// Consumers never read an aborted record, however the transaction indexes are damaged while the broker is down.
 pub fn corrupt_txn_index_is_rebuilt() -> Result<String> {
     type Damage = fn(Vec<u8>) -> Option<Vec<u8>>;
     let damages: [(&str, Damage); 5] = [

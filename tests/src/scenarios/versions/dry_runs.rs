@@ -1,4 +1,4 @@
-//! What a change would do is shown, and it is not made; and changes of configuration that go in steps.
+//! Dry runs, which show the effect of a change without making it, and config changes that must be made in steps.
 
 use anyhow::{Context, Result, ensure};
 
@@ -10,7 +10,8 @@ use crate::raw::requests::{NewTopic, code};
 use crate::scenarios::expect;
 use crate::{queries, wait};
 
-/// Partitions under their minimum, and the bytes that retention would delete, which it then does.
+/// A dry run reports the partitions that would fall below their minimum ISR and the bytes that retention would delete.
+/// The real change then deletes them.
 pub fn effects() -> Result<String> {
     let mut cluster = Cluster::builder()
         .brokers(2)
@@ -53,7 +54,7 @@ pub fn effects() -> Result<String> {
     Ok(output)
 }
 
-/// A cordoned directory gets no new replica, and one again once it is open.
+/// A cordoned directory gets no new replicas until it is uncordoned.
 pub fn cordoned_directory() -> Result<String> {
     let cluster = Cluster::builder().directories(2).start()?;
     let cli = Cli::for_cluster(&cluster)?;
@@ -88,7 +89,8 @@ pub fn cordoned_directory() -> Result<String> {
     Ok("none of 4 replicas while it was cordoned, all 4 afterwards".to_owned())
 }
 
-/// BC-053: a value of the cluster wins over a new file and is told so; numbers of threads go in steps.
+/// BC-053: a dynamic value overrides a changed config file and is reported as the source. Thread counts change only in
+/// steps.
 pub fn static_and_dynamic_config() -> Result<String> {
     const KEY: &str = "num.io.threads";
     let mut cluster = Cluster::builder().start()?;

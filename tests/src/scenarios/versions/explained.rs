@@ -1,5 +1,5 @@
-//! `millrace explain` in situations that are brought about one after the other. What it says is `explained.txt`, but for times and
-//! offsets; with `MILLRACE_TRANSCRIPTS=write` that file is written instead of compared.
+//! Runs `millrace explain` in a sequence of situations. The output, with times and offsets masked, must match
+//! `explained.txt`. With `MILLRACE_TRANSCRIPTS=write` that file is written instead of compared.
 
 use std::fmt::Write as _;
 
@@ -19,7 +19,7 @@ struct Transcript {
     text: String,
 }
 
-/// Plays all of them, and gives the transcript.
+/// Runs all situations and returns the transcript.
 pub fn situations() -> Result<String> {
     let builder = Cluster::builder()
         .controllers(3)
@@ -56,7 +56,7 @@ pub fn situations() -> Result<String> {
 }
 
 impl Transcript {
-    /// Notes what is said of `subject` once `part` is in it.
+    /// Waits until the explanation of `subject` contains `part`, and appends it to the transcript.
     fn explain(&mut self, cause: &str, subject: &str, part: &str) -> Result<()> {
         let line = format!("explain {subject}");
         let output = self.cli.wait_for_output(line.trim(), part)?;
@@ -174,8 +174,8 @@ impl Transcript {
     }
 }
 
-/// Times, offsets and durations differ from run to run, and so do the order in which replicas caught up and whether a leader could
-/// still say what it had committed.
+/// Masks what varies between runs: times, offsets, durations, the ISR order, and whether a leader could still report
+/// what it had committed.
 fn normalize(line: &str) -> String {
     let verdicts = [
         "it is unknown whether committed records are lost",

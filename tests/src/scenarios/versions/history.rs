@@ -1,4 +1,4 @@
-//! The history of the metadata: what was, what changed, and who did it.
+//! Metadata history scenarios: past states, changes, and their origin.
 
 use std::fs::File;
 
@@ -13,7 +13,8 @@ use crate::wait;
 
 const KEY: &str = "/topics/orders/config/retention.ms";
 
-/// Two clients change one key. It is all told, also after snapshots have taken the place of the log and the controller was killed.
+/// Two clients change one key. The history attributes both changes, also after snapshots have replaced the log and the
+/// controller was killed.
 pub fn changes_are_attributed() -> Result<String> {
     let builder = Cluster::builder().set("metadata.log.max.record.bytes.between.snapshots", 200);
     let mut cluster = builder.start()?;
@@ -78,7 +79,7 @@ pub fn changes_are_attributed() -> Result<String> {
     Ok(output)
 }
 
-/// With no room for a history the present is still told, and the past is said not to be known.
+/// With history retention set to zero, the current state is still reported and the past is reported as unknown.
 pub fn history_disabled() -> Result<String> {
     let cluster = Cluster::builder()
         .set("metadata.max.retention.bytes", 0)

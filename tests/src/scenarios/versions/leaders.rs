@@ -1,4 +1,4 @@
-//! Who leads when those in sync are gone: BC-014, BC-018, BC-022, and the best log.
+//! Leader election when the ISR is lost: BC-014, BC-018, BC-022, and recovery from the best log.
 
 use anyhow::{Result, ensure};
 
@@ -29,7 +29,8 @@ fn wait_for_end_offset(cluster: &Cluster, leader: NodeId, end: i64) -> Result<()
     })
 }
 
-/// BC-014, BC-018: the first to come back does not lead with its short log; the eligible one does, and that is no unclean election.
+/// BC-014, BC-018: the first replica to return is not elected with its short log. The ELR member is, and that is not an
+/// unclean election.
 pub fn last_replica_standing() -> Result<String> {
     let (mut cluster, cli) = led_by_3("2")?;
     write(&cluster, TOPIC, -1, 50)?;
@@ -51,7 +52,7 @@ pub fn last_replica_standing() -> Result<String> {
     cluster.kill(broker(3))?;
     cluster.start(broker(1))?;
     cluster.wait_until_serving()?;
-    // A preview waits for all that an election would.
+    // A preview waits for the same information as an election.
     cli.wait_for_output("partition recover orders-0", "with log end offset 50")?;
     cli.expect_exit(EXPLAIN, 0, &["has no leader; ISR none, ELR 3,2"])?;
     cluster.start(broker(2))?;
@@ -64,7 +65,8 @@ pub fn last_replica_standing() -> Result<String> {
     Ok("nobody led until broker 2 was back with all 70 records; no unclean election".to_owned())
 }
 
-/// The second replica has more than the first. It is shown, elected and counted (BC-018), and the old leader cuts off what was given up.
+/// The second replica has a longer log than the first. It is previewed, elected and counted (BC-018), and the old
+/// leader truncates the lost records.
 pub fn best_log() -> Result<String> {
     let (mut cluster, cli) = led_by_3("1")?;
     for (count, leaves) in [(10, 1), (20, 2)] {
@@ -109,7 +111,7 @@ pub fn best_log() -> Result<String> {
     Ok(output)
 }
 
-/// BC-022: two brokers die in the same moment, pair after pair.
+/// BC-022: kills two brokers simultaneously, with a different pair in each round.
 pub fn two_brokers_killed(rounds: u32) -> Result<String> {
     let mut cluster = Cluster::builder().brokers(5).start()?;
     queries::create_topic(

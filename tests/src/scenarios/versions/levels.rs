@@ -1,4 +1,4 @@
-//! A release is rolled, rolled back and finalised; and what stands in the way of each.
+//! Rolling upgrade, rollback and feature finalization, and the conditions that block each.
 
 use std::path::Path;
 
@@ -11,12 +11,12 @@ use crate::load::under_load;
 use crate::raw::Connection;
 use crate::{queries, wait};
 
-/// What a cluster of the first release stands at.
+/// The feature levels of a cluster on the first release.
 pub const FIRST_RELEASE_LEVELS: &str = "transaction.version=0,millrace.version=0";
 const TOPIC: &str = "drill";
 const WHAT_IF: &str = "features upgrade --what-if";
 
-/// Sets a quota, which the first release cannot read, or removes it: the error code.
+/// Sets or removes a quota, which the first release cannot read. Returns the error code.
 fn quota(cluster: &Cluster, remove: bool) -> Result<i16> {
     use wire::messages::alter_client_quotas::{EntityData, OpData, RequestEntryData};
     let entry = RequestEntryData {
@@ -38,7 +38,7 @@ fn quota(cluster: &Cluster, remove: bool) -> Result<i16> {
     Ok(response.entries.first().context("no answer")?.error_code.0)
 }
 
-/// A level is tried, finalised, used, and lowered again; a controller whose release nobody knows is in the way.
+/// A feature level is dry-run, finalized, used and downgraded. A controller with an unknown release blocks the upgrade.
 pub fn upgrade_and_downgrade() -> Result<String> {
     let builder = Cluster::builder()
         .controllers(3)
@@ -51,7 +51,7 @@ pub fn upgrade_and_downgrade() -> Result<String> {
     cli.wait_for_output("features upgrade --dry-run", "would go")?;
     cluster.kill(controller(3))?;
     cli.wait_for_output(WHAT_IF, "can be undone with")?;
-    // Now nobody remembers what it runs.
+    // After this restart no controller knows which release it runs.
     cluster.kill_all(&[controller(1), controller(2)])?;
     cluster.start(controller(1))?;
     cluster.start(controller(2))?;
@@ -88,7 +88,7 @@ pub fn upgrade_and_downgrade() -> Result<String> {
     Ok("blocked, tried, finalised, used, and lowered only by force".to_owned())
 }
 
-/// Restarts nodes one by one with this release, or with the one in `older`.
+/// Restarts nodes one by one on this release, or on the one in `older`.
 fn roll(cluster: &mut Cluster, ids: &[NodeId], older: Option<&Path>) -> Result<()> {
     for id in ids {
         cluster.terminate(*id)?;
@@ -103,7 +103,7 @@ fn roll(cluster: &mut Cluster, ids: &[NodeId], older: Option<&Path>) -> Result<(
     Ok(())
 }
 
-/// The whole way from the release in `older` to this one, while a client writes.
+/// Runs a full upgrade from the release in `older` to this one while a client produces.
 pub fn drill(older: &Path) -> Result<String> {
     let builder = Cluster::builder()
         .controllers(3)
@@ -135,7 +135,7 @@ pub fn drill(older: &Path) -> Result<String> {
         roll(&mut cluster, &back, Some(older))?;
         roll(&mut cluster, &all, None)?;
 
-        // Finalised and used, and still there is a way back.
+        // Rollback is still possible after the level was finalized and used.
         cli.run("features upgrade --feature millrace.version=2")?;
         ensure!(
             quota(&cluster, false)? == 0 && quota(&cluster, true)? == 0,
@@ -164,7 +164,8 @@ pub fn drill(older: &Path) -> Result<String> {
     Ok(format!("30 restarts: {verdict}\n{}", output.concat()))
 }
 
-/// BC-132: it ends, and names the feature, or says that it is too old if it meets a record first.
+/// BC-132: the older broker exits and names the feature, or reports that it is too old if it reads a newer record
+/// first.
 fn older_broker_is_rejected(cluster: &mut Cluster, older: &Path) -> Result<String> {
     let id = broker(3);
     cluster.expect_in_logs("version");

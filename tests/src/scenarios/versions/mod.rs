@@ -1,4 +1,4 @@
-//! What an operator does to the control plane and asks of it: levels, elections, the history, explanations.
+//! Control plane operations: feature levels, elections, metadata history and `explain`.
 
 pub mod dry_runs;
 pub mod explained;
@@ -19,7 +19,7 @@ use crate::{clients, http_probe, queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// `millrace`, told where all nodes of a cluster are.
+/// Runs `millrace` with the addresses of all nodes of a cluster.
 #[derive(Clone)]
 pub struct Cli {
     bootstrap: String,
@@ -27,7 +27,7 @@ pub struct Cli {
 }
 
 impl Cli {
-    /// Of this cluster.
+    /// Creates a runner for `cluster`.
     pub fn for_cluster(cluster: &Cluster) -> Result<Cli> {
         let controllers = cluster.controllers().into_iter().map(|id| cluster.address(id));
         Ok(Cli {
@@ -42,7 +42,7 @@ impl Cli {
         Ok(command)
     }
 
-    /// All that a command prints, which must end with `code` and say each of `parts`.
+    /// Runs a command and returns its stdout and stderr. It must exit with `code` and print each of `parts`.
     pub fn expect_exit(&self, line: &str, code: i32, parts: &[&str]) -> Result<String> {
         let output = self.command(line)?.output()?;
         let text = String::from_utf8([output.stdout, output.stderr].concat())?;
@@ -55,17 +55,17 @@ impl Cli {
         Ok(text)
     }
 
-    /// Of one that succeeds.
+    /// Runs a command that must succeed and returns its output.
     pub fn run(&self, line: &str) -> Result<String> {
         self.expect_exit(line, 0, &[])
     }
 
-    /// The same, once it says `part`.
+    /// Repeats a command until it succeeds and prints `part`.
     pub fn wait_for_output(&self, line: &str, part: &str) -> Result<String> {
         wait::until(line, TIMEOUT, || self.expect_exit(line, 0, &[part]))
     }
 
-    /// What it prints with `--json`.
+    /// Runs a command with `--json` and parses its output.
     pub fn json(&self, line: &str) -> Result<serde_json::Value> {
         Ok(serde_json::from_slice(&clients::run(
             self.command(&format!("{line} --json"))?,
@@ -74,7 +74,7 @@ impl Cli {
     }
 }
 
-/// Writes so many records to partition 0, each once.
+/// Writes `count` records to partition 0, each exactly once.
 fn write(cluster: &Cluster, topic: &str, acks: i16, count: usize) -> Result<()> {
     let batch = Batch::new(&vec![&b"a record"[..]; count]).bytes();
     let error = wait::until("a leader that takes it", TIMEOUT, || {

@@ -1,4 +1,4 @@
-//! What controllers keep on their disks: BC-026, BC-032, BC-035, BC-038, BC-042, BC-137, BC-161.
+//! Controller storage scenarios: BC-026, BC-032, BC-035, BC-038, BC-042, BC-137, BC-161.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ fn with_snapshots_every(bytes: u32) -> ClusterBuilder {
     Cluster::builder().set("metadata.log.max.record.bytes.between.snapshots", bytes)
 }
 
-/// Oldest first.
+/// Returns a controller's snapshot files, oldest first.
 pub fn snapshots(cluster: &Cluster, id: NodeId) -> Result<Vec<PathBuf>> {
     let files = fs::read_dir(cluster.data_dir(id)?.join("__cluster_metadata-0/snapshots"))?;
     let files = files.flatten().map(|it| it.path());
@@ -31,7 +31,7 @@ pub fn snapshots(cluster: &Cluster, id: NodeId) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Changes of so many bytes more each. A controller keeps 4 MiB of its log behind a snapshot.
+/// Makes `count` config changes, each padded by `bytes`. A controller keeps 4 MiB of log behind a snapshot.
 fn churn_configs(cluster: &Cluster, count: u32, bytes: usize) -> Result<()> {
     let mut connection = Connection::open(&cluster.address(broker(1))?)?;
     (0..count).try_for_each(|n| {
@@ -46,7 +46,7 @@ fn churn_configs(cluster: &Cluster, count: u32, bytes: usize) -> Result<()> {
     })
 }
 
-/// Starts a node that must end at once with these words.
+/// Starts a node that must exit immediately and log `message`.
 fn expect_start_failure(cluster: &mut Cluster, id: NodeId, message: &str) -> Result<()> {
     cluster.expect_in_logs(message);
     let known = cluster.log(id)?.len();
@@ -60,7 +60,7 @@ fn expect_start_failure(cluster: &mut Cluster, id: NodeId, message: &str) -> Res
     Ok(())
 }
 
-/// BC-026: without the snapshots that took the place of its log, a controller does not start with what is left.
+/// BC-026: a controller refuses to start if the snapshots that replaced its purged log are missing.
 pub fn snapshots_deleted(changes: u32) -> Result<String> {
     const HOLE: &str = "gap between the newest readable snapshot and the start of the log";
     let mut cluster = with_snapshots_every(2_000)
@@ -73,7 +73,7 @@ pub fn snapshots_deleted(changes: u32) -> Result<String> {
         (1_000_000 + changes - 1).to_string(),
     );
     cluster.expect_in_logs(HOLE);
-    // Nothing tells when the log is cut. Until then it holds everything, and a start is right.
+    // The purge is not observable. Until then the log is complete and the start must succeed.
     for _ in 0..20 {
         wait::sleep(Duration::from_secs(2));
         cluster.terminate(id)?;
@@ -98,8 +98,8 @@ pub fn snapshots_deleted(changes: u32) -> Result<String> {
     ))
 }
 
-/// BC-035, BC-038: controllers are killed and wiped between large batches and snapshots, and all end with the same metadata as the
-/// one that never stopped.
+/// BC-035, BC-038: controllers are killed and wiped between large batches and snapshots. All end up with the same
+/// metadata as one that never stopped.
 pub fn restarts_from_snapshots(rounds: u32) -> Result<String> {
     let mut cluster = with_snapshots_every(10_240).controllers(3).start()?;
     let (cli, all) = (Cli::for_cluster(&cluster)?, cluster.controllers());
@@ -152,7 +152,7 @@ pub fn restarts_from_snapshots(rounds: u32) -> Result<String> {
     ))
 }
 
-/// BC-032: requests that are too large are refused whole, and the controller stays.
+/// BC-032: oversized requests are rejected entirely, and the controller stays active.
 pub fn huge_requests() -> Result<String> {
     let cluster = Cluster::builder().start()?;
     let term = || Ok::<_, anyhow::Error>(status(&cluster.address(controller(1))?)?.term);
@@ -188,7 +188,7 @@ pub fn huge_requests() -> Result<String> {
     Ok("15 refused, nothing made, the same term".to_owned())
 }
 
-/// BC-042, BC-137: files of a newer format are named with both versions, and left as they are.
+/// BC-042, BC-137: a file in a newer format is left unchanged, and the error names both versions.
 pub fn written_by_a_newer_release() -> Result<String> {
     let mut cluster = Cluster::builder().start()?;
     cluster.terminate(broker(1))?;
@@ -244,7 +244,7 @@ fn size(path: &Path) -> u64 {
     }
 }
 
-/// BC-161: disk and memory grow with the state and not with the changes.
+/// BC-161: disk and memory use grow with the state, not with the number of changes.
 pub fn store_stays_small(changes: u32, topics: u32) -> Result<String> {
     let cluster = with_snapshots_every(100_000)
         .set("metadata.max.retention.bytes", 200_000)
