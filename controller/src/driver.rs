@@ -194,7 +194,7 @@ impl DriverTask {
                 stream,
                 origin,
                 command,
-                reply_tx: response,
+                reply_tx,
             } => {
                 let waited = self.clock.now().since(arrived);
                 self.metrics.queue_time.record(waited);
@@ -205,7 +205,7 @@ impl DriverTask {
                 } = *origin;
                 let id = CommandId(self.next_command);
                 self.next_command += 1;
-                self.reply_senders.insert(id, response);
+                self.reply_senders.insert(id, reply_tx);
                 self.step(Event::Command {
                     id,
                     arrived,
@@ -285,9 +285,9 @@ impl DriverTask {
                 result,
                 visible_at,
             } => {
-                if let Some(response) = self.reply_senders.remove(&id) {
+                if let Some(reply_tx) = self.reply_senders.remove(&id) {
                     // The caller may have disconnected.
-                    let _ = response.send(CommandResult { result, visible_at });
+                    let _ = reply_tx.send(CommandResult { result, visible_at });
                 }
             }
             Effect::Publish(publication) => self.publish(publication),

@@ -196,12 +196,12 @@ async fn controllers_form_a_tls_cluster_and_verify_caller_identities() {
     assert_eq!(other.kind(), v1::RefusalKind::InvalidRegistration, "{other:?}");
     assert!(other.message.contains("is that of broker 1"), "{other:?}");
 
-    let result = v1::ProbeRequest {
+    let request = v1::ProbeRequest {
         sender: 101,
         ..Default::default()
     };
     let mut quorum = QuorumClient::new(cluster.channel(active, Some(&broker)));
-    let refused = quorum.probe(result).await.unwrap_err();
+    let refused = quorum.probe(request).await.unwrap_err();
     assert_eq!(refused.code(), Code::PermissionDenied, "{refused:?}");
     cluster.stop().await;
 }

@@ -55,10 +55,10 @@ fn main() -> ExitCode {
         check(&store, acknowledged);
         tally.kills += 1;
         tally.entries = store.next_index();
-        let (current, next) = (store.entries().len() as u64, store.next_index());
+        let (entry_count, next) = (store.entries().len() as u64, store.next_index());
         drop(store);
         for _ in 0..damages_per_kill.min(damages - tally.damages()) {
-            corrupt_copy(dir.path(), next, current, &rng, &mut tally);
+            corrupt_copy(dir.path(), next, entry_count, &rng, &mut tally);
         }
     }
     println!("{tally}");
@@ -172,7 +172,7 @@ fn check(store: &CrashTestStore, acknowledged: u64) {
 }
 
 /// Corrupts a copy of the store, half of the time at its tail, and opens it.
-fn corrupt_copy(dir: &Path, next: u64, current: u64, rng: &SeededEntropy, tally: &mut Tally) {
+fn corrupt_copy(dir: &Path, next: u64, entry_count: u64, rng: &SeededEntropy, tally: &mut Tally) {
     let copied = tempfile::tempdir().unwrap();
     let copy = copied.path();
     copy_all(dir, copy);
@@ -207,7 +207,7 @@ fn corrupt_copy(dir: &Path, next: u64, current: u64, rng: &SeededEntropy, tally:
         Ok(store) => {
             check(&store, next - 1);
             assert!(
-                current <= store.entries().len() as u64,
+                entry_count <= store.entries().len() as u64,
                 "entries are gone from a store that opened"
             );
             tally.intact += 1;

@@ -372,16 +372,19 @@ fn topic_id_lookup_does_not_leak_an_unauthorized_topic_name() {
             topics: Some(vec![requested]),
             ..Default::default()
         };
-        let is_visible = &nobody.call(12, &request).topics[0];
-        assert_eq!((is_visible.error_code, is_visible.name.as_deref()), (code, None));
+        let topic_entry = &nobody.call(12, &request).topics[0];
+        assert_eq!(
+            (topic_entry.error_code, topic_entry.name.as_deref()),
+            (code, None)
+        );
 
         let mut request: ProduceRequest = produce_request("", b"a");
         request.topic_data = vec![TopicProduceData {
             topic_id,
             ..request.topic_data.remove(0)
         }];
-        let is_visible = nobody.call(13, &request);
-        assert_eq!(is_visible.responses[0].partition_responses[0].error_code, code);
+        let topic_entry = nobody.call(13, &request);
+        assert_eq!(topic_entry.responses[0].partition_responses[0].error_code, code);
     }
 }
 
@@ -442,13 +445,13 @@ fn denials_are_logged_once_and_counted_every_time() {
     assert!(metrics.contains(count), "{metrics}");
     broker.send_sigterm();
     let (_, output_text) = broker.wait_for_exit();
-    let is_visible: Vec<&str> = output_text
+    let denials: Vec<&str> = output_text
         .lines()
         .filter(|line| line.contains("authorization denied"))
         .collect();
     // The denials cover the topic and the cluster, whose authorized operations were requested.
-    assert_eq!(is_visible.len(), 3, "{output_text}");
-    let write = is_visible.iter().find(|line| line.contains("WRITE")).unwrap();
+    assert_eq!(denials.len(), 3, "{output_text}");
+    let write = denials.iter().find(|line| line.contains("WRITE")).unwrap();
     for part in ["User:CN=nobody", "127.0.0.1", "TOPIC", EXISTING.topic, "times=1"] {
         assert!(write.contains(part), "{write}");
     }

@@ -311,13 +311,13 @@ fn idle_timeout_closes_a_connection_that_never_reads() {
 fn describe_configs_limits_repeats_of_one_resource() {
     let broker = Broker::start(&[]);
     let mut peer = broker.connect();
-    let retried = DescribeConfigsResource {
+    let resource = DescribeConfigsResource {
         resource_type: 4,
         resource_name: "1".into(),
         configuration_keys: None,
     };
     let request = DescribeConfigsRequest {
-        resources: vec![retried; 10_000],
+        resources: vec![resource; 10_000],
         include_synonyms: true,
         include_documentation: true,
     };

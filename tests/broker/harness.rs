@@ -138,8 +138,8 @@ impl Broker {
 
     /// Stops the controller: its connections break and its port closes.
     pub fn stop_controller(&mut self) {
-        let exited = std::mem::replace(&mut self.runtime, Runtime::new().unwrap());
-        exited.shutdown_timeout(TEST_TIMEOUT);
+        let old_runtime = std::mem::replace(&mut self.runtime, Runtime::new().unwrap());
+        old_runtime.shutdown_timeout(TEST_TIMEOUT);
     }
 
     /// Sends SIGTERM to the broker.
@@ -205,10 +205,10 @@ impl ExitedBroker {
         let mut process = spawn("exec \"$0\" \"$@\"", &self.broker.overrides);
         let stderr = process.stderr.take().unwrap();
         let read = std::thread::spawn(move || BufReader::new(stderr).lines().count());
-        let request = runtime.block_on(controller.registration_after(before));
+        let registration = runtime.block_on(controller.registration_after(before));
         let status = stop_and_wait(&mut process);
         read.join().unwrap();
-        (request, status)
+        (registration, status)
     }
 }
 
@@ -256,8 +256,8 @@ impl Connection {
 
     /// Returns the certificate that the broker presented.
     pub fn certificate(&self) -> Vec<u8> {
-        let output = self.tls.as_ref().unwrap().peer_certificates().unwrap();
-        output[0].to_vec()
+        let chain = self.tls.as_ref().unwrap().peer_certificates().unwrap();
+        chain[0].to_vec()
     }
 
     /// Changes the client ID.

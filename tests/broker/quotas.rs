@@ -86,10 +86,10 @@ fn producer_over_quota_gets_an_immediate_response_and_is_muted() {
         (partition.error_code, partition.base_offset),
         (ErrorCode::NONE, 0)
     );
-    let stderr_text = response.throttle_time_ms;
+    let throttle_ms = response.throttle_time_ms;
     assert!(
-        (TWO_HOURS_MS / 2..=TWO_HOURS_MS).contains(&stderr_text),
-        "{stderr_text} ms"
+        (TWO_HOURS_MS / 2..=TWO_HOURS_MS).contains(&throttle_ms),
+        "{throttle_ms} ms"
     );
     assert!(is_muted(&broker, &mut greedy));
     let polite = broker
@@ -121,13 +121,13 @@ fn replica_client_id_is_exempt_only_on_the_inter_broker_listener() {
     let name = "millrace-replica";
     set_quota(&broker, client(name), QuotaKey::ProducerByteRate, 1.0);
 
-    let stderr_text = [0, 1].map(|listener| {
+    let throttle_times = [0, 1].map(|listener| {
         let mut peer = broker.connect_to(listener).with_client_id(name);
         peer.call(9, &produce_request("orders", &[b'x'; OVER_QUOTA_BYTES]))
             .throttle_time_ms
     });
-    assert_eq!(stderr_text[0], 0);
-    assert!(0 < stderr_text[1], "{stderr_text:?}");
+    assert_eq!(throttle_times[0], 0);
+    assert!(0 < throttle_times[1], "{throttle_times:?}");
 }
 
 #[test]
@@ -174,14 +174,14 @@ fn consumer_over_quota_gets_one_batch_and_then_empty_responses() {
     assert!(0 < first.throttle_time_ms);
     assert!(is_muted(&broker, &mut greedy));
 
-    let mut retried = broker.connect_as("greedy");
-    let nothing = retried.call(11, &fetch_request("orders", 1));
+    let mut second_peer = broker.connect_as("greedy");
+    let nothing = second_peer.call(11, &fetch_request("orders", 1));
     assert_eq!(
         (nothing.error_code, nothing.responses.len()),
         (ErrorCode::NONE, 0)
     );
     assert!(0 < nothing.throttle_time_ms);
-    assert!(is_muted(&broker, &mut retried));
+    assert!(is_muted(&broker, &mut second_peer));
 
     let other = broker.connect_as("other").call(11, &fetch_request("orders", 0));
     assert_eq!(other.throttle_time_ms, 0);
@@ -197,14 +197,14 @@ fn request_quota_applies_to_clients_but_not_brokers() {
     let all = MetadataRequest::default();
 
     let mut busy = broker.connect_as("busy");
-    let stderr_text =
-        std::iter::repeat_with(|| busy.call(9, &all).throttle_time_ms).find(|stderr_text| 0 < *stderr_text);
-    assert_eq!(stderr_text, Some(TWO_HOURS_MS / 2), "a window");
+    let throttle_ms =
+        std::iter::repeat_with(|| busy.call(9, &all).throttle_time_ms).find(|throttle_ms| 0 < *throttle_ms);
+    assert_eq!(throttle_ms, Some(TWO_HOURS_MS / 2), "a window");
     assert!(is_muted(&broker, &mut busy));
 
     let mut replica = broker.connect_as("millrace-replica");
-    let stderr_text = (0..100).map(|_| replica.call(9, &all).throttle_time_ms);
-    assert_eq!(stderr_text.max(), Some(0));
+    let throttle_ms = (0..100).map(|_| replica.call(9, &all).throttle_time_ms);
+    assert_eq!(throttle_ms.max(), Some(0));
 }
 
 #[test]
@@ -297,8 +297,8 @@ fn fetch_session_survives_throttled_empty_responses() {
         (response.error_code, response.session_id, response.responses.len())
     };
 
-    let (started, session, partitions) = send(0, 0);
-    assert_eq!((started, partitions), (ErrorCode::NONE, 1));
+    let (error_code, session, partitions) = send(0, 0);
+    assert_eq!((error_code, partitions), (ErrorCode::NONE, 1));
     assert_ne!(session, 0);
     for epoch in 1..4 {
         assert_eq!(send(session, epoch), (ErrorCode::NONE, session, 0));

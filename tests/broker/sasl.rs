@@ -94,7 +94,7 @@ fn unauthenticated_client_is_served_only_api_versions() {
     assert!(peer.is_closed(), "SaslAuthenticate first");
 
     let mut peer = connect();
-    let stderr_text = peer.call(
+    let versions = peer.call(
         3,
         &ApiVersionsRequest {
             client_software_name: "test".into(),
@@ -102,7 +102,7 @@ fn unauthenticated_client_is_served_only_api_versions() {
             ..Default::default()
         },
     );
-    assert!(stderr_text.api_keys.iter().any(|api| api.api_key == 36));
+    assert!(versions.api_keys.iter().any(|api| api.api_key == 36));
     assert_eq!(peer.call(1, &handshake("PLAIN")).error_code, ErrorCode::NONE);
     let refused = peer.call(0, &ApiVersionsRequest::default());
     assert_eq!(refused.error_code, ErrorCode::ILLEGAL_SASL_STATE);
@@ -139,7 +139,7 @@ fn unauthenticated_client_is_served_only_api_versions() {
 fn failed_authentication_is_delayed_and_does_not_reveal_the_user() {
     let delay = Duration::from_millis(200);
     let broker = broker(&["connection.failed.authentication.delay.ms=200"]);
-    let mut stderr_text = Vec::new();
+    let mut messages = Vec::new();
     for (user, secret) in [("alice", "wrong"), ("nobody", "wonder")] {
         let mut peer = broker.connect_to(SASL_LISTENER);
         let started = Instant::now();
@@ -147,9 +147,9 @@ fn failed_authentication_is_delayed_and_does_not_reveal_the_user() {
         assert!(delay <= started.elapsed());
         assert_eq!(response.error_code, ErrorCode::SASL_AUTHENTICATION_FAILED);
         assert!(peer.is_closed());
-        stderr_text.push(response.error_message.unwrap());
+        messages.push(response.error_message.unwrap());
     }
-    assert_eq!(stderr_text[0], stderr_text[1]);
+    assert_eq!(messages[0], messages[1]);
 }
 
 /// aiokafka mistakes the error for a rejected token for success and keeps sending requests.
@@ -166,12 +166,12 @@ fn rejected_token_is_logged_even_if_the_client_ignores_the_error() {
         peer.call(1, &handshake("OAUTHBEARER")).error_code,
         ErrorCode::NONE
     );
-    let output = SaslAuthenticateRequest {
+    let request = SaslAuthenticateRequest {
         auth_bytes: (&b"n,,\x01auth=Bearer a.b.c\x01\x01"[..]).into(),
     };
-    let stderr_text = peer.call(2, &output);
+    let response = peer.call(2, &request);
     assert_eq!(
-        (stderr_text.error_code, &stderr_text.auth_bytes[..]),
+        (response.error_code, &response.auth_bytes[..]),
         (ErrorCode::NONE, &br#"{"status":"invalid_token"}"#[..])
     );
     let refused = peer.call(12, &metadata_request("orders"));
@@ -234,9 +234,9 @@ fn reauthentication_preserves_response_order() {
         peer.receive::<SaslHandshakeRequest>(1).1.error_code,
         ErrorCode::NONE
     );
-    let retried = peer.receive::<SaslAuthenticateRequest>(2).1;
+    let reauthenticated = peer.receive::<SaslAuthenticateRequest>(2).1;
     assert_eq!(
-        (retried.error_code, retried.session_lifetime_ms),
+        (reauthenticated.error_code, reauthenticated.session_lifetime_ms),
         (ErrorCode::NONE, 3_600_000)
     );
     assert_eq!(offset(&mut peer), 1);

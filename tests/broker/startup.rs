@@ -127,20 +127,20 @@ fn unreachable_controllers_are_logged_with_address_and_cause() {
             .unwrap();
 
         let log_text = BufReader::new(process.stderr.take().unwrap()).lines();
-        let stderr_text = log_text
+        let found_line = log_text
             .map_while(Result::ok)
             .find(|line| line.contains("cannot reach a controller"));
 
         process.kill().unwrap();
         process.wait().unwrap();
-        let stderr_text = stderr_text.unwrap();
+        let found_line = found_line.unwrap();
         for part in [
             "WARN",
             "127.0.0.1:9: ",
             "Connection refused",
             "controller.quorum.voters",
         ] {
-            assert!(stderr_text.contains(part), "{part} in {stderr_text}");
+            assert!(found_line.contains(part), "{part} in {found_line}");
         }
     }
 }
@@ -255,10 +255,10 @@ fn broker_exits_when_its_only_log_directory_fails() {
 
     assert_eq!(status.code(), Some(1), "{log_text}");
     let errors: Vec<&str> = log_text.lines().filter(|line| line.contains("ERROR")).collect();
-    let stderr_text = errors
+    let offline_errors = errors
         .iter()
         .filter(|line| line.contains("every log directory is offline"));
-    assert_eq!(stderr_text.count(), 1, "{log_text}");
+    assert_eq!(offline_errors.count(), 1, "{log_text}");
     assert!(
         log_text.contains("repair the disks in log.dirs, then restart this broker"),
         "{log_text}"
@@ -282,9 +282,9 @@ fn failure_of_all_log_directories_is_logged_once() {
 
     std::fs::remove_dir_all(home.path().with_extension("gone")).unwrap();
     assert_eq!(status.code(), Some(1), "{log_text}");
-    let stderr_text = log_text.lines().filter(|line| line.contains("ERROR"));
-    let stderr_text = stderr_text.filter(|line| line.contains("every log directory is offline"));
-    assert_eq!(stderr_text.count(), 1, "{log_text}");
+    let error_lines = log_text.lines().filter(|line| line.contains("ERROR"));
+    let error_lines = error_lines.filter(|line| line.contains("every log directory is offline"));
+    assert_eq!(error_lines.count(), 1, "{log_text}");
 }
 
 /// BC-132, R4.89.

@@ -119,15 +119,15 @@ fn fetch_as(replica: i32) -> FetchRequest {
 fn metadata_returns_the_addresses_of_the_clients_listener() {
     let ca = TestCa::new();
     let broker = ca.broker(&[]);
-    let stderr_text = |mut peer: Connection| peer.call(12, &MetadataRequest::default()).brokers[0].port;
+    let advertised_port = |mut peer: Connection| peer.call(12, &MetadataRequest::default()).brokers[0].port;
     let mut safe = broker.connect_to(TLS_LISTENER).with_tls(&ca.client(None));
     assert_eq!(
         safe.call(0, &ApiVersionsRequest::default()).error_code,
         ErrorCode::NONE
     );
-    assert_eq!(stderr_text(safe), i32::from(broker.ports[TLS_LISTENER]));
+    assert_eq!(advertised_port(safe), i32::from(broker.ports[TLS_LISTENER]));
     assert_eq!(
-        stderr_text(broker.connect_to(PLAINTEXT_LISTENER)),
+        advertised_port(broker.connect_to(PLAINTEXT_LISTENER)),
         i32::from(broker.ports[PLAINTEXT_LISTENER])
     );
 }
@@ -290,9 +290,9 @@ fn secrets_are_neither_described_nor_logged() {
         },
     );
     let response = peer.receive_frame();
-    let stderr_text = String::from_utf8_lossy(&response);
-    assert!(stderr_text.contains("ssl.truststore.password"));
-    assert!(!stderr_text.contains(SECRET));
+    let response_text = String::from_utf8_lossy(&response);
+    assert!(response_text.contains("ssl.truststore.password"));
+    assert!(!response_text.contains(SECRET));
     broker.send_sigterm();
     let mut broker = broker;
     let (_, output_text) = broker.wait_for_exit();
@@ -300,10 +300,10 @@ fn secrets_are_neither_described_nor_logged() {
 
     // A key without its certificate is invalid, and the error must not print the key.
     let overrides = [ca.settings(), vec![inline]].concat();
-    let (code, stderr_text) = startup_failure(&ca, &overrides);
+    let (code, response_text) = startup_failure(&ca, &overrides);
     assert_eq!(code, Some(2));
-    assert!(stderr_text.contains("ssl.keystore"), "{stderr_text}");
-    assert!(!stderr_text.contains("PRIVATE KEY"), "{stderr_text}");
+    assert!(response_text.contains("ssl.keystore"), "{response_text}");
+    assert!(!response_text.contains("PRIVATE KEY"), "{response_text}");
 }
 
 #[test]

@@ -96,13 +96,13 @@ async fn leader_transfers_leadership_on_sigterm() {
     for round in 0..3 {
         let active = controllers.active().await;
         let term = controllers.status(active).await.unwrap().term;
-        let request = Instant::now();
+        let stop_started = Instant::now();
         controllers.terminate(active);
-        let left = request.elapsed().as_millis();
+        let left = stop_started.elapsed().as_millis();
         controllers.register(30 + round).await;
         println!(
             "SIGTERM of the active controller: gone after {left} ms, next commit after {} ms",
-            request.elapsed().as_millis()
+            stop_started.elapsed().as_millis()
         );
         let next = controllers.active().await;
         let now = controllers.status(next).await.unwrap().term;
@@ -340,8 +340,11 @@ async fn active_controller_reports_voter_progress_and_observers() {
     })
     .await;
 
-    let base = status.voters.iter().find(|voter| voter.id == status.id).unwrap();
-    assert_eq!((base.last_fetch_ms, base.last_caught_up_ms), (Some(0), Some(0)));
+    let own_entry = status.voters.iter().find(|voter| voter.id == status.id).unwrap();
+    assert_eq!(
+        (own_entry.last_fetch_ms, own_entry.last_caught_up_ms),
+        (Some(0), Some(0))
+    );
     assert!(status.voters.iter().all(|voter| voter.log_end.is_some()));
     let observer = &status.observers[0];
     assert_eq!((observer.id, observer.log_end), (1, applied_end));

@@ -270,12 +270,12 @@ pub struct Session {
 
 impl Session {
     pub async fn open(channel: Channel) -> Option<Session> {
-        let (message, outbound) = mpsc::channel(4);
+        let (sender, outbound) = mpsc::channel(4);
         let opened = SessionClient::new(channel)
             .open(ReceiverStream::new(outbound))
             .await;
         Some(Session {
-            outbound: message,
+            outbound: sender,
             inbound: opened.ok()?.into_inner(),
         })
     }

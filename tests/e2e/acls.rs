@@ -104,12 +104,12 @@ fn brokers_log_the_missing_permission_for_replication() {
 
     cluster.start_all().unwrap();
 
-    let output = |id: &NodeId, what: &str| cluster.log(*id).unwrap().contains(what);
+    let has_logged = |id: &NodeId, what: &str| cluster.log(*id).unwrap().contains(what);
     let missing = "brokers connect to each other as User:ANONYMOUS, which is not in super.users";
-    assert!(brokers.iter().all(|id| output(id, missing)));
+    assert!(brokers.iter().all(|id| has_logged(id, missing)));
     let rejected = "the leader does not authorize this broker to replicate";
     wait::until_equal("the follower tells why it stays behind", TIMEOUT, true, || {
-        Ok(brokers.iter().any(|id| output(id, rejected)))
+        Ok(brokers.iter().any(|id| has_logged(id, rejected)))
     })
     .unwrap();
 }

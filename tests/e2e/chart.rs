@@ -137,7 +137,7 @@ fn nodes_accept_the_config_of_every_variant() {
 #[test]
 fn config_values_reach_the_node_unchanged() {
     let rack = "a: \"b\" $(POD) $$ #c";
-    let config_of = configurations(&json!({
+    let configs = configurations(&json!({
         "config": { "log.retention.bytes": 107_374_182_400_u64, "min": { "insync": { "replicas": 3 } }, "num.partitions": 4 },
         "broker": { "config": {
             "broker.rack": rack, "num.partitions": 8, "ssl.allow.san.changes": false, "authorizer.class.name": "",
@@ -153,9 +153,9 @@ fn config_values_reach_the_node_unchanged() {
         ("authorizer.class.name", ""),
         ("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512"),
     ] {
-        assert_eq!(config_of[0].raw_value(key), Some(text), "{key}");
+        assert_eq!(configs[0].raw_value(key), Some(text), "{key}");
     }
-    assert_eq!(config_of[1].raw_value("num.partitions"), Some("4"));
+    assert_eq!(configs[1].raw_value("num.partitions"), Some("4"));
 }
 
 #[test]
@@ -217,10 +217,10 @@ fn every_value_changes_what_is_rendered() {
         .map(|values| (render(&values).unwrap(), values))
         .collect();
     for (keys, value) in leaves(&values("values.yaml").unwrap(), &[]) {
-        let changes = |(init_containers, values): &(Vec<u8>, Value)| {
+        let changes = |(baseline, values): &(Vec<u8>, Value)| {
             let mut values = values.clone();
             *keys.iter().fold(&mut values, |inner, key| &mut inner[key]) = different_value(&keys, &value);
-            render(&values).is_ok_and(|after| after != *init_containers)
+            render(&values).is_ok_and(|after| after != *baseline)
         };
         assert!(variants.iter().any(changes), "{}", keys.join("."));
     }
@@ -234,10 +234,10 @@ fn brokers_restart_when_their_external_addresses_change() {
             .find(|object| object["kind"] == "StatefulSet")
             .unwrap()
     };
-    let init_containers = brokers(json!({ "type": "NodePort" }));
-    assert_ne!(init_containers, brokers(json!({ "type": "LoadBalancer" })));
+    let baseline = brokers(json!({ "type": "NodePort" }));
+    assert_ne!(baseline, brokers(json!({ "type": "LoadBalancer" })));
     assert_ne!(
-        init_containers,
+        baseline,
         brokers(json!({ "type": "NodePort", "firstNodePort": 31000 }))
     );
 }

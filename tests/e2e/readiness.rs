@@ -54,17 +54,17 @@ fn a_broker_on_an_empty_disk_serves_but_is_not_ready_before_it_is_in_sync() {
         )
     };
     assert_eq!(asked(), (3, reason));
-    let rendered = || {
+    let gauges = || {
         let scrape = http_probe::scrape(&metrics_address).unwrap().body;
         ["millrace_ready", "millrace_replicas_out_of_sync"]
             .map(|name| http_probe::value(&scrape, name).unwrap())
     };
-    assert_eq!(rendered(), [0.0, 2.0]);
+    assert_eq!(gauges(), [0.0, 2.0]);
     others.iter().for_each(|id| wait_until_ready(&cluster, *id));
 
     cluster.heal(broker(3), &others);
     wait_until_ready(&cluster, broker(3));
-    assert_eq!(rendered(), [1.0, 0.0]);
+    assert_eq!(gauges(), [1.0, 0.0]);
     assert_eq!(asked(), (0, "ready\n".to_owned()));
 }
 

@@ -81,10 +81,10 @@ fn brokers_shut_down_gracefully_soon_after_millrace_up_is_killed() {
         let log = std::fs::read_to_string(node.join("node.log")).unwrap();
         // The controller is signaled at the same time and may still approve a shutdown.
         let causes = ["NoControllerAnswers", "Released"];
-        let output = causes
+        let has_cause = causes
             .iter()
             .any(|cause| log.contains(&format!("cause={cause} ")));
-        assert!(output, "{log}");
+        assert!(has_cause, "{log}");
         assert!(node.join("data/.kafka_cleanshutdown").exists(), "{log}");
     }
     let mut second = up(dir.path(), port, "second");

@@ -269,9 +269,9 @@ mod tests {
             password: "wonder".to_owned(),
         };
         let config = ConnectionConfig::from("127.0.0.1:1").with_sasl(&credentials);
-        let output = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config=org.apache.kafka.common.\
+        let expected = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config=org.apache.kafka.common.\
                     security.scram.ScramLoginModule required username=\"alice\" password=\"wonder\";\n";
-        assert_eq!(config.properties(), output);
+        assert_eq!(config.properties(), expected);
         assert_eq!(config.flags().len(), 6);
         let config = ConnectionConfig::tls("127.0.0.1:1", Path::new("/truststore")).with_sasl(&credentials);
         assert!(config.properties().starts_with("security.protocol=SASL_SSL\n"));

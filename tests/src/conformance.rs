@@ -57,10 +57,10 @@ pub fn python_with(package: &str, module: &str) -> Result<PathBuf> {
         ensure!(created.success(), "python3 -m venv failed");
     }
     if !has_it(&own) {
-        let actual = Command::new(&own)
+        let installed = Command::new(&own)
             .args(["-m", "pip", "install", "-q", package])
             .status()?;
-        ensure!(actual.success(), "pip install {package} failed");
+        ensure!(installed.success(), "pip install {package} failed");
     }
     Ok(own)
 }

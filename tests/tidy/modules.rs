@@ -56,8 +56,8 @@ impl<'a> Module<'a> {
                     let mut tree = tokens[at + 1..].iter().copied().take_while(|token| *token != ";");
                     let before = module.imports.len();
                     module.parse_use_tree(&mut tree, &Vec::new(), reexported);
-                    let import = &mut module.imports[before..];
-                    import
+                    let added = &mut module.imports[before..];
+                    added
                         .iter_mut()
                         .for_each(|new| new.path = relative_to_file(inline.len(), &new.path));
                 }
@@ -80,9 +80,9 @@ impl<'a> Module<'a> {
                 1
             };
         }
-        for import in &mut module.imports {
+        for added in &mut module.imports {
             let is_used = |name: &String| 1 < tokens.iter().filter(|token| *token == name).count();
-            import.reexported &= !import.name.as_ref().is_some_and(is_used);
+            added.reexported &= !added.name.as_ref().is_some_and(is_used);
         }
         (module, declared)
     }

@@ -48,15 +48,15 @@ fn replication((min_isr, script): (usize, Vec<model::Action>)) -> Result<(), Str
 
 #[test]
 fn a_watermark_that_ignores_the_minimum_is_caught() {
-    let property = first_failure(
+    let failure = first_failure(
         "watermark_ignores_min_isr",
         &(2..3usize, actions(80)),
         replication,
     )
     .unwrap();
     assert!(
-        property.contains("no watermark moves below min.insync.replicas"),
-        "{property}"
+        failure.contains("no watermark moves below min.insync.replicas"),
+        "{failure}"
     );
 }
 
@@ -67,15 +67,15 @@ fn a_truncation_that_keeps_one_record_too_many_is_caught() {
 
 #[test]
 fn a_follower_that_joins_below_the_watermark_is_caught() {
-    let property = first_failure(
+    let failure = first_failure(
         "isr_expanded_below_watermark",
         &(1..3usize, actions(80)),
         replication,
     )
     .unwrap();
     assert!(
-        property.contains("an in-sync replica holds all that is committed"),
-        "{property}"
+        failure.contains("an in-sync replica holds all that is committed"),
+        "{failure}"
     );
 }
 

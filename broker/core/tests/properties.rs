@@ -92,8 +92,8 @@ proptest! {
     #[test]
     fn a_diverged_follower_truncates_to_a_prefix_of_the_leaders_log(
         common in prop::collection::vec(0..2u8, 0..6),
-        own_log in prop::collection::vec(0..3u8, 0..6),
-        leader_end in prop::collection::vec(0..3u8, 0..6),
+        follower_steps in prop::collection::vec(0..3u8, 0..6),
+        leader_steps in prop::collection::vec(0..3u8, 0..6),
     ) {
         select_mutant();
         let mut epoch = 0;
@@ -101,15 +101,15 @@ proptest! {
             epoch += i32::from(step);
             (LeaderEpoch(epoch), value)
         }).collect();
-        let (mut follower, mut leader) = (diverged_log(&common, &own_log, 0), diverged_log(&common, &leader_end, 1));
+        let (mut follower, mut leader) = (diverged_log(&common, &follower_steps, 0), diverged_log(&common, &leader_steps, 1));
         leader.epoch_started(LeaderEpoch(100), leader.end());
 
         truncate_to_leader(&mut follower, &leader).map_err(TestCaseError::fail)?;
 
-        let current = follower.records.len();
-        prop_assert!(common.len() <= current, "what both have was cut off");
+        let kept_len = follower.records.len();
+        prop_assert!(common.len() <= kept_len, "what both have was cut off");
         prop_assert!(
-            leader.records.get(..current) == Some(&follower.records[..]),
+            leader.records.get(..kept_len) == Some(&follower.records[..]),
             "a follower holds what its leader does not have"
         );
     }

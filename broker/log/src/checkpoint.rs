@@ -152,9 +152,9 @@ mod tests {
 
     #[test]
     fn a_torn_checkpoint_is_none() {
-        let is_valid = "0\n2\na 0 12\nb 0 34\n";
-        for cut in 0..is_valid.len() {
-            assert_eq!(parse_offsets(&is_valid[..cut]), None, "{:?}", &is_valid[..cut]);
+        let text = "0\n2\na 0 12\nb 0 34\n";
+        for cut in 0..text.len() {
+            assert_eq!(parse_offsets(&text[..cut]), None, "{:?}", &text[..cut]);
         }
         assert_eq!(parse_offsets("1\n0\n"), None);
         assert_eq!(parse_offsets("0\n1\na 0 -5\n"), None);

@@ -69,7 +69,7 @@ fn directory_of_another_cluster_or_node_is_rejected_unchanged() {
 
     let other = LogDir::open(&host, Path::new("/logs"), &owner("xyz", 1)).unwrap_err();
     assert!(
-        matches!(&other, LogDirError::ClusterIdMismatch { stored, expected: actual, .. } if stored == "abc" && actual == "xyz")
+        matches!(&other, LogDirError::ClusterIdMismatch { stored, expected: expected_id, .. } if stored == "abc" && expected_id == "xyz")
     );
     let other = LogDir::open(&host, Path::new("/logs"), &owner("abc", 2)).unwrap_err();
     assert_eq!(other.to_string(), "/logs belongs to node 1, not to 2");

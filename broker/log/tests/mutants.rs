@@ -18,8 +18,8 @@ fn a_duplicate_that_is_appended_again_is_caught() {
     each_batch_is_stored_once(&script).unwrap();
 
     assert!(mutants::select("duplicate_sequence_accepted"));
-    let property = each_batch_is_stored_once(&script).unwrap_err();
-    assert!(property.contains("is stored once"), "{property}");
+    let failure = each_batch_is_stored_once(&script).unwrap_err();
+    assert!(failure.contains("is stored once"), "{failure}");
 }
 
 #[test]

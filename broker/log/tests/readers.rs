@@ -122,7 +122,7 @@ fn readers_see_whole_batches_at_their_offsets_during_concurrent_changes() {
 fn an_idle_log_holds_no_file_after_opening_or_release() {
     let home = tempfile::tempdir().unwrap();
     let path = home.path().join("orders-0");
-    let stored = || {
+    let count_open_files = || {
         let names = std::fs::read_dir("/proc/self/fd").unwrap();
         let targets = names.filter_map(|name| std::fs::read_link(name.ok()?.path()).ok());
         targets.filter(|target| target.starts_with(&path)).count()
@@ -131,9 +131,9 @@ fn an_idle_log_holds_no_file_after_opening_or_release() {
     for _ in 0..100 {
         append(&mut log, &sized_batch(3, 100));
     }
-    assert!(0 < stored());
+    assert!(0 < count_open_files());
     log.release_idle().unwrap();
-    assert_eq!(stored(), 0);
+    assert_eq!(count_open_files(), 0);
     let job = log.close().unwrap().unwrap();
     log.finish_sync(job.run().unwrap());
     drop((job, log));
@@ -145,7 +145,7 @@ fn an_idle_log_holds_no_file_after_opening_or_release() {
         NOW,
     )
     .unwrap();
-    assert_eq!(stored(), 0);
+    assert_eq!(count_open_files(), 0);
     assert!(
         log.close().unwrap().is_none(),
         "nothing happened, so nothing has to be synced"

@@ -58,14 +58,14 @@ fn clean_shutdown_needs_no_recovery() {
 #[test]
 fn a_killed_process_loses_nothing() {
     let (disk, log) = filled_log(small_segments());
-    let (before, rendered) = (read_all(&log.view(), Offset::ZERO), log.view().epochs());
+    let (before, epochs_before) = (read_all(&log.view(), Offset::ZERO), log.view().epochs());
     drop(log);
     let (log, report) = reopen(&disk, small_segments(), unclean_options(0));
 
     assert_eq!(report.truncated_tail, None);
     assert_eq!(report.scanned_bytes, before.len() as u64);
     assert_eq!(read_all(&log.view(), Offset::ZERO), before);
-    assert_eq!(log.view().epochs(), rendered);
+    assert_eq!(log.view().epochs(), epochs_before);
 }
 
 #[test]
@@ -235,9 +235,9 @@ fn epochs_are_rebuilt_when_their_checkpoint_is_torn() {
             log.append_as_leader(None, &values(3), leader_params(5)).unwrap();
             let job = log.close().unwrap().unwrap();
             log.finish_sync(job.run().unwrap());
-            let rendered = log.view().epochs();
+            let epochs_before = log.view().epochs();
             assert_eq!(
-                rendered.entries()[1],
+                epochs_before.entries()[1],
                 EpochEntry {
                     epoch: LeaderEpoch(5),
                     start: Offset(3)
@@ -253,7 +253,7 @@ fn epochs_are_rebuilt_when_their_checkpoint_is_torn() {
                     .unwrap();
             }
             let (log, _) = reopen(&disk, small_segments(), options);
-            assert_eq!(log.view().epochs(), rendered);
+            assert_eq!(log.view().epochs(), epochs_before);
         }
     }
 }

@@ -216,11 +216,11 @@ fn segments_below_the_log_start_are_deleted_and_open_slices_stay_readable() {
         append(&mut log, &build_parsed(builder));
     }
     let view = log.view();
-    let stored = view
+    let slice = view
         .read(Offset(0), Offset(30), 10_000, FirstBatch::Always)
         .unwrap()
         .unwrap();
-    let before = stored.read().unwrap();
+    let before = slice.read().unwrap();
     log.increment_log_start(Offset(17)).unwrap();
     let deleted = log.delete_old_segments(NOW).unwrap();
 
@@ -230,7 +230,7 @@ fn segments_below_the_log_start_are_deleted_and_open_slices_stay_readable() {
                 .iter()
                 .all(|removed| removed.reason == DeletionReason::LogStart)
     );
-    assert_eq!(stored.read().unwrap(), before);
+    assert_eq!(slice.read().unwrap(), before);
     assert!(
         deleted
             .iter()
@@ -330,7 +330,7 @@ fn records_can_be_deleted_on_a_full_disk() {
 
     disk.set_capacity(None);
     log.append_as_leader(None, &values(1), leader_params(7)).unwrap();
-    let (end, rendered) = (log.log_end(), log.view().epochs());
+    let (end, epochs_before) = (log.log_end(), log.view().epochs());
     let options = OpenOptions {
         log_start: log.log_start(),
         ..unclean_options(0)
@@ -338,7 +338,7 @@ fn records_can_be_deleted_on_a_full_disk() {
     drop(log);
     let (log, report) = reopen(&disk, config, options);
     assert_eq!((log.log_end(), report.truncated_tail), (end, None));
-    assert_eq!(log.view().epochs(), rendered);
+    assert_eq!(log.view().epochs(), epochs_before);
 }
 
 /// Regression: a follower truncated on a full disk, where indexes and epochs could not be written. The producer state
@@ -373,11 +373,11 @@ fn truncation_on_a_full_disk_rolls_back_producer_state() {
             );
         }
         publish_all(&mut log);
-        let (before, rendered) = (read_all(&log.view(), Offset::ZERO), log.view().epochs());
+        let (before, epochs_before) = (read_all(&log.view(), Offset::ZERO), log.view().epochs());
         drop(log);
         let (log, report) = reopen(&disk, config.clone(), unclean_options(0));
         assert_eq!(report.truncated_tail, None, "cut to {end}");
         assert!(read_all(&log.view(), Offset::ZERO) == before, "cut to {end}");
-        assert_eq!(log.view().epochs(), rendered, "cut to {end}");
+        assert_eq!(log.view().epochs(), epochs_before, "cut to {end}");
     }
 }

@@ -169,9 +169,9 @@ fn marker_of_the_previous_transaction_keeps_the_next_guard_valid() {
 #[test]
 fn guard_from_another_leader_epoch_is_stale() {
     let mut log = log();
-    let actual = guard(&mut log, 0, 0, EpochPolicy::Kept);
+    let old_guard = guard(&mut log, 0, 0, EpochPolicy::Kept);
     assert_eq!(
-        refusal(write_in_epoch(&mut log, 1, 0, 0, actual)),
+        refusal(write_in_epoch(&mut log, 1, 0, 0, old_guard)),
         AppendRefusal::StaleGuard
     );
     assert_eq!(

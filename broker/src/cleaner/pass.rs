@@ -39,7 +39,7 @@ pub(super) fn clean(
     node: &Node,
     due: &LogToClean,
     settings: &CleanerSettings,
-    throttler: impl Fn(u64, &CancelToken) -> ControlFlow<()>,
+    throttle: impl Fn(u64, &CancelToken) -> ControlFlow<()>,
 ) -> CleaningOutcome {
     let handle = &due.handle;
     let limits = CleanerLimits {
@@ -65,7 +65,7 @@ pub(super) fn clean(
             info!(partition = %handle.name, moved_bytes, dirty_bytes = due.cleanable.dirty_bytes,
                 clean_bytes = due.cleanable.clean_bytes, "log cleaning in progress");
         }
-        throttler(size_bytes, &cancel_token)
+        throttle(size_bytes, &cancel_token)
     });
     match result {
         Ok(cleaned) => {

@@ -531,10 +531,10 @@ impl Connection {
         self.frame = None;
         match result {
             HandlerResult::Send(response) => {
-                if let Some(pool) = &mut self.response_reservation {
+                if let Some(reservation) = &mut self.response_reservation {
                     self.node
                         .memory_pool
-                        .resize_response(pool, response.bytes_in_memory());
+                        .resize_response(reservation, response.bytes_in_memory());
                 }
                 self.update_timings(id, |timings| {
                     timings.requester = response.requester;

@@ -125,7 +125,7 @@ impl LifecycleManager {
                 if let Some(epoch) = self.lifecycle.epoch() {
                     self.node.set_epoch(epoch);
                 }
-                self.node.health.set_phase(self.lifecycle.phase());
+                self.node.health.set_phase(self.lifecycle.state());
             }
             let Some(next) = self.lifecycle.next_tick() else {
                 return;
@@ -264,11 +264,11 @@ impl LifecycleManager {
         self.close();
         self.streams_opened += 1;
         let number = self.streams_opened;
-        let (outbound, message) = channel(SEND_QUEUE_CAPACITY);
+        let (outbound, outbound_rx) = channel(SEND_QUEUE_CAPACITY);
         let (node, sender) = (Arc::clone(&self.node), self.sender.clone());
         let reader = tokio::spawn(async move {
             let address = node.controllers.session_address(prefer);
-            if let Err(status) = run_stream(&node, &address, number, message, &sender).await {
+            if let Err(status) = run_stream(&node, &address, number, outbound_rx, &sender).await {
                 debug!(%address, %status, "controller session ended");
                 node.controllers
                     .record_unreachable(&address, &super::describe_status(&status), node.now());

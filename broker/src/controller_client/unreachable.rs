@@ -99,7 +99,7 @@ mod tests {
     #[test]
     fn outage_is_reported_after_a_delay_then_with_backoff_and_on_recovery() {
         let mut tracker = UnreachableTracker::default();
-        let report: Vec<u64> = (0..1_000)
+        let reported_at: Vec<u64> = (0..1_000)
             .filter(|second| {
                 let address = format!("c:{}", second % 2);
                 tracker
@@ -107,7 +107,7 @@ mod tests {
                     .is_some()
             })
             .collect();
-        assert_eq!(report, [2, 12, 32, 72, 152, 312, 612, 912]);
+        assert_eq!(reported_at, [2, 12, 32, 72, 152, 312, 612, 912]);
         assert!(tracker.reset());
         assert!(!tracker.reset());
     }

@@ -44,14 +44,14 @@ pub fn load_buffer_size(config: &NodeConfig, kind: CoordinatorType) -> u32 {
 
 /// Returns the creation parameters of a coordinator's internal topic.
 pub fn internal_topic(config: &NodeConfig, kind: CoordinatorType) -> v1::NewTopic {
-    let present = |key: &str| config.integer(key).to_string();
+    let integer_text = |key: &str| config.integer(key).to_string();
     let (partitions, replicas, extra_configs) = match kind {
         CoordinatorType::Groups => (
             "offsets.topic.num.partitions",
             "offsets.topic.replication.factor",
             vec![
                 ("compression.type", "producer".to_owned()),
-                ("segment.bytes", present("offsets.topic.segment.bytes")),
+                ("segment.bytes", integer_text("offsets.topic.segment.bytes")),
             ],
         ),
         CoordinatorType::Transactions => (
@@ -59,8 +59,14 @@ pub fn internal_topic(config: &NodeConfig, kind: CoordinatorType) -> v1::NewTopi
             "transaction.state.log.replication.factor",
             vec![
                 ("compression.type", "uncompressed".to_owned()),
-                ("min.insync.replicas", present("transaction.state.log.min.isr")),
-                ("segment.bytes", present("transaction.state.log.segment.bytes")),
+                (
+                    "min.insync.replicas",
+                    integer_text("transaction.state.log.min.isr"),
+                ),
+                (
+                    "segment.bytes",
+                    integer_text("transaction.state.log.segment.bytes"),
+                ),
                 ("unclean.leader.election.enable", "false".to_owned()),
             ],
         ),

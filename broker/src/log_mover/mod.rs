@@ -107,13 +107,13 @@ async fn run_blocking<T: Send + 'static>(
 
 /// Restarts the moves that an earlier process, or Apache Kafka, left unfinished.
 fn resume(node: &Node) {
-    let handle = node.partitions.all();
+    let handles = node.partitions.all();
     for (dir, copy, topic) in node.dirs.unfinished_moves() {
-        let matches_copy = |handle: &&Arc<PartitionHandle>| {
-            handle.name == copy.partition && topic.is_none_or(|topic| topic == handle.id.topic)
+        let matches_copy = |handles: &&Arc<PartitionHandle>| {
+            handles.name == copy.partition && topic.is_none_or(|topic| topic == handles.id.topic)
         };
-        match handle.iter().find(matches_copy) {
-            Some(handle) => start_move_or_report(node, handle, dir),
+        match handles.iter().find(matches_copy) {
+            Some(handles) => start_move_or_report(node, handles, dir),
             // Keep it: it may be the only copy of a log.
             None if topic.is_some() => continue,
             None => {}

@@ -168,14 +168,14 @@ fn busy_time(runtime: &RuntimeMetrics) -> (usize, Duration) {
 
 fn collect(node: &Node, collected: &mut Collected) {
     let mut replicas = ReplicaCounts::default();
-    let handle = node.partitions.all();
+    let handles = node.partitions.all();
     let late_before_ms =
         node.clock.wall().0 - node.config.integer("transaction.max.timeout.ms") - LATE_AFTER_MS;
-    handle
+    handles
         .iter()
-        .for_each(|handle| replicas.count(handle, late_before_ms));
+        .for_each(|handles| replicas.count(handles, late_before_ms));
     replicas.collect(collected);
-    partitions::collect(&handle, collected);
+    partitions::collect(&handles, collected);
     collect_log_dirs(node, collected);
     collected.gauge(
         "kafka_log_logmanager_remaininglogstorecover",

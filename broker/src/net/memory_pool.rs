@@ -363,13 +363,13 @@ mod tests {
     #[test]
     fn response_reservation_uses_the_last_response_size() {
         let memory_pool = pool(1000 * KIB);
-        let mut current = Vec::new();
+        let mut reservations = Vec::new();
         while let Some(mut reservation) = memory_pool.reserve_response().now_or_never() {
             memory_pool.resize_response(&mut reservation, 60 * KIB);
-            current.push(reservation);
+            reservations.push(reservation);
         }
-        assert_eq!(current.len(), 4, "a quarter holds four of them");
-        current.pop();
+        assert_eq!(reservations.len(), 4, "a quarter holds four of them");
+        reservations.pop();
         assert!(memory_pool.reserve_response().now_or_never().is_some());
     }
 }

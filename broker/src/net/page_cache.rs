@@ -15,8 +15,8 @@ pub fn is_cold(slice: &FileSlice) -> bool {
     };
     let last = slice.position + slice.size as u64 - 1;
     [slice.position, last].into_iter().any(|at| {
-        let mut entry = [0_u8];
-        let mut into = [io::IoSliceMut::new(&mut entry)];
+        let mut byte = [0_u8];
+        let mut into = [io::IoSliceMut::new(&mut byte)];
         let read = rustix::io::preadv2(file, &mut into, at, rustix::io::ReadWriteFlags::NOWAIT);
         matches!(read, Err(rustix::io::Errno::AGAIN))
     })

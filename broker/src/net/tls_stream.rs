@@ -31,12 +31,12 @@ const RUSTLS_BUFFER_BYTES: usize = 4 * 1024;
 
 thread_local! {
     /// The scratch buffer for one chunk.
-    static BENCH: RefCell<Vec<u8>> = RefCell::new(vec![0; CHUNK_MAX]);
+    static SCRATCH: RefCell<Vec<u8>> = RefCell::new(vec![0; CHUNK_MAX]);
 }
 
 /// Runs `work` with this thread's scratch buffer.
 pub fn with_scratch_buffer<T>(work: impl FnOnce(&mut [u8]) -> T) -> T {
-    BENCH.with_borrow_mut(|scratch| work(scratch))
+    SCRATCH.with_borrow_mut(|scratch| work(scratch))
 }
 
 /// A TLS connection whose handshake is complete.
@@ -296,11 +296,11 @@ mod tests {
     }
 
     /// Sends bytes in records of `in_record` bytes.
-    async fn send(written: &mut TlsConnection, bytes: &[u8], in_record: usize) {
+    async fn send(tls_conn: &mut TlsConnection, bytes: &[u8], in_record: usize) {
         for record in bytes.chunks(in_record) {
-            written.encrypt(&[IoSlice::new(record)]).unwrap();
-            while written.has_pending_writes() {
-                written.send().await.unwrap();
+            tls_conn.encrypt(&[IoSlice::new(record)]).unwrap();
+            while tls_conn.has_pending_writes() {
+                tls_conn.send().await.unwrap();
             }
         }
     }

@@ -65,9 +65,9 @@ fn all_connections_of_an_entity_share_one_quota() {
         1000.0,
     )]);
     let mut connections: [ClientQuotas; 3] = Default::default();
-    let [entry, two, other] = &mut connections;
+    let [one, two, other] = &mut connections;
     assert_eq!(
-        world.produces(entry, "alice", "a", 3000),
+        world.produces(one, "alice", "a", 3000),
         2,
         "the first second is free"
     );
@@ -90,8 +90,8 @@ fn default_quota_applies_to_each_entity_separately() {
         QuotaEntity::UserClient(named("u1"), DefaultEntity),
     ] {
         let world = fixture(&[(entity.clone(), QuotaKey::ProducerByteRate, 1000.0)]);
-        let (mut entry, mut two) = (ClientQuotas::default(), ClientQuotas::default());
-        assert_eq!(world.produces(&mut entry, "u1", "c1", 3000), 2, "{entity:?}");
+        let (mut one, mut two) = (ClientQuotas::default(), ClientQuotas::default());
+        assert_eq!(world.produces(&mut one, "u1", "c1", 3000), 2, "{entity:?}");
         let second = match entity {
             QuotaEntity::UserClient(Named(_), _) => ("u1", "c2"),
             _ => ("u2", "c2"),
@@ -194,8 +194,8 @@ fn idle_accounts_are_evicted() {
         }
         world.produces(&mut ClientQuotas::default(), "u", &count.to_string(), 1);
     }
-    let state = world.quotas.state.lock().accounts.len();
-    assert!(state <= 3 * SWEEP_THRESHOLD, "{state} accounts");
+    let account_count = world.quotas.state.lock().accounts.len();
+    assert!(account_count <= 3 * SWEEP_THRESHOLD, "{account_count} accounts");
     let account_key = (QuotaKey::ProducerByteRate, QuotaEntity::Client(named("stays")));
     assert!(world.quotas.state.lock().accounts.contains_key(&account_key));
 }

@@ -177,8 +177,8 @@ impl BrokerClient {
         writer::send(&mut self.socket, &Response::new(encoded), None, None).await?;
         loop {
             if let Some(frame) = self.frame_reader.take_frame().map_err(invalid)? {
-                let (result, response) = frame::parse_response::<R>(version, frame).map_err(invalid)?;
-                if result != correlation {
+                let (received_id, response) = frame::parse_response::<R>(version, frame).map_err(invalid)?;
+                if received_id != correlation {
                     return Err(invalid(
                         "the correlation ID of the response does not match the request",
                     ));
@@ -252,13 +252,13 @@ mod tests {
     }
 
     async fn send_response<M: Message>(socket: &mut Socket, header: &RequestHeader, response: &M) {
-        let request = frame::response(
+        let encoded = frame::response(
             header.api_key,
             header.api_version,
             header.correlation_id,
             response,
         );
-        writer::send(socket, &Response::new(request.unwrap()), None, None)
+        writer::send(socket, &Response::new(encoded.unwrap()), None, None)
             .await
             .unwrap();
     }

@@ -358,14 +358,14 @@ impl FetcherTask {
                 Effect::Append {
                     partition,
                     leader_epoch,
-                    at: index,
+                    at: log_end,
                     high_watermark,
                     log_start,
                 } => {
                     let batches = self.records.remove(&partition).unwrap_or_default();
                     self.record_throttled_bytes(partition, batches.len(), high_watermark);
                     let op = FollowerOp::Append {
-                        from: index.0,
+                        from: log_end.0,
                         batches,
                         high_watermark,
                         log_start,

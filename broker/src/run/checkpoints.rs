@@ -60,10 +60,10 @@ pub async fn checkpoint_recovery_points(lanes: Vec<LaneHandle>, dirs: Arc<LogDir
 async fn collect_offsets(lanes: &[LaneHandle]) -> Vec<CheckpointOffsets> {
     let mut all = Vec::new();
     for lane in lanes {
-        let (reply, offsets) = oneshot::channel();
+        let (reply, offsets_rx) = oneshot::channel();
         lane.send(Event::CollectCheckpoints(reply));
         // The offsets of a closed lane are checkpointed during shutdown.
-        all.extend(offsets.await.unwrap_or_default());
+        all.extend(offsets_rx.await.unwrap_or_default());
     }
     all
 }
@@ -107,15 +107,18 @@ pub async fn run_retention(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval:
 }
 
 /// Deletes files after their delay, or immediately while a disk is full.
-pub async fn run_deletions(dirs: Arc<LogDirs>, mut deletion: UnboundedReceiver<(Duration, PendingDeletion)>) {
+pub async fn run_deletions(
+    dirs: Arc<LogDirs>,
+    mut deletions_rx: UnboundedReceiver<(Duration, PendingDeletion)>,
+) {
     let mut pending: Vec<(Moment, PendingDeletion)> = Vec::new();
     loop {
         let received = tokio::select! {
-            received = deletion.recv() => Some(received),
+            received = deletions_rx.recv() => Some(received),
             () = tokio::time::sleep(FULL_DISK_POLL_INTERVAL), if !pending.is_empty() => None,
         };
         match received {
-            Some(Some((delay, deletion))) => pending.push((dirs.now().after(delay), deletion)),
+            Some(Some((delay, deletions_rx))) => pending.push((dirs.now().after(delay), deletions_rx)),
             Some(None) => return,
             None => {}
         }
@@ -127,8 +130,8 @@ pub async fn run_deletions(dirs: Arc<LogDirs>, mut deletion: UnboundedReceiver<(
         }
         let dirs = Arc::clone(&dirs);
         let remaining = tokio::task::spawn_blocking(move || {
-            let due = due.into_iter().map(|(_, deletion)| deletion);
-            due.filter_map(|deletion| remove(&dirs, deletion))
+            let due = due.into_iter().map(|(_, deletions_rx)| deletions_rx);
+            due.filter_map(|deletions_rx| remove(&dirs, deletions_rx))
                 .collect::<Vec<_>>()
         });
         let retry_at = now.after(REMOVE_RETRY_BACKOFF);
@@ -137,7 +140,7 @@ pub async fn run_deletions(dirs: Arc<LogDirs>, mut deletion: UnboundedReceiver<(
                 .await
                 .unwrap_or_default()
                 .into_iter()
-                .map(|deletion| (retry_at, deletion)),
+                .map(|deletions_rx| (retry_at, deletions_rx)),
         );
     }
 }
@@ -212,12 +215,12 @@ mod tests {
             let (disk, gone) = (SimDisk::new(), Path::new("/logs/0.log.deleted"));
             let dirs = dirs_on(&disk);
             disk.open(gone, OpenMode::CreateNew).unwrap();
-            let (deletion, removed) = unbounded_channel();
+            let (deletions_tx, removed) = unbounded_channel();
             let missing = PathBuf::from("/logs/0.index.deleted");
-            deletion
+            deletions_tx
                 .send((AN_HOUR, PendingDeletion::Files(vec![missing, gone.to_owned()])))
                 .unwrap();
-            drop(deletion);
+            drop(deletions_tx);
             if is_full {
                 report_disk_full(&dirs);
             }
@@ -235,9 +238,9 @@ mod tests {
         let (lane, events) = LaneHandle::channel();
         let looking = tokio::spawn(run_retention(vec![lane], dirs, AN_HOUR));
 
-        let requested = tokio::task::spawn_blocking(move || events.recv()).await.unwrap();
+        let event = tokio::task::spawn_blocking(move || events.recv()).await.unwrap();
 
-        assert!(matches!(requested, Ok(Event::ApplyRetention)));
+        assert!(matches!(event, Ok(Event::ApplyRetention)));
         looking.abort();
     }
 }

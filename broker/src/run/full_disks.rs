@@ -62,9 +62,9 @@ mod tests {
         let paths = [PathBuf::from("/a"), PathBuf::from("/b")];
         let locked = crate::storage::dirs::lock(host, &paths).unwrap();
         let dirs = Arc::new(LogDirs::open(locked, Arc::clone(&clock) as _, &owner).unwrap());
-        let (tell, mut lifecycle_tx) = unbounded_channel();
+        let (tell, mut lifecycle_rx) = unbounded_channel();
         let watching = tokio::spawn(watch(Arc::clone(&dirs), tell));
-        let mut next = async || match lifecycle_tx.recv().await.unwrap() {
+        let mut next = async || match lifecycle_rx.recv().await.unwrap() {
             LifecycleInput::DirectoriesFull(full) => full,
             other => panic!("{other:?}"),
         };

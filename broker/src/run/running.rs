@@ -177,7 +177,7 @@ impl RunningBroker {
             if image
                 .brokers
                 .get(&self.node.id)
-                .is_some_and(|broker_id| !broker_id.fenced)
+                .is_some_and(|registration| !registration.fenced)
             {
                 return;
             }

@@ -78,7 +78,7 @@ pub fn lanes(
 /// Starts the controller session, which reports through `status`. Returns this process's incarnation ID.
 pub fn session(
     node: &Arc<Node>,
-    lifecycle_tx: UnboundedReceiver<LifecycleInput>,
+    lifecycle_rx: UnboundedReceiver<LifecycleInput>,
     status: watch::Sender<LifecycleStatus>,
 ) -> IncarnationId {
     let timing = LifecycleConfig {
@@ -92,7 +92,7 @@ pub fn session(
     let incarnation = IncarnationId(Uuid::from_random_bits(u128::from_be_bytes(bits)));
     let lifecycle = BrokerLifecycle::new(timing, node.now());
     let session = LifecycleManager::new(Arc::clone(node), lifecycle, incarnation, status);
-    session.forward_inputs(lifecycle_tx);
+    session.forward_inputs(lifecycle_rx);
     critical_task::spawn("session", session.run());
     incarnation
 }

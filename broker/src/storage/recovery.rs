@@ -91,8 +91,8 @@ mod tests {
     fn time_left_is_extrapolated_from_recovered_logs() {
         let progress = RecoveryProgress::new(10);
         progress.start(WallMs(1_000));
-        for index in [1_100, 1_200, 1_300] {
-            progress.record_recovered(1 << 20, WallMs(index));
+        for now_ms in [1_100, 1_200, 1_300] {
+            progress.record_recovered(1 << 20, WallMs(now_ms));
         }
         assert_eq!((progress.remaining(), progress.total()), (7, 10));
         assert_eq!(progress.time_left_ms(3, 300), 700);

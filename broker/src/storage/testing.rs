@@ -126,7 +126,7 @@ impl Follower {
     /// Starts a broker process on this disk.
     pub(super) fn with_disk(disk: SimDisk) -> Follower {
         let dirs = Arc::new(dirs_on(&disk));
-        let ((proposals, a), (fetching, b), (deletion, c)) =
+        let ((proposals, a), (fetching, b), (deletions_tx, c)) =
             (unbounded_channel(), unbounded_channel(), unbounded_channel());
         let partitions = Arc::new(PartitionRegistry::default());
         let shared = Arc::new(LaneContext {
@@ -141,7 +141,7 @@ impl Follower {
             watchdog: StallWatchdog::without_thread(1),
             proposals,
             fetcher_commands: fetching,
-            pending_deletions: deletion,
+            pending_deletions: deletions_tx,
             next_waiter: AtomicU64::new(0),
         });
         let lane = lane::start(1, &shared).unwrap().remove(0);
@@ -224,9 +224,9 @@ impl Follower {
     }
 
     pub(super) fn checkpoint_offsets(&self) -> Vec<CheckpointOffsets> {
-        let (reply, offsets) = oneshot::channel();
+        let (reply, offsets_rx) = oneshot::channel();
         self.lane.send(Event::CollectCheckpoints(reply));
-        offsets.blocking_recv().unwrap()
+        offsets_rx.blocking_recv().unwrap()
     }
 
     /// Asserts that the recovery point on disk is at most `end`, regardless of the in-memory copy.

@@ -212,11 +212,11 @@ pub async fn call_local_coordinator(
     if id.is_empty() {
         return Err(ErrorCode::INVALID_REQUEST);
     }
-    let partition_state =
+    let partition_id =
         coordinator::local_coordinator_partition(image, node.id, CoordinatorType::Transactions, id.as_str());
     match node
         .coordinators
-        .call(partition_state, coordinator::Request::Transaction(request(id)))
+        .call(partition_id, coordinator::Request::Transaction(request(id)))
         .await
     {
         Ok(coordinator::Reply::Transaction(reply)) => reply.map_err(errors::code_for_transaction),

@@ -329,7 +329,7 @@ mod tests {
         let (leading, active) = watch::channel(None);
         let (_, space) = watch::channel(DiskSpace::Enough);
         let context = test_context(dir.path(), active, space).await;
-        let (sender, encoded) = std::sync::mpsc::channel();
+        let (sender, receiver) = std::sync::mpsc::channel();
         std::thread::spawn(move || {
             let looked = (0..ITERATIONS).filter(|_| status(&context).id == 1).count();
             // The receiver is gone after a timeout.
@@ -343,7 +343,7 @@ mod tests {
                 leading.send_replace(Some(Term(term)).filter(|_| term % 2 == 0));
             }
         });
-        let looked = tokio::task::spawn_blocking(move || encoded.recv_timeout(TEST_TIMEOUT)).await;
+        let looked = tokio::task::spawn_blocking(move || receiver.recv_timeout(TEST_TIMEOUT)).await;
 
         assert_eq!(looked.unwrap(), Ok(ITERATIONS as usize));
     }

@@ -12,8 +12,10 @@ use super::context::ServiceContext;
 /// It ends when the broker discards its lineage and registers again.
 pub async fn check_lineage(context: &ServiceContext, broker: i32, followed: &v1::Followed) -> Option<String> {
     let registered = || Some(context.published.image().brokers.get(&BrokerId(broker))?.epoch);
-    let encoded = context.diverged_brokers.lock().get(&broker).cloned();
-    if let Some((_, reason)) = encoded.filter(|(epoch, _)| 0 < followed.end && *epoch == registered()) {
+    let known_divergence = context.diverged_brokers.lock().get(&broker).cloned();
+    if let Some((_, reason)) =
+        known_divergence.filter(|(epoch, _)| 0 < followed.end && *epoch == registered())
+    {
         return Some(reason);
     }
     let reason = find_divergence(context, followed).await?;

@@ -43,12 +43,12 @@ impl v1::session_server::Session for SessionService {
         &self,
         request: Request<Streaming<v1::BrokerSays>>,
     ) -> Result<Response<Self::OpenStream>, Status> {
-        let (response, outbound) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
+        let (responses_tx, outbound) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
         let session = SessionStream {
             claims: CallerIdentity::from_request(&request),
             stream: self.0.inbox.next_stream_id(),
             context: self.0.clone(),
-            responses: response,
+            responses: responses_tx,
         };
         tokio::spawn(session.run(request.into_inner()));
         Ok(Response::new(ReceiverStream::new(outbound)))

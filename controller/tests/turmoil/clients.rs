@@ -91,11 +91,11 @@ async fn burst(
     count: u64,
 ) {
     let broker = BrokerId(i32::try_from(node + 1).expect("few"));
-    let mut result = Vec::new();
+    let mut pending_results = Vec::new();
     for _ in 0..count {
-        result.push(submit(inbox, Command::AllocateProducerIds { broker, epoch }).await);
+        pending_results.push(submit(inbox, Command::AllocateProducerIds { broker, epoch }).await);
     }
-    for pending in result {
+    for pending in pending_results {
         match pending.wait().await.result {
             Ok(Reply::ProducerIds { first, .. }) => {
                 let first = first.0;

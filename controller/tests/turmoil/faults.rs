@@ -150,8 +150,8 @@ impl<'a> FaultInjector<'a> {
     }
 
     fn pick<T: Copy>(&self, from: &[T]) -> Option<T> {
-        let node = usize::try_from(self.rng.below(from.len() as u64)).ok()?;
-        from.get(node).copied()
+        let index = usize::try_from(self.rng.below(from.len() as u64)).ok()?;
+        from.get(index).copied()
     }
 
     fn random_node(&self) -> NodeIndex {

@@ -182,8 +182,8 @@ fn a_seed_gives_the_same_history_twice() {
     let (one, other) = (history(&one), history(&other));
 
     let differs = one.iter().zip(&other).position(|(one, other)| one != other);
-    if let Some(node) = differs {
-        for line in node.saturating_sub(5)..node + 3 {
+    if let Some(first_diff) = differs {
+        for line in first_diff.saturating_sub(5)..first_diff + 3 {
             println!("{:?}\n{:?}", one.get(line), other.get(line));
         }
     }

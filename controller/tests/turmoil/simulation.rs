@@ -255,11 +255,11 @@ fn build_report(world: &World, simulated: Duration) -> Report {
 
 /// Formats the history as lines, without the log observations.
 fn trace(history: &History) -> Vec<String> {
-    let committed_rx = history
+    let events = history
         .observations
         .iter()
         .filter(|(_, observation)| !matches!(observation, Observation::LogObserved { .. }));
-    committed_rx
+    events
         .map(|(when, observation)| format!("{:>9.3} s  {observation:?}", when.as_secs_f64()))
         .collect()
 }

@@ -159,8 +159,8 @@ mod tests {
         #[test]
         fn comma_list_parses_to_its_entries(entries in proptest::collection::vec((any::<i32>(), "[, \r\n]{1,3}"), 0..5), before in "[, ]?") {
             let text = entries.iter().fold(before, |text, (entry, after)| format!("{text}{entry}{after}"));
-            let selected: Vec<i32> = entries.iter().map(|entry| entry.0).collect();
-            prop_assert_eq!(text.parse::<CommaList<i32>>().ok().map(|list| list.0), Some(selected).filter(|selected| !selected.is_empty()));
+            let expected: Vec<i32> = entries.iter().map(|entry| entry.0).collect();
+            prop_assert_eq!(text.parse::<CommaList<i32>>().ok().map(|list| list.0), Some(expected).filter(|expected| !expected.is_empty()));
         }
     }
 }

@@ -202,10 +202,10 @@ async fn cluster_stops_brokers_first_and_restarts_with_the_same_id() {
     );
     position(&lines, "controller-101 stopped");
 
-    let mut retried = fixture.up(&[]);
-    assert_eq!(retried.ready_line().await["cluster_id"], serving["cluster_id"]);
-    retried.terminate();
-    assert_eq!(retried.wait_for_exit().await.0, Some(0));
+    let mut restarted = fixture.up(&[]);
+    assert_eq!(restarted.ready_line().await["cluster_id"], serving["cluster_id"]);
+    restarted.terminate();
+    assert_eq!(restarted.wait_for_exit().await.0, Some(0));
 }
 
 /// `up` queries its brokers like any client, with the file that it prints.
@@ -229,8 +229,8 @@ async fn secure_cluster_serves_clients_with_the_printed_config() {
     assert!(known.contains("brokers: 1"), "{known}");
 
     // Only the owner can read the password, and it is in no node configuration except the controllers'.
-    let stderr_text = serving["user_config"].as_str().unwrap();
-    let text = std::fs::read_to_string(stderr_text).unwrap();
+    let config_path = serving["user_config"].as_str().unwrap();
+    let text = std::fs::read_to_string(config_path).unwrap();
     let password = text
         .split("password=\"")
         .nth(1)
@@ -242,7 +242,7 @@ async fn secure_cluster_serves_clients_with_the_printed_config() {
     let holds = |path: &Path| std::fs::read_to_string(path).unwrap().contains(password);
     assert!(holds(&of("controller-101")) && !holds(&of("broker-1")));
     let controller = of("controller-101");
-    for path in [Path::new(stderr_text), controller.as_path()] {
+    for path in [Path::new(config_path), controller.as_path()] {
         assert_eq!(std::fs::metadata(path).unwrap().permissions().mode() & 0o077, 0);
     }
 }
@@ -415,11 +415,11 @@ async fn first_start_setting_warns_on_a_later_start() {
         "{lines:#?}"
     );
 
-    let mut retried = fixture.up(LATE);
-    retried.ready_line().await;
-    retried.terminate();
+    let mut restarted = fixture.up(LATE);
+    restarted.ready_line().await;
+    restarted.terminate();
 
-    let (_, lines) = retried.wait_for_exit().await;
+    let (_, lines) = restarted.wait_for_exit().await;
     position(&lines, "warning: --set min.insync.replicas=2 has no effect");
     position(&lines, "millrace config set brokers min.insync.replicas=2");
 }
@@ -440,17 +440,17 @@ async fn brokers_are_stopped_promptly_without_controllers() {
     let (code, lines) = up.wait_for_exit().await;
 
     assert_eq!(code, Some(1), "{lines:#?}");
-    let output_text = position(
+    let line_index = position(
         &lines,
         "no controller is running, so the brokers cannot transfer leadership; they stop without a \
          controlled shutdown after 5 s",
     );
     assert!(
-        output_text < position(&lines, "sending SIGTERM again to broker-1, broker-2"),
+        line_index < position(&lines, "sending SIGTERM again to broker-1, broker-2"),
         "{lines:#?}"
     );
     assert!(
-        output_text < position(&lines, "killing broker-1, broker-2"),
+        line_index < position(&lines, "killing broker-1, broker-2"),
         "{lines:#?}"
     );
 }
@@ -492,7 +492,7 @@ async fn manually_restarted_node_is_stopped_with_the_cluster() {
     let serving = up.ready_line().await;
     signal(pid(&serving, "broker-2"), Signal::KILL);
     let stderr_text = up.stderr_until("to restart this one, run: ").await;
-    let mut retried = start_manually(
+    let mut restarted = start_manually(
         stderr_text
             .last()
             .unwrap()
@@ -508,7 +508,7 @@ async fn manually_restarted_node_is_stopped_with_the_cluster() {
     assert_eq!(code, Some(0), "{lines:#?}");
     let line = format!(
         "broker-2 was started manually (process {}) and will be stopped with the cluster",
-        retried.id().unwrap()
+        restarted.id().unwrap()
     );
     assert!(position(&lines, &line) < position(&lines, "stopping brokers: broker-1, broker-2"));
     assert!(
@@ -516,7 +516,7 @@ async fn manually_restarted_node_is_stopped_with_the_cluster() {
             < position(&lines, "stopping controllers: controller-101"),
         "{lines:#?}"
     );
-    assert_eq!(retried.wait().await.unwrap().code(), Some(0));
+    assert_eq!(restarted.wait().await.unwrap().code(), Some(0));
 }
 
 /// After its own last child exits, `up` must still track the manually started nodes.
@@ -527,7 +527,7 @@ async fn exit_of_a_manually_started_last_node_is_detected() {
     let serving = up.ready_line().await;
     signal(pid(&serving, "broker-2"), Signal::KILL);
     let stderr_text = up.stderr_until("to restart this one, run: ").await;
-    let mut retried = start_manually(
+    let mut restarted = start_manually(
         stderr_text
             .last()
             .unwrap()
@@ -541,13 +541,13 @@ async fn exit_of_a_manually_started_last_node_is_detected() {
         up.stderr_until("the other nodes keep running").await;
     }
 
-    signal(retried.id().unwrap(), Signal::TERM);
+    signal(restarted.id().unwrap(), Signal::TERM);
 
     let (code, lines) = up.wait_for_exit().await;
     assert_eq!(code, Some(1), "{lines:#?}");
     position(&lines, "broker-2 exited unexpectedly: started manually");
     position(&lines, "all nodes have exited");
-    assert_eq!(retried.wait().await.unwrap().code(), Some(0));
+    assert_eq!(restarted.wait().await.unwrap().code(), Some(0));
 }
 
 /// Suggesting other ports would not help, because the directory is locked too.
@@ -583,10 +583,10 @@ async fn leftover_nodes_of_the_same_cluster_are_reported() {
     );
     signal(process, Signal::TERM);
     assert_eq!(left.wait().await.unwrap().code(), Some(0));
-    let mut retried = fixture.up(&[]);
-    retried.ready_line().await;
-    retried.terminate();
-    assert_eq!(retried.wait_for_exit().await.0, Some(0));
+    let mut restarted = fixture.up(&[]);
+    restarted.ready_line().await;
+    restarted.terminate();
+    assert_eq!(restarted.wait_for_exit().await.0, Some(0));
 }
 
 /// Without the warning, writes with acks=all would stall unexpectedly once a broker is down.
@@ -605,11 +605,11 @@ async fn unreachable_min_isr_warns_only_at_the_first_start() {
         "use --brokers 5, or `millrace config set brokers min.insync.replicas=1 ",
     );
 
-    let mut retried = fixture.up(HIGH);
-    retried.ready_line().await;
-    retried.terminate();
+    let mut restarted = fixture.up(HIGH);
+    restarted.ready_line().await;
+    restarted.terminate();
 
-    let (_, lines) = retried.wait_for_exit().await;
+    let (_, lines) = restarted.wait_for_exit().await;
     assert!(!lines.iter().any(|line| line.contains(warning)), "{lines:#?}");
 }
 
@@ -631,9 +631,9 @@ async fn brokers_are_stopped_promptly_without_a_controller_majority() {
     assert_eq!(code, Some(1), "{lines:#?}");
     let reason = "only 1 of 3 controllers is running, so the brokers cannot transfer leadership; they stop \
          without a controlled shutdown after 5 s";
-    let output_text = position(&lines, reason);
+    let line_index = position(&lines, reason);
     assert!(
-        output_text < position(&lines, "killing broker-1, broker-2"),
+        line_index < position(&lines, "killing broker-1, broker-2"),
         "{lines:#?}"
     );
     position(&lines, "stopping controllers: controller-102");
@@ -664,11 +664,11 @@ async fn process_that_only_mentions_a_node_in_its_arguments_is_ignored() {
     let (code, lines) = up.wait_for_exit().await;
     assert_eq!(code, Some(0), "{lines:#?}");
 
-    let mut retried = fixture.up(&[]);
-    retried.ready_line().await;
-    retried.terminate();
+    let mut restarted = fixture.up(&[]);
+    restarted.ready_line().await;
+    restarted.terminate();
 
-    assert_eq!(retried.wait_for_exit().await.0, Some(0));
+    assert_eq!(restarted.wait_for_exit().await.0, Some(0));
     // The process is still reading, and exits only when its input is closed.
     assert_eq!(other.try_wait().unwrap(), None);
     drop(other.stdin.take());

@@ -88,8 +88,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn text_round_trips_through_each_unicode_encoding(text in "[a-z#ü ]{8}[^\0\u{feff}]*", bom_len in "\u{feff}?") {
-            let saved = format!("{bom_len}{text}");
+        fn text_round_trips_through_each_unicode_encoding(text in "[a-z#ü ]{8}[^\0\u{feff}]*", bom in "\u{feff}?") {
+            let saved = format!("{bom}{text}");
             prop_assert_eq!(&decode_text(saved.as_bytes()).unwrap(), &text);
             for order in [u16::to_le_bytes, u16::to_be_bytes] {
                 let bytes: Vec<u8> = saved.encode_utf16().flat_map(order).collect();

@@ -224,13 +224,13 @@ proptest! {
         let mut sorted = found.clone();
         sorted.sort();
         prop_assert_eq!(sorted, acls.iter().filter(|acl| filter.matches(acl)).collect::<Vec<_>>());
-        let index = |acl: &Acl| (acl.resource_type, acl.pattern_type, acl.name.clone());
-        let mut indexes: Vec<_> = found.iter().map(|acl| index(acl)).collect();
-        indexes.dedup();
-        let count = indexes.len();
-        indexes.sort();
-        indexes.dedup();
-        prop_assert_eq!(indexes.len(), count, "each pattern comes in one piece");
+        let resource_of = |acl: &Acl| (acl.resource_type, acl.pattern_type, acl.name.clone());
+        let mut resources: Vec<_> = found.iter().map(|acl| resource_of(acl)).collect();
+        resources.dedup();
+        let count = resources.len();
+        resources.sort();
+        resources.dedup();
+        prop_assert_eq!(resources.len(), count, "each pattern comes in one piece");
     }
 
     #[test]

@@ -54,7 +54,7 @@ pub fn endpoint(address: &str, timeouts: ChannelTimeouts) -> Endpoint {
     }
 }
 
-async fn connect(address: &str, security: Option<&NodeSecurity>, timeouts: Duration) -> io::Result<Stream> {
+async fn connect(address: &str, security: Option<&NodeSecurity>, time_limit: Duration) -> io::Result<Stream> {
     let invalid_address = || {
         io::Error::new(
             io::ErrorKind::InvalidInput,
@@ -62,11 +62,11 @@ async fn connect(address: &str, security: Option<&NodeSecurity>, timeouts: Durat
         )
     };
     let (host, port) = split_host_port(address).ok_or_else(invalid_address)?;
-    let stream = dial(host, port, timeouts).await?;
+    let stream = dial(host, port, time_limit).await?;
     let Some(security) = security else {
         return Ok(Stream::Plain(stream));
     };
-    let authenticated = tokio::time::timeout(timeouts, security.handshake(stream, host)).await;
+    let authenticated = tokio::time::timeout(time_limit, security.handshake(stream, host)).await;
     let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "the TLS or SASL handshake timed out");
     let describe = |error: io::Error| io::Error::new(error.kind(), tls::describe_error(&error));
     authenticated.map_err(timed_out)?.map_err(describe)

@@ -105,16 +105,16 @@ mod tests {
 
     #[tokio::test]
     async fn unresponsive_address_does_not_delay_the_next() {
-        let (timed_out, _held) = unresponsive_address().await;
+        let (unresponsive, _held) = unresponsive_address().await;
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let there = listener.local_addr().unwrap();
         let long = Duration::from_secs(600);
-        let reached = dial_any(vec![timed_out, there], long).await.unwrap();
+        let reached = dial_any(vec![unresponsive, there], long).await.unwrap();
         assert_eq!(reached.peer_addr().unwrap(), there);
         assert!(SockRef::from(&reached).keepalive().unwrap());
 
         let short = Duration::from_millis(10);
-        let error = dial_any(vec![timed_out], short).await.unwrap_err();
+        let error = dial_any(vec![unresponsive], short).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
     }
 

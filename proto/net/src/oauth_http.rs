@@ -171,10 +171,10 @@ mod tests {
     #[tokio::test]
     async fn jwks_uses_get_and_token_requests_use_post() {
         let good = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}";
-        let (output, came) = fetch_from_stub(target("http://HERE/keys?all=1"), good).await;
+        let (request, came) = fetch_from_stub(target("http://HERE/keys?all=1"), good).await;
         assert_eq!(came.unwrap(), "{}");
         assert_eq!(
-            output,
+            request,
             "GET /keys?all=1 HTTP/1.1\r\nhost: HERE\r\naccept: application/json\r\n\r\n"
         );
 
@@ -183,15 +183,15 @@ mod tests {
             form: Some("grant_type=client_credentials".to_owned()),
             ..target("http://HERE")
         };
-        let (output, came) = fetch_from_stub(post, good).await;
+        let (request, came) = fetch_from_stub(post, good).await;
         assert_eq!(came.unwrap(), "{}");
-        assert!(output.starts_with("POST / HTTP/1.1\r\n"), "{output}");
+        assert!(request.starts_with("POST / HTTP/1.1\r\n"), "{request}");
         for part in [
             "authorization: Basic aWQ6c2VjcmV0\r\n",
             "content-type: application/x-www-form-urlencoded\r\n",
             "\r\n\r\ngrant_type=client_credentials",
         ] {
-            assert!(output.contains(part), "{part} is not in {output}");
+            assert!(request.contains(part), "{part} is not in {request}");
         }
     }
 

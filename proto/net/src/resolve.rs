@@ -91,14 +91,14 @@ mod tests {
 
     #[test]
     fn slow_resolver_uses_few_threads_and_its_late_result_serves_a_later_dial() {
-        let request = |_| {
+        let start_dial = |_| {
             let (speak, silence) = mpsc::channel();
             let results = start_lookup(("slow".into(), 1), move |_| {
                 silence.recv().map_err(io::Error::other)
             });
             (speak, results.unwrap())
         };
-        let (speakers, mut dials): (Vec<_>, Vec<_>) = (0..100).map(request).unzip();
+        let (speakers, mut dials): (Vec<_>, Vec<_>) = (0..100).map(start_dial).unzip();
         speakers[0].send(at(7)).unwrap();
         assert_eq!(dials[99].blocking_recv().unwrap(), Ok(at(7)));
         let still_asking = speakers[1..].iter().filter(|speak| speak.send(at(8)).is_ok());

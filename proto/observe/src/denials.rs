@@ -166,13 +166,13 @@ mod tests {
     #[test]
     fn repeated_denial_is_logged_at_once_and_then_once_a_minute_with_a_count() {
         let mut state = DenialState::default();
-        let action: Vec<(u64, u64)> = (0..200)
+        let logged: Vec<(u64, u64)> = (0..200)
             .filter_map(|second| match state.record(denied("orders"), at(second)) {
                 LogAction::Single(times) => Some((second, times)),
                 _ => None,
             })
             .collect();
-        assert_eq!(action, [(0, 1), (60, 60), (120, 60), (180, 60)]);
+        assert_eq!(logged, [(0, 1), (60, 60), (120, 60), (180, 60)]);
         assert_eq!(state.record(denied("returns"), at(200)), LogAction::Single(1));
         assert_eq!(state.counts[&("READ", "TOPIC")], 201);
     }

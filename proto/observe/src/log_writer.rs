@@ -377,14 +377,14 @@ mod tests {
             "all is in the pipe"
         );
 
-        let (mut message, mut some) = (Vec::new(), [0; 4096]);
-        while !message.ends_with(b"the end\n") {
+        let (mut received, mut some) = (Vec::new(), [0; 4096]);
+        while !received.ends_with(b"the end\n") {
             let count = reader.read(&mut some).unwrap();
-            message.extend_from_slice(&some[..count]);
+            received.extend_from_slice(&some[..count]);
         }
-        let message = String::from_utf8(message).unwrap();
-        assert!(message.starts_with(&"0".repeat(99)));
-        assert!(message.contains(" WARN "));
+        let received = String::from_utf8(received).unwrap();
+        assert!(received.starts_with(&"0".repeat(99)));
+        assert!(received.contains(" WARN "));
     }
 
     /// Lost lines must not go unreported.

@@ -83,7 +83,7 @@ mod tests {
         let parsed = parse(b"n,a=me,\x01logicalCluster=x=y\x01auth=bearer  a.b.c\x01\x01").unwrap();
         assert_eq!((parsed.authzid, parsed.token), ("me", "a.b.c"));
 
-        for error in [
+        for malformed in [
             &b""[..],
             ERROR_ACK,
             b"n,,\x01\x01",
@@ -96,7 +96,7 @@ mod tests {
             b"y,,\x01auth=Bearer a.b.c\x01\x01",
             b"n,,\x01auth=Bearer \xff\x01\x01",
         ] {
-            assert!(parse(error).is_err(), "{error:?} was taken");
+            assert!(parse(malformed).is_err(), "{malformed:?} was taken");
         }
     }
 

@@ -138,7 +138,7 @@ fn client_cannot_tell_whether_a_user_exists() {
 #[test]
 fn unknown_user_gets_the_same_salt_each_time() {
     let server = server();
-    let request_count = |user: &str| {
+    let challenge_for = |user: &str| {
         let response = send_token(
             server.start("SCRAM-SHA-256"),
             format!("n,,n={user},r=abc").as_bytes(),
@@ -149,8 +149,8 @@ fn unknown_user_gets_the_same_salt_each_time() {
         let text = String::from_utf8(text).unwrap();
         text.split_once(",s=").unwrap().1.to_owned()
     };
-    assert_eq!(request_count("bob"), request_count("bob"));
-    assert_ne!(request_count("bob"), request_count("carol"));
+    assert_eq!(challenge_for("bob"), challenge_for("bob"));
+    assert_ne!(challenge_for("bob"), challenge_for("carol"));
 }
 
 #[test]

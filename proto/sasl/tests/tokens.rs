@@ -115,11 +115,11 @@ fn authenticate(server: &Arc<SaslServer>, token: &str) -> Result<sasl::Authentic
         }
         SaslStep::Challenge(reason) => {
             assert_eq!(reason, INVALID_TOKEN.as_bytes());
-            let store = exchange.pending_refusal().cloned();
+            let pending = exchange.pending_refusal().cloned();
             match exchange.evaluate_response(b"\x01", now) {
                 SaslStep::Rejected(refusal) => {
                     assert_eq!(
-                        (store.as_ref(), exchange.pending_refusal()),
+                        (pending.as_ref(), exchange.pending_refusal()),
                         (Some(&refusal), None)
                     );
                     Err(refusal)
@@ -169,17 +169,17 @@ async fn valid_token_authenticates_until_it_expires() {
 async fn each_claim_is_validated() {
     let issuer = Issuer::new();
     let server = server(settings(), &issuer.fetch(valid_claims())).await;
-    let credentials = |name: &str, value: Value| {
+    let with_claim = |name: &str, value: Value| {
         let mut claims = valid_claims();
         claims[name] = value;
         authenticate(&server, &issuer.sign(&claims)).map_err(|refusal| refusal.reason)
     };
     // The clocks may differ by 30 seconds.
-    assert!(credentials("exp", json!(NOW - 29)).is_ok());
-    assert!(credentials("nbf", json!(NOW + 30)).is_ok());
-    assert!(credentials("aud", json!("streams")).is_ok());
-    assert!(credentials("scp", json!(["read"])).is_ok());
-    assert!(credentials("exp", json!(f64::MAX)).is_ok());
+    assert!(with_claim("exp", json!(NOW - 29)).is_ok());
+    assert!(with_claim("nbf", json!(NOW + 30)).is_ok());
+    assert!(with_claim("aud", json!("streams")).is_ok());
+    assert!(with_claim("scp", json!(["read"])).is_ok());
+    assert!(with_claim("exp", json!(f64::MAX)).is_ok());
 
     for (name, value, reason) in [
         ("exp", json!(NOW - 30), "the token expired 30 seconds ago"),
@@ -219,7 +219,7 @@ async fn each_claim_is_validated() {
             "the token's client claim is missing, empty or not a string",
         ),
     ] {
-        let rejected = credentials(name, value.clone()).unwrap_err();
+        let rejected = with_claim(name, value.clone()).unwrap_err();
         assert!(rejected.starts_with(reason), "{name} {value}: {rejected}");
     }
 }

@@ -56,11 +56,11 @@ impl StoreReloader {
             reload_error: None,
             expiry: ExpiryWarnings::default(),
         };
-        let mut configs = None;
+        let mut identity = None;
         if let Some(store) = &settings.key_store {
             let (source, found) = StoreSource::open(settings, StorePurpose::Key, store, load_identity)?;
             found.check_validity(&source.config_key, now)?;
-            configs = Some(found);
+            identity = Some(found);
             reloader.key = Some(source);
         }
         let trusted = match &settings.trust_store {
@@ -72,7 +72,7 @@ impl StoreReloader {
             }
             None => Arc::new(rustls_native_certs::load_native_certs().certs),
         };
-        Ok((reloader, (configs, trusted)))
+        Ok((reloader, (identity, trusted)))
     }
 
     /// Returns the new stores if a file was replaced by a valid one since the last poll.
@@ -117,7 +117,7 @@ impl StoreReloader {
 
     /// Returns the error in the current store files, if any.
     pub fn reload_error(&self) -> Option<String> {
-        self.reload_error.as_ref().map(|errors| errors.text.clone())
+        self.reload_error.as_ref().map(|error| error.text.clone())
     }
 
     /// Reports an error once, and only if it persists for two polls, because a file may be in the middle of being

@@ -115,7 +115,7 @@ impl<T> StoreSource<T> {
             return;
         }
         let (bytes, stamps) = match read_store(path, self.config_key.purpose) {
-            Ok(parse) => parse,
+            Ok(loaded) => loaded,
             Err(error) => {
                 self.stamps = None;
                 self.last_hash = 0;
@@ -148,7 +148,7 @@ impl<T> fmt::Debug for StoreSource<T> {
 fn read_store(path: &Path, purpose: StorePurpose) -> io::Result<(Vec<u8>, FileStamps)> {
     match host::read_with_stamp(path, BYTES_MAX) {
         Err(error) if error.kind() == io::ErrorKind::IsADirectory && purpose == StorePurpose::Key => {}
-        parse => return parse.map(|(bytes, stamp)| (bytes, vec![(path.to_owned(), stamp)])),
+        result => return result.map(|(bytes, stamp)| (bytes, vec![(path.to_owned(), stamp)])),
     }
     let (mut all, mut stamps) = (Vec::new(), Vec::new());
     for name in K8S_SECRET_FILES {

@@ -30,12 +30,12 @@ fn a_broker_and_the_command_read_their_files_in_every_encoding() {
         std::fs::read_to_string(&file).unwrap()
     );
     let client = cluster.dir().join("client.properties");
-    let message = format!("bootstrap.servers={}\n# Größe\n", cluster.bootstrap());
+    let properties = format!("bootstrap.servers={}\n# Größe\n", cluster.bootstrap());
     let all = |text: &str| encode_with_bom(text).into_iter().chain([encode_latin_1(text)]);
-    for (saved, message) in all(&text).zip(all(&message)) {
+    for (saved, properties) in all(&text).zip(all(&properties)) {
         cluster.terminate(broker(1)).unwrap();
         std::fs::write(&file, saved).unwrap();
-        std::fs::write(&client, message).unwrap();
+        std::fs::write(&client, properties).unwrap();
         cluster.start_all().unwrap();
         let output = RunningCommand::spawn("", &format!("status --command-config {}", client.display()))
             .finish()

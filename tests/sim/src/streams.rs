@@ -280,12 +280,12 @@ mod tests {
     #[test]
     fn both_ends_are_notified_of_a_broken_stream() {
         let (mut streams, _) = open();
-        let response = streams.on_process_exit(OTHER, Duration::from_secs(1), Duration::ZERO);
+        let deliveries = streams.on_process_exit(OTHER, Duration::from_secs(1), Duration::ZERO);
 
-        let ends: Vec<Address> = response.iter().map(|delivery| delivery.to).collect();
+        let ends: Vec<Address> = deliveries.iter().map(|delivery| delivery.to).collect();
         assert_eq!(ends, [OPENER, OTHER]);
         assert!(
-            response
+            deliveries
                 .iter()
                 .all(|delivery| streams.accepts(KEY, delivery.to, &delivery.event))
         );

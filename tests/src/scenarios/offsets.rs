@@ -34,8 +34,8 @@ fn append(leader: &mut Connection, topic: &str, acks: i16, records: usize) -> Re
 /// BC-068: an offset between the high watermark and the log end is not out of range.
 pub fn fetch_above_high_watermark(cluster: &mut Cluster) -> Result<String> {
     let name = "bc-068";
-    let expected = NewTopic::new(name, 1, 3).assigned(&[(0, &[1, 2, 3])]);
-    queries::create_topic(&cluster.bootstrap(), expected)?;
+    let new_topic = NewTopic::new(name, 1, 3).assigned(&[(0, &[1, 2, 3])]);
+    queries::create_topic(&cluster.bootstrap(), new_topic)?;
     let mut leader = queries::leader(&cluster.bootstrap(), name, 0)?;
     append(&mut leader, name, -1, 10)?;
     cluster.pause(broker(2))?;
@@ -86,8 +86,8 @@ const RETRIABLE: [i16; 7] = [
 /// false zero. Kills `kills` brokers in turn.
 pub fn no_false_zero(cluster: &mut Cluster, kills: usize) -> Result<String> {
     let (name, bootstrap) = ("bc-069", cluster.bootstrap());
-    let expected = NewTopic::new(name, 1, 3).with("min.insync.replicas", "2");
-    queries::create_topic(&bootstrap, expected)?;
+    let new_topic = NewTopic::new(name, 1, 3).with("min.insync.replicas", "2");
+    queries::create_topic(&bootstrap, new_topic)?;
     let mut leader = queries::leader(&bootstrap, name, 0)?;
     for _ in 0..10 {
         append(&mut leader, name, -1, usize::try_from(RECORDS / 10)?)?;

@@ -14,10 +14,10 @@ use crate::{queries, wait};
 /// BC-024: the high watermark does not advance while the ISR is smaller than `min.insync.replicas`.
 pub fn high_watermark_below_min_isr(cluster: &mut Cluster) -> Result<String> {
     let name = "bc-024";
-    let expected = NewTopic::new(name, 1, 3)
+    let new_topic = NewTopic::new(name, 1, 3)
         .assigned(&[(0, &[1, 2, 3])])
         .with("min.insync.replicas", "2");
-    queries::create_topic(&cluster.bootstrap(), expected)?;
+    queries::create_topic(&cluster.bootstrap(), new_topic)?;
     let first = Batch::new(&[b"committed"]).bytes();
     let mut leader = queries::leader(&cluster.bootstrap(), name, 0)?;
     expect(
@@ -102,10 +102,10 @@ pub fn new_leader_bumps_epoch(cluster: &mut Cluster) -> Result<String> {
 /// A leader with unreplicated records is killed. After it restarts, its log is byte-identical to the others.
 pub fn diverged_leader_truncates(cluster: &mut Cluster) -> Result<String> {
     let name = "diverged";
-    let expected = NewTopic::new(name, 1, 3)
+    let new_topic = NewTopic::new(name, 1, 3)
         .assigned(&[(0, &[1, 2, 3])])
         .with("min.insync.replicas", "2");
-    queries::create_topic(&cluster.bootstrap(), expected)?;
+    queries::create_topic(&cluster.bootstrap(), new_topic)?;
     let address = cluster.address(broker(1))?;
     let mut leader = queries::leader(&cluster.bootstrap(), name, 0)?;
     let kept = leader.produce(name, 0, -1, &Batch::new(&[b"a", b"b", b"c"]).bytes())?;
@@ -142,7 +142,7 @@ pub fn diverged_leader_truncates(cluster: &mut Cluster) -> Result<String> {
         let dir = cluster.data_dir(id)?.join(format!("{name}-0"));
         Ok(std::fs::read(dir.join("00000000000000000000.log"))?)
     };
-    let expected = segment(NodeId(next.cast_unsigned()))?;
+    let new_topic = segment(NodeId(next.cast_unsigned()))?;
     for id in cluster.brokers() {
         wait::until(
             &format!("broker {id} holds what the leader holds"),
@@ -150,14 +150,14 @@ pub fn diverged_leader_truncates(cluster: &mut Cluster) -> Result<String> {
             || {
                 let content = segment(id)?;
                 ensure!(
-                    content == expected,
+                    content == new_topic,
                     "{} bytes, the leader {}",
                     content.len(),
-                    expected.len()
+                    new_topic.len()
                 );
                 Ok(())
             },
         )?;
     }
-    Ok(format!("{} bytes, the same on all three", expected.len()))
+    Ok(format!("{} bytes, the same on all three", new_topic.len()))
 }

@@ -210,23 +210,29 @@ fn an_incremental_response_lists_only_changed_partitions() {
     );
 
     let context = continue_session(&mut cache, id, 1, &[]).unwrap();
-    let mut result = |result| cache.record_response(&context, &key(0), result, || None);
-    assert_eq!(result(read(5, RecordsPresent::No)), ResponseInclusion::Omitted);
+    let mut inclusion = |inclusion| cache.record_response(&context, &key(0), inclusion, || None);
+    assert_eq!(inclusion(read(5, RecordsPresent::No)), ResponseInclusion::Omitted);
     assert_eq!(
-        result(read(6, RecordsPresent::No)),
+        inclusion(read(6, RecordsPresent::No)),
         ResponseInclusion::Included,
         "the watermark moved"
     );
-    assert_eq!(result(read(6, RecordsPresent::No)), ResponseInclusion::Omitted);
-    assert_eq!(result(read(6, RecordsPresent::Yes)), ResponseInclusion::Included);
-    assert_eq!(result(PartitionReadResult::Failed), ResponseInclusion::Included);
+    assert_eq!(inclusion(read(6, RecordsPresent::No)), ResponseInclusion::Omitted);
     assert_eq!(
-        result(PartitionReadResult::Failed),
+        inclusion(read(6, RecordsPresent::Yes)),
+        ResponseInclusion::Included
+    );
+    assert_eq!(
+        inclusion(PartitionReadResult::Failed),
+        ResponseInclusion::Included
+    );
+    assert_eq!(
+        inclusion(PartitionReadResult::Failed),
         ResponseInclusion::Included,
         "an error is told each time"
     );
     assert_eq!(
-        result(read(6, RecordsPresent::No)),
+        inclusion(read(6, RecordsPresent::No)),
         ResponseInclusion::Included,
         "and so is its end"
     );
@@ -237,7 +243,7 @@ fn an_incremental_response_lists_only_changed_partitions() {
         log_start: LogStart(Offset(3)),
         hint: ResponseHint::None,
     };
-    assert_eq!(result(other_start), ResponseInclusion::Included);
+    assert_eq!(inclusion(other_start), ResponseInclusion::Included);
     for hint in [
         ResponseHint::Diverging,
         ResponseHint::PreferredReplica(BrokerId(2)),
@@ -249,7 +255,7 @@ fn an_incremental_response_lists_only_changed_partitions() {
             log_start,
             hint,
         };
-        assert_eq!(result(noticed), ResponseInclusion::Included);
+        assert_eq!(inclusion(noticed), ResponseInclusion::Included);
     }
 }
 

@@ -224,11 +224,11 @@ impl GroupContext<'_> {
 
     /// Appends records outside a transaction.
     pub fn append(&mut self, records: Vec<Record>, after_write: AfterWrite) -> WriteId {
-        self.append_as_leader(None, records, after_write)
+        self.append_in_txn(None, records, after_write)
     }
 
     /// Appends records, optionally as part of a transaction.
-    pub fn append_as_leader(
+    pub fn append_in_txn(
         &mut self,
         transactional: Option<TxnWrite>,
         records: Vec<Record>,

@@ -24,10 +24,10 @@ pub(super) fn schedule_expiration(ctx: &mut GroupContext<'_>) {
 pub(super) fn expire_offsets<'a>(ctx: &mut GroupContext<'_>, groups: impl Iterator<Item = &'a ClassicGroup>) {
     let pending = tombstones::pending(ctx);
     let records = ctx.writes.queue.iter().flat_map(|write| &write.records);
-    let pending_offsets = pending.keys().map(|(group, ..)| group);
+    let pending_groups = pending.keys().map(|(group, ..)| group);
     let busy: BTreeSet<GroupId> = records
         .map(Record::group)
-        .chain(pending_offsets)
+        .chain(pending_groups)
         .cloned()
         .collect();
     let mut all = Vec::new();

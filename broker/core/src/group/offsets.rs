@@ -67,7 +67,7 @@ pub(super) fn commit(
         }
     }
     if !records.is_empty() {
-        ctx.append_as_leader(txn_commit.map(TxnWrite::Offsets), records, AfterWrite::Nothing);
+        ctx.append_in_txn(txn_commit.map(TxnWrite::Offsets), records, AfterWrite::Nothing);
     }
     ctx.reply_when_written(to, Reply::Commit(Ok(results)));
 }

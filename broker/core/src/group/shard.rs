@@ -110,7 +110,7 @@ impl Shard {
             Request::Commit(commit) => self.commit(out, at, to, commit, None),
             Request::TxnCommit(txn_commit, commit) => self.commit(out, at, to, commit, Some(txn_commit)),
             Request::CompleteTxn(marker) => {
-                ctx.append_as_leader(Some(TxnWrite::Marker(marker)), Vec::new(), AfterWrite::Nothing);
+                ctx.append_in_txn(Some(TxnWrite::Marker(marker)), Vec::new(), AfterWrite::Nothing);
                 ctx.reply_when_written(to, Reply::CompleteTxn(Ok(())));
             }
             Request::Fetch(fetch) => self.fetch(out, to, fetch),

@@ -18,10 +18,10 @@ const SHUTDOWN_SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 
 impl BrokerLifecycle {
     pub(super) fn on_shutdown_requested(&mut self, now: Moment) -> Vec<Effect> {
-        match self.phase {
+        match self.state {
             BrokerState::Unfencing(epoch) | BrokerState::Running(epoch, _) => {
                 let deadline = now.after(CONTROLLED_SHUTDOWN_TIMEOUT);
-                self.phase = BrokerState::ShuttingDown {
+                self.state = BrokerState::ShuttingDown {
                     epoch,
                     deadline,
                     response_deadline: now.after(self.config.session_timeout.min(SHUTDOWN_RESPONSE_TIMEOUT)),
@@ -44,7 +44,7 @@ impl BrokerLifecycle {
     pub(super) fn extend_response_deadline(&mut self, next_request_at: Moment) {
         if let BrokerState::ShuttingDown {
             response_deadline, ..
-        } = &mut self.phase
+        } = &mut self.state
         {
             *response_deadline =
                 next_request_at.after(self.config.session_timeout.min(SHUTDOWN_RESPONSE_TIMEOUT));

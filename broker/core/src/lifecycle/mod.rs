@@ -100,7 +100,7 @@ pub fn is_peer_shutting_down(image: &Image, me: BrokerId) -> bool {
 #[doc(alias = "BrokerLifecycleManager")]
 pub struct BrokerLifecycle {
     config: LifecycleConfig,
-    phase: BrokerState,
+    state: BrokerState,
     session: ControllerSession,
     probe: ControllerProbe,
     applied: Option<MetadataOffset>,
@@ -115,7 +115,7 @@ impl BrokerLifecycle {
     #[must_use]
     pub fn new(config: LifecycleConfig, now: Moment) -> Self {
         Self {
-            phase: BrokerState::Registering {
+            state: BrokerState::Registering {
                 deadline: now.after(config.registration_timeout),
             },
             session: ControllerSession::new(now),
@@ -130,14 +130,14 @@ impl BrokerLifecycle {
 
     /// Returns the current state.
     #[must_use]
-    pub fn phase(&self) -> &BrokerState {
-        &self.phase
+    pub fn state(&self) -> &BrokerState {
+        &self.state
     }
 
     /// Returns the broker epoch, once the broker is registered.
     #[must_use]
     pub fn epoch(&self) -> Option<BrokerEpoch> {
-        match &self.phase {
+        match &self.state {
             BrokerState::CatchingUp(epoch)
             | BrokerState::Recovering(epoch)
             | BrokerState::Unfencing(epoch)
@@ -150,7 +150,7 @@ impl BrokerLifecycle {
     /// Returns when the next [`Event::Tick`] is due.
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
-        let deadline = match &self.phase {
+        let deadline = match &self.state {
             BrokerState::Stopped => return None,
             BrokerState::Registering { deadline } => Some(*deadline),
             BrokerState::ShuttingDown {
@@ -175,7 +175,7 @@ impl BrokerLifecycle {
     /// Handles an event and returns the effects to execute.
     #[must_use]
     pub fn step(&mut self, event: Event, now: Moment) -> Vec<Effect> {
-        if self.phase == BrokerState::Stopped {
+        if self.state == BrokerState::Stopped {
             return Vec::new();
         }
         let mut effects = match event {
@@ -205,8 +205,8 @@ impl BrokerLifecycle {
                 Vec::new()
             }
             Event::LogsRecovered => {
-                if let BrokerState::Recovering(epoch) = self.phase {
-                    self.phase = BrokerState::Unfencing(epoch);
+                if let BrokerState::Recovering(epoch) = self.state {
+                    self.state = BrokerState::Unfencing(epoch);
                     self.session.schedule_immediately(now);
                 }
                 Vec::new()
@@ -229,7 +229,7 @@ impl BrokerLifecycle {
             Event::ControllersProbed(outcome) => self.on_probe_result(outcome, now),
             Event::Tick => self.check_deadlines(now),
         };
-        if self.phase != BrokerState::Stopped {
+        if self.state != BrokerState::Stopped {
             effects.extend(self.maybe_send_request(now));
         }
         effects
@@ -250,7 +250,7 @@ impl BrokerLifecycle {
 
     /// Returns true if the broker waits for shutdown approval but has no session.
     fn needs_controller_probe(&self) -> bool {
-        matches!(self.phase, BrokerState::ShuttingDown { .. }) && !self.session.is_open()
+        matches!(self.state, BrokerState::ShuttingDown { .. }) && !self.session.is_open()
     }
 
     /// Sends the next request if it is due and a session is open.
@@ -263,7 +263,7 @@ impl BrokerLifecycle {
             return effects;
         }
         self.session.on_request_sent(now, self.offline_directories.len());
-        let desired_state = match &self.phase {
+        let desired_state = match &self.state {
             BrokerState::Registering { .. } => {
                 effects.push(Effect::Register);
                 return effects;
@@ -286,8 +286,8 @@ impl BrokerLifecycle {
     }
 
     fn on_registered(&mut self, epoch: BrokerEpoch, now: Moment) -> Vec<Effect> {
-        if matches!(self.phase, BrokerState::Registering { .. }) && self.session.on_response(now).is_some() {
-            self.phase = BrokerState::CatchingUp(epoch);
+        if matches!(self.state, BrokerState::Registering { .. }) && self.session.on_response(now).is_some() {
+            self.state = BrokerState::CatchingUp(epoch);
         }
         Vec::new()
     }
@@ -309,11 +309,11 @@ impl BrokerLifecycle {
                     .schedule_request(now.after(DUPLICATE_REGISTRATION_BACKOFF));
                 Vec::new()
             }
-            LifecycleRefusal::StaleBrokerEpoch if matches!(self.phase, BrokerState::ShuttingDown { .. }) => {
+            LifecycleRefusal::StaleBrokerEpoch if matches!(self.state, BrokerState::ShuttingDown { .. }) => {
                 self.stop(StopCause::Orphaned)
             }
             LifecycleRefusal::StaleBrokerEpoch => vec![Effect::Orphaned],
-            LifecycleRefusal::Fatal(reason) if matches!(self.phase, BrokerState::Registering { .. }) => {
+            LifecycleRefusal::Fatal(reason) if matches!(self.state, BrokerState::Registering { .. }) => {
                 self.stop(StopCause::RegistrationRefused(reason))
             }
             LifecycleRefusal::Fatal(_) | LifecycleRefusal::Unexpected => Vec::new(),
@@ -334,14 +334,14 @@ impl BrokerLifecycle {
             Fencing::Unfenced
         };
         let mut effects = Vec::new();
-        match &mut self.phase {
+        match &mut self.state {
             BrokerState::CatchingUp(epoch) if response.is_caught_up => {
-                self.phase = BrokerState::Recovering(*epoch);
+                self.state = BrokerState::Recovering(*epoch);
                 effects.push(Effect::RecoverLogs);
             }
             BrokerState::CatchingUp(_) => interval = CATCH_UP_INTERVAL,
             BrokerState::Unfencing(epoch) if fencing == Fencing::Unfenced => {
-                self.phase = BrokerState::Running(*epoch, fencing);
+                self.state = BrokerState::Running(*epoch, fencing);
                 effects.push(Effect::Serve);
             }
             BrokerState::Running(_, current) if *current != fencing => {
@@ -369,7 +369,7 @@ impl BrokerLifecycle {
     }
 
     fn check_deadlines(&mut self, now: Moment) -> Vec<Effect> {
-        match self.phase {
+        match self.state {
             BrokerState::Registering { deadline } if deadline <= now => {
                 return self.stop(StopCause::RegistrationTimedOut);
             }
@@ -392,7 +392,7 @@ impl BrokerLifecycle {
     }
 
     fn stop(&mut self, cause: StopCause) -> Vec<Effect> {
-        self.phase = BrokerState::Stopped;
+        self.state = BrokerState::Stopped;
         vec![Effect::Goodbye, Effect::Stop(cause)]
     }
 }

@@ -91,7 +91,7 @@ impl Fixture {
         fixture.respond(3, CatchUp::Done, Fencing::Fenced, Shutdown::Pending);
         fixture.step(99, Event::LogsRecovered);
         fixture.respond(100, CatchUp::Done, Fencing::Unfenced, Shutdown::Pending);
-        assert_eq!(fixture.0.phase(), &BrokerState::Running(EPOCH, Fencing::Unfenced));
+        assert_eq!(fixture.0.state(), &BrokerState::Running(EPOCH, Fencing::Unfenced));
         fixture
     }
 }
@@ -551,8 +551,8 @@ fn a_failed_directory_must_be_reported_in_time() {
 fn a_full_disk_is_reported_when_it_starts_while_it_lasts_and_when_it_ends() {
     let mut fixture = Fixture::running();
     let full = Event::DirectoriesFull([DirectoryId(Uuid(900))].into());
-    let fencing = "heartbeat BeUnfenced applied=nothing full=1";
-    assert_eq!(fixture.step(1000, full), fencing);
+    let expected = "heartbeat BeUnfenced applied=nothing full=1";
+    assert_eq!(fixture.step(1000, full), expected);
     // A change during an in-flight heartbeat is reported in the next one.
     assert_eq!(fixture.step(1001, Event::DirectoriesFull(BTreeSet::new())), "");
     let over = fixture.respond(1002, CatchUp::Done, Fencing::Unfenced, Shutdown::Pending);
@@ -561,7 +561,7 @@ fn a_full_disk_is_reported_when_it_starts_while_it_lasts_and_when_it_ends() {
     let mut fixture = Fixture::running();
     let _ = fixture.step(1000, Event::DirectoriesFull([DirectoryId(Uuid(900))].into()));
     fixture.respond(1001, CatchUp::Done, Fencing::Unfenced, Shutdown::Pending);
-    assert_eq!(fixture.step(3001, Event::Tick), fencing);
+    assert_eq!(fixture.step(3001, Event::Tick), expected);
 }
 
 /// L-55: a broker without a working disk stops, whatever state it is in.

@@ -573,13 +573,13 @@ fn a_former_leader_fails_its_waiters_and_starts_fetching() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 2);
     let _ = replica.on_appended(end(12), at(1));
     let _ = replica.await_replication(ONE, Offset(12));
-    let old_leader = replica.assignment().clone().with_state(|state| {
+    let new_assignment = replica.assignment().clone().with_state(|state| {
         state.leader = Some(BrokerId(2));
         state.leader_epoch = LeaderEpoch(6);
     });
     let (leader, epoch) = (Some(BrokerId(2)), LeaderEpoch(6));
     assert_eq!(
-        replica.apply_assignment(old_leader, at(2)),
+        replica.apply_assignment(new_assignment, at(2)),
         [
             Effect::RoleChanged,
             completed(WaitOutcome::NotLeader { leader, epoch }),
@@ -659,15 +659,18 @@ fn a_new_leader_epoch_restarts_fetching() {
 fn a_follower_adopts_the_leaders_high_watermark_and_log_start() {
     let mut replica = follower(log(10, 4));
     let _ = replica.on_appended(end(20), at(1));
-    let reported = |replica: &mut Replica, high_watermark, start| {
+    let apply_offsets = |replica: &mut Replica, high_watermark, start| {
         replica.apply_leader_offsets(HighWatermark(Offset(high_watermark)), LogStart(Offset(start)))
     };
-    assert_eq!(reported(&mut replica, 15, 0), [high_watermark_moved(15)]);
-    assert_eq!(reported(&mut replica, 12, 0), [], "an older answer");
+    assert_eq!(apply_offsets(&mut replica, 15, 0), [high_watermark_moved(15)]);
+    assert_eq!(apply_offsets(&mut replica, 12, 0), [], "an older answer");
     let dropped = Effect::LogStartMoved {
         to: LogStart(Offset(6)),
     };
-    assert_eq!(reported(&mut replica, 50, 6), [high_watermark_moved(20), dropped]);
+    assert_eq!(
+        apply_offsets(&mut replica, 50, 6),
+        [high_watermark_moved(20), dropped]
+    );
 }
 
 #[test]

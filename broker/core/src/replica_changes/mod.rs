@@ -104,7 +104,7 @@ fn reconfigured_partitions(delta: &Delta, after: &Image, me: BrokerId) -> BTreeS
         ConfigResource::Topic(name) => after.topic_by_name(name),
         _ => None,
     });
-    let previous = topics.flat_map(|topic| {
+    let hosted = topics.flat_map(|topic| {
         let here = topic
             .partitions
             .iter()
@@ -114,7 +114,7 @@ fn reconfigured_partitions(delta: &Delta, after: &Image, me: BrokerId) -> BTreeS
             index: *index,
         })
     });
-    previous.collect()
+    hosted.collect()
 }
 
 /// Returns the partitions that may have changed, whether they were local before or after.

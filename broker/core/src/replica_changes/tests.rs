@@ -165,11 +165,11 @@ proptest! {
     #[test]
     fn batch_boundaries_do_not_matter(moves in prop::collection::vec((0..2i32, 1..4i32), 1..8)) {
         let first = with_orders(cluster(3), &[&[1, 2, 3], &[2, 1, 3]]);
-        let mut previous = std::collections::BTreeMap::new();
+        let mut assignments = std::collections::BTreeMap::new();
         let mut apply = |before: &Image, after: &Image| {
             for action in replica_changes(before, after, ME, MIN) {
                 if let ReplicaChange::Create(to) | ReplicaChange::MakeLeader(to) | ReplicaChange::MakeFollower(to) | ReplicaChange::Update(to) = action {
-                    previous.insert(to.partition, to);
+                    assignments.insert(to.partition, to);
                 }
             }
         };
@@ -180,7 +180,7 @@ proptest! {
             apply(&image, &next);
             image = next;
         }
-        for (partition, assignment) in previous {
+        for (partition, assignment) in assignments {
             prop_assert_eq!(Some(assignment), ReplicaAssignment::from_image(&image, partition, ME, MIN));
         }
     }

@@ -279,12 +279,12 @@ fn out_of_range_below_the_leaders_start_truncates_fully() {
         fetcher.on_earliest_offset(partition(0), EPOCH, Ok(start), at(3)),
         [restart]
     );
-    let retried = LocalLog {
+    let restarted = LocalLog {
         start,
         end: LogEnd(Offset(50)),
         last_epoch: None,
     };
-    fetcher.on_truncated(partition(0), EPOCH, LogWriteOutcome::Done(retried), at(0));
+    fetcher.on_truncated(partition(0), EPOCH, LogWriteOutcome::Done(restarted), at(0));
     assert_eq!(next_plan(&mut fetcher, 4).fetches[0].1.offset, Offset(50));
 }
 

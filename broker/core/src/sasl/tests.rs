@@ -196,14 +196,14 @@ proptest! {
         previous in prop::option::of(any_mechanism()),
     ) {
         let sasl = previous.map_or_else(SaslServerState::initial, SaslServerState::for_reauthentication);
-        let (mut accepted, mut is_closed, mut reported) = (None, false, 0);
+        let (mut accepted, mut is_closed, mut versions_sent) = (None, false, 0);
         for (frame, action) in frames.iter().zip(actions(sasl, &frames)) {
             if is_closed {
                 prop_assert_eq!(action, SaslAction::Close);
                 continue;
             }
             match action {
-                SaslAction::SendApiVersions => reported += 1,
+                SaslAction::SendApiVersions => versions_sent += 1,
                 SaslAction::AcceptMechanism(mechanism) => {
                     prop_assert!(accepted.is_none());
                     accepted = Some(mechanism);
@@ -216,6 +216,6 @@ proptest! {
                 _ => is_closed = true,
             }
         }
-        prop_assert!(reported <= u32::from(previous.is_none()));
+        prop_assert!(versions_sent <= u32::from(previous.is_none()));
     }
 }

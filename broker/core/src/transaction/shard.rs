@@ -210,9 +210,10 @@ impl Shard {
 
     /// Handles the deferred requests of an ID. They may be deferred again.
     fn resume_deferred(&mut self, ctx: &mut StepContext, id: &TransactionalId) {
-        if let Some(txn) = self.deferred.remove(id) {
+        if let Some(requests) = self.deferred.remove(id) {
             self.timers.cancel(&Timer::Deferred(id.clone()));
-            txn.into_iter()
+            requests
+                .into_iter()
                 .for_each(|(to, request)| self.handle_request(ctx, to, request));
         }
     }
@@ -251,12 +252,12 @@ impl Shard {
         for record in write.records {
             let id = record.id.clone();
             if write.outcome == Some(WriteOutcome::Committed) {
-                let outcome = record.value.as_ref().and_then(|value| match value.state {
+                let prepared = record.value.as_ref().and_then(|value| match value.state {
                     TxnState::Prepare(txn_result) => Some((txn_result, value.partitions.clone())),
                     _ => None,
                 });
                 self.replay(record);
-                if let Some((txn_result, partitions)) = outcome {
+                if let Some((txn_result, partitions)) = prepared {
                     ctx.effects.push(Effect::Notice(TxnNotice::Prepared(txn_result)));
                     self.track_markers(&id, partitions);
                     self.send_markers_or_complete(ctx, &id);

@@ -182,8 +182,8 @@ impl World {
     }
 
     fn wipe(&mut self, node: usize) {
-        let isr = self.controller.state.isr.contains(&BrokerId(node as i32));
-        if !self.nodes[node].up && !isr {
+        let is_in_isr = self.controller.state.isr.contains(&BrokerId(node as i32));
+        if !self.nodes[node].up && !is_in_isr {
             self.nodes[node].wipe();
         }
     }

@@ -191,17 +191,17 @@ impl ProducerStateTable {
         marker: EndTxnMarker,
         epoch_policy: EpochPolicy,
     ) -> Result<(), AppendRefusal> {
-        let (id, entry) = (
+        let (id, epoch) = (
             ProducerId(marker.producer_id),
             ProducerEpoch(marker.producer_epoch),
         );
-        self.check_epoch(id, entry)?;
+        self.check_epoch(id, epoch)?;
         // A marker with the current epoch is a late one from the previous transaction, and would end the open one.
-        if epoch_policy == EpochPolicy::Bumped && self.has_open_txn(id, entry) && entry.0 != i16::MAX {
+        if epoch_policy == EpochPolicy::Bumped && self.has_open_txn(id, epoch) && epoch.0 != i16::MAX {
             return Err(AppendRefusal::StaleProducerEpoch {
                 producer: id,
-                current: entry,
-                actual: entry,
+                current: epoch,
+                actual: epoch,
             });
         }
         let current = self
@@ -209,9 +209,9 @@ impl ProducerStateTable {
             .get(&id)
             .and_then(|producer| producer.coordinator_epoch);
         match (current, CoordinatorEpoch(marker.coordinator_epoch)) {
-            (Some(current), entry) if entry < current => Err(AppendRefusal::StaleCoordinatorEpoch {
+            (Some(current), epoch) if epoch < current => Err(AppendRefusal::StaleCoordinatorEpoch {
                 current,
-                actual: entry,
+                actual: epoch,
             }),
             _ => Ok(()),
         }

@@ -154,10 +154,12 @@ impl Segment {
     /// files.
     pub(crate) fn truncated(&self, first_removed: Option<BatchLocation>) -> Result<Segment, LogFault> {
         let size = first_removed.map_or(self.size(), |batch| batch.position);
-        let removed = first_removed.map_or(u32::MAX, |batch| self.relative(batch.base));
+        let relative_end = first_removed.map_or(u32::MAX, |batch| self.relative(batch.base));
         let mut indexes = self.indexes_mut();
         let offsets = indexes.offsets.partition_point(|entry| entry.position < size)?;
-        let times = indexes.times.partition_point(|entry| entry.relative < removed)?;
+        let times = indexes
+            .times
+            .partition_point(|entry| entry.relative < relative_end)?;
         let kept = SegmentIndexes {
             offsets: indexes.offsets.prefix(offsets)?,
             times: indexes.times.prefix(times)?,

@@ -183,12 +183,12 @@ impl BatchScanner {
     fn bytes(&mut self, position: u64, size: usize) -> Result<Bytes, ScanError> {
         let buffered_to = self.buffer_position + self.buffer.len() as u64;
         if position < self.buffer_position || buffered_to < position + size as u64 {
-            let cancel_token = self
+            let read_bytes = self
                 .read_ahead
                 .size_bytes()
                 .max(size as u64)
                 .min(self.end - position);
-            let mut bytes = vec![0; usize::try_from(cancel_token).unwrap_or(size)];
+            let mut bytes = vec![0; usize::try_from(read_bytes).unwrap_or(size)];
             self.file
                 .read_exact_at(&mut bytes, position)
                 .map_err(|e| ScanError::Fault(LogFault::io("read", &self.path)(e)))?;

@@ -56,8 +56,8 @@ pub async fn run(handle: Arc<PartitionHandle>, options: LoadOptions, coordinator
     let (leader_epoch, kind_name) = (coordinator_handle.leader_epoch, options.kind.label());
     let mut was_logged = false;
     let read = loop {
-        let reader = Arc::clone(&handle);
-        match tokio::task::spawn_blocking(move || read(&reader.log, options)).await {
+        let task_handle = Arc::clone(&handle);
+        match tokio::task::spawn_blocking(move || read(&task_handle.log, options)).await {
             Ok(Err(LoadError::Log(fault))) if fault.is_retriable() => {
                 if !std::mem::replace(&mut was_logged, true) {
                     warn!(partition = %handle.name, %fault, "out of system resources while loading the {kind_name}s; retrying");

@@ -27,13 +27,13 @@ pub async fn handle(ctx: RequestContext, request: AlterReplicaLogDirsRequest) ->
         return build_response(&request, |_, _, _| ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
     let (node, image, requested) = (Arc::clone(&ctx.node), Arc::clone(&ctx.image), request.clone());
-    let responses = tokio::task::spawn_blocking(move || {
+    let task = tokio::task::spawn_blocking(move || {
         build_response(&requested, |topic, partition, path| {
             let accepted = start_move(&node, &image, topic, partition, Path::new(path));
             accepted.err().unwrap_or(ErrorCode::NONE)
         })
     });
-    (responses.await).unwrap_or_else(|_| build_response(&request, |_, _, _| errors::HANDLER_PANICKED))
+    (task.await).unwrap_or_else(|_| build_response(&request, |_, _, _| errors::HANDLER_PANICKED))
 }
 
 fn start_move(node: &Node, image: &Image, topic: &str, partition: i32, path: &Path) -> Result<(), ErrorCode> {

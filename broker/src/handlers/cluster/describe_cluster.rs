@@ -18,10 +18,10 @@ const CONTROLLERS: i8 = 2;
 
 /// Returns true if the request asks for brokers and the response would list none.
 pub fn has_no_live_brokers(ctx: &RequestContext, request: &DescribeClusterRequest) -> bool {
-    let requested = |broker: &Arc<Broker>| {
+    let is_listed = |broker: &Arc<Broker>| {
         (!broker.fenced || request.include_fenced_brokers) && broker.endpoint(&ctx.listener).is_some()
     };
-    request.endpoint_type == BROKERS && !ctx.image.brokers.values().any(requested)
+    request.endpoint_type == BROKERS && !ctx.image.brokers.values().any(is_listed)
 }
 
 /// Handles the request.

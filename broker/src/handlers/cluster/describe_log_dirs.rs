@@ -27,8 +27,8 @@ pub async fn handle(ctx: RequestContext, request: DescribeLogDirsRequest) -> Des
     if !ctx.authorize_cluster(Operation::Describe) {
         return error_response(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
-    let task = tokio::task::spawn_blocking(move || describe(&ctx, &request)).await;
-    task.unwrap_or_else(|_| error_response(errors::HANDLER_PANICKED))
+    let joined = tokio::task::spawn_blocking(move || describe(&ctx, &request)).await;
+    joined.unwrap_or_else(|_| error_response(errors::HANDLER_PANICKED))
 }
 
 fn describe(ctx: &RequestContext, request: &DescribeLogDirsRequest) -> DescribeLogDirsResponse {

@@ -33,8 +33,8 @@ const REPEATED_MAX: usize = 16;
 /// Handles the request on a blocking thread, because describing all topics of a large cluster is slow.
 pub async fn handle(ctx: RequestContext, request: DescribeConfigsRequest) -> DescribeConfigsResponse {
     let saved = request.clone();
-    let task = tokio::task::spawn_blocking(move || describe(&ctx, &request)).await;
-    task.unwrap_or_else(|_| error_response(&saved, errors::HANDLER_PANICKED))
+    let joined = tokio::task::spawn_blocking(move || describe(&ctx, &request)).await;
+    joined.unwrap_or_else(|_| error_response(&saved, errors::HANDLER_PANICKED))
 }
 
 fn describe(ctx: &RequestContext, request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
@@ -54,11 +54,11 @@ fn describe(ctx: &RequestContext, request: &DescribeConfigsRequest) -> DescribeC
     }
     let mut named: BTreeMap<(i8, String), usize> = BTreeMap::new();
     let mut describe_limited = |resource: &DescribeConfigsResource| {
-        let counts = named
+        let count = named
             .entry((resource.resource_type, resource.resource_name.clone()))
             .or_default();
-        *counts += 1;
-        if REPEATED_MAX < *counts {
+        *count += 1;
+        if REPEATED_MAX < *count {
             let reason = format!("the request lists the resource more than {REPEATED_MAX} times");
             return Err(ResourceError::invalid(reason));
         }

@@ -43,15 +43,15 @@ async fn delete(ctx: &RequestContext, request: &OffsetDeleteRequest) -> Result<V
         .unzip();
     valid.retain(|topic| !topic.partitions.is_empty());
     invalid.retain(|topic| !topic.partitions.is_empty());
-    let indexes = valid.iter().flat_map(|topic| {
+    let topic_partitions = valid.iter().flat_map(|topic| {
         let name = TopicName::from(topic.name.as_str());
         topic
             .partitions
             .iter()
             .map(move |entry| (name.clone(), entry.partition_index))
     });
-    let requested = Request::DeleteOffsets(name.into(), indexes.collect());
-    let Reply::DeleteOffsets(results) = group::call_coordinator(ctx, name, requested).await? else {
+    let delete_request = Request::DeleteOffsets(name.into(), topic_partitions.collect());
+    let Reply::DeleteOffsets(results) = group::call_coordinator(ctx, name, delete_request).await? else {
         return Err(group::unexpected_reply());
     };
     for (entry, result) in valid

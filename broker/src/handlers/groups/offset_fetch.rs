@@ -215,11 +215,11 @@ fn error_response(group: &OffsetFetchRequestGroup, error_code: ErrorCode) -> Off
 fn to_legacy_response(
     ctx: &RequestContext,
     request: &OffsetFetchRequest,
-    responses: OffsetFetchResponseGroup,
+    group_response: OffsetFetchResponseGroup,
 ) -> OffsetFetchResponse {
-    if responses.error_code.is_error() && ctx.version.0 <= NO_TOP_LEVEL_ERROR_VERSION {
+    if group_response.error_code.is_error() && ctx.version.0 <= NO_TOP_LEVEL_ERROR_VERSION {
         return OffsetFetchResponse {
-            topics: partition_errors(request, responses.error_code),
+            topics: partition_errors(request, group_response.error_code),
             ..Default::default()
         };
     }
@@ -235,8 +235,8 @@ fn to_legacy_response(
         partitions: topic.partitions.into_iter().map(partition).collect(),
     };
     OffsetFetchResponse {
-        topics: responses.topics.into_iter().map(topic).collect(),
-        error_code: responses.error_code,
+        topics: group_response.topics.into_iter().map(topic).collect(),
+        error_code: group_response.error_code,
         ..Default::default()
     }
 }
@@ -274,7 +274,7 @@ impl ErrorResponse for OffsetFetchRequest {
                 ..Default::default()
             });
         }
-        let responses = error_response(&to_group_request(self), code);
-        Some(to_legacy_response(ctx, self, responses))
+        let group_response = error_response(&to_group_request(self), code);
+        Some(to_legacy_response(ctx, self, group_response))
     }
 }

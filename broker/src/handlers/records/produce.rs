@@ -106,10 +106,10 @@ fn start_deferred(
     request: ProduceRequest,
     deadline: Option<Moment>,
 ) -> HandlerState {
-    let (dispatched, delayed) = oneshot::channel::<Arc<DelayedProduce>>();
+    let (dispatched, delayed_rx) = oneshot::channel::<Arc<DelayedProduce>>();
     let appended = async move {
-        if let Ok(delayed) = delayed.await {
-            delayed.appended().await;
+        if let Ok(delayed_rx) = delayed_rx.await {
+            delayed_rx.appended().await;
         }
         HandlerStep::Appended
     };
@@ -256,20 +256,22 @@ fn validate_partitions(ctx: &RequestContext, request: &ProduceRequest) -> (Valid
     let mut batches: PendingBatches = Vec::new();
     let mut topics: Vec<(TopicProduceData, PartitionStatuses)> = Vec::new();
     // Indexes, because a linear search over thousands of entries would take minutes.
-    let mut found: BTreeMap<(&str, ids::Uuid), usize> = BTreeMap::new();
+    let mut topic_indexes: BTreeMap<(&str, ids::Uuid), usize> = BTreeMap::new();
     let mut named: BTreeMap<(usize, i32), usize> = BTreeMap::new();
     // Parallel to `topics`.
     let mut is_authorized: SmallVec<[bool; 8]> = SmallVec::new();
     for topic in &request.topic_data {
-        let topic_index = *found.entry((&topic.name, topic.topic_id)).or_insert_with(|| {
-            let name = TopicProduceData {
-                partition_data: Vec::new(),
-                ..topic.clone()
-            };
-            topics.push((name, Vec::new()));
-            is_authorized.push(authorize_write(ctx, topic));
-            topics.len() - 1
-        });
+        let topic_index = *topic_indexes
+            .entry((&topic.name, topic.topic_id))
+            .or_insert_with(|| {
+                let name = TopicProduceData {
+                    partition_data: Vec::new(),
+                    ..topic.clone()
+                };
+                topics.push((name, Vec::new()));
+                is_authorized.push(authorize_write(ctx, topic));
+                topics.len() - 1
+            });
         for partition in &topic.partition_data {
             let parts = &mut topics[topic_index].1;
             let before = named.get(&(topic_index, partition.index)).copied();
@@ -476,7 +478,7 @@ fn to_result(
                 log_append_time_ms: appended
                     .log_append_time
                     .filter(|_| outcome == WaitOutcome::Replicated)
-                    .map_or(-1, |timeout| timeout.0),
+                    .map_or(-1, |append_time| append_time.0),
                 log_start_offset: if has_offsets { appended.log_start.0 } else { -1 },
                 current_leader: hints.leader_for(hint),
                 ..Default::default()

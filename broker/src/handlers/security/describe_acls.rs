@@ -23,8 +23,8 @@ pub fn has_unknown_enum(request: &DescribeAclsRequest) -> bool {
 
 /// Handles the request on a blocking thread, because listing 100,000 ACLs is slow.
 pub async fn handle(ctx: RequestContext, request: DescribeAclsRequest) -> DescribeAclsResponse {
-    let task = tokio::task::spawn_blocking(move || describe(&ctx, &request)).await;
-    task.unwrap_or_else(|_| error_response((errors::HANDLER_PANICKED, None)))
+    let joined = tokio::task::spawn_blocking(move || describe(&ctx, &request)).await;
+    joined.unwrap_or_else(|_| error_response((errors::HANDLER_PANICKED, None)))
 }
 
 fn describe(ctx: &RequestContext, request: &DescribeAclsRequest) -> DescribeAclsResponse {
@@ -35,17 +35,17 @@ fn describe(ctx: &RequestContext, request: &DescribeAclsRequest) -> DescribeAcls
     if let Some(error) = check_cluster_access(ctx, Operation::Describe) {
         return error_response(error);
     }
-    let enums = AclFilter::from_numbers(
+    let parsed_filter = AclFilter::from_numbers(
         request.resource_type_filter,
         request.pattern_type_filter,
         request.operation,
         request.permission_type,
     );
-    let filter = enums.map(|enums| AclFilter {
+    let filter = parsed_filter.map(|parsed_filter| AclFilter {
         name: request.resource_name_filter.clone(),
         principal: request.principal_filter.clone(),
         host: request.host_filter.clone(),
-        ..enums
+        ..parsed_filter
     });
     let mut resources: Vec<DescribeAclsResource> = Vec::new();
     // A filter with an invalid enum value matches no ACL.

@@ -30,7 +30,7 @@ pub enum LogLoading {
 impl LogDirs {
     /// Returns the clean shutdown marker if all directories have the same one (R1.15).
     pub fn clean_shutdown_marker(&self) -> Option<CleanShutdownMarker> {
-        let offsets: Option<Vec<CleanShutdownMarker>> = self
+        let markers: Option<Vec<CleanShutdownMarker>> = self
             .dirs
             .iter()
             .map(|dir| {
@@ -40,9 +40,9 @@ impl LogDirs {
                     .and_then(convert::parse_clean_shutdown)
             })
             .collect();
-        let offsets = offsets?;
-        let first = offsets.first()?.clone();
-        offsets.iter().all(|entry| *entry == first).then_some(first)
+        let markers = markers?;
+        let first = markers.first()?.clone();
+        markers.iter().all(|entry| *entry == first).then_some(first)
     }
 
     /// Returns the number of truncations so far, for [`CheckpointOffsets::truncations`].
@@ -256,7 +256,7 @@ impl LogDirs {
     ) -> Result<(), LogFault> {
         let (failed, missing) = (self.offline_dirs(), self.incomplete.lock().clone());
         let unopened = self.unopened_logs();
-        let entry = match self.misplaced.lock().is_empty() {
+        let clean_shutdown = match self.misplaced.lock().is_empty() {
             true => convert::to_clean_shutdown(marker),
             false => CleanShutdown::default(),
         };
@@ -269,7 +269,7 @@ impl LogDirs {
                 .all(|(incomplete_dir, _)| incomplete_dir.0 != index);
             let is_clean = (all_opened || dir.was_clean) && is_complete;
             if is_clean && !failed.contains(&DirIndex(index)) {
-                result = result.and(dir.log_dir.lock().write_clean_shutdown(&entry));
+                result = result.and(dir.log_dir.lock().write_clean_shutdown(&clean_shutdown));
             }
         }
         result

@@ -197,29 +197,29 @@ mod tests {
         }
         log_at(&disk, "/b/orders-2", 1);
 
-        let to_log = opened(&disk).unwrap_err().to_string();
+        let message = opened(&disk).unwrap_err().to_string();
 
-        let lines: Vec<&str> = to_log.lines().collect();
-        assert_eq!(lines.len(), 3, "{to_log}");
+        let lines: Vec<&str> = message.lines().collect();
+        assert_eq!(lines.len(), 3, "{message}");
         assert!(
             lines[0].starts_with("2 partitions are stored in more than one log directory. Keep one"),
-            "{to_log}"
+            "{message}"
         );
         assert!(
             lines[1].starts_with("  orders-0: /a/orders-0 (log end 6, written "),
-            "{to_log}"
+            "{message}"
         );
         assert!(
             lines[1].contains("; /c/orders-0 (log end 15, written "),
-            "{to_log}"
+            "{message}"
         );
         assert!(
             lines[2].starts_with("  orders-1: /a/orders-1 (log end 3, written "),
-            "{to_log}"
+            "{message}"
         );
         assert!(
             lines[2].ends_with(", topic id BwcHBwcHBwcHBwcHBwcHBw)"),
-            "{to_log}"
+            "{message}"
         );
     }
 
@@ -236,26 +236,29 @@ mod tests {
             opened(&disk).unwrap_err().to_string()
         };
 
-        let to_log = copied(0);
+        let message = copied(0);
         assert!(
-            to_log.starts_with("1 partition is stored in more than one"),
-            "{to_log}"
+            message.starts_with("1 partition is stored in more than one"),
+            "{message}"
         );
-        let to_log: Vec<String> = (1..LISTED_MAX).map(copied).collect();
-        let to_log = &to_log[LISTED_MAX - 2];
-        assert_eq!(to_log.lines().count(), 1 + LISTED_MAX, "{to_log}");
+        let message: Vec<String> = (1..LISTED_MAX).map(copied).collect();
+        let message = &message[LISTED_MAX - 2];
+        assert_eq!(message.lines().count(), 1 + LISTED_MAX, "{message}");
         copied(LISTED_MAX);
-        let to_log = copied(LISTED_MAX + 1);
-        assert_eq!(to_log.lines().count(), 1 + LISTED_MAX + 1, "{to_log}");
-        assert!(to_log.starts_with("22 partitions are stored in more"), "{to_log}");
-        assert!(to_log.ends_with("\n  and 2 more"), "{to_log}");
+        let message = copied(LISTED_MAX + 1);
+        assert_eq!(message.lines().count(), 1 + LISTED_MAX + 1, "{message}");
+        assert!(
+            message.starts_with("22 partitions are stored in more"),
+            "{message}"
+        );
+        assert!(message.ends_with("\n  and 2 more"), "{message}");
     }
 
     #[test]
     fn format_age_picks_a_readable_unit() {
-        let to_log = [-5, 119_000, 120_000, 2 * HOUR_MS, 50 * HOUR_MS].map(format_age);
+        let ages = [-5, 119_000, 120_000, 2 * HOUR_MS, 50 * HOUR_MS].map(format_age);
         assert_eq!(
-            to_log,
+            ages,
             ["0 s ago", "119 s ago", "2 min ago", "2 h ago", "2 days ago"]
         );
     }

@@ -128,7 +128,7 @@ impl LocalPartition {
 
     /// Syncs the log and completes the appends that waited for it. They keep waiting if a resource ran out.
     pub fn sync_and_respond(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
-        if self.retry_sync_at.is_some_and(|index| shared.now() < index) {
+        if self.retry_sync_at.is_some_and(|retry_at| shared.now() < retry_at) {
             return;
         }
         let start = shared.clock.now();

@@ -107,9 +107,9 @@ impl LocalPartition {
             match effect {
                 Effect::EpochStarted {
                     leader_epoch,
-                    at: index,
+                    at: epoch_start,
                 } => {
-                    info!(partition = %self.handle.name, %leader_epoch, log_end = index.0.0, "leading");
+                    info!(partition = %self.handle.name, %leader_epoch, log_end = epoch_start.0.0, "leading");
                     self.log.assign_epoch_start(leader_epoch);
                 }
                 Effect::StartFetching {

@@ -48,7 +48,7 @@ impl LocalPartition {
     pub(super) fn ensure_synced(&mut self, shared: &LaneContext) -> Result<(), LogFault> {
         match self.needs_sync {
             false => Ok(()),
-            true if self.retry_sync_at.is_some_and(|index| shared.now() < index) => {
+            true if self.retry_sync_at.is_some_and(|retry_at| shared.now() < retry_at) => {
                 Err(self.pending_sync_fault())
             }
             true => self.make_durable(shared),
@@ -78,7 +78,7 @@ impl LocalPartition {
     }
 
     pub(super) fn maybe_retry_sync(&mut self, shared: &LaneContext, waiters: &mut Waiters, now: Moment) {
-        if self.retry_sync_at.is_none_or(|index| now < index) {
+        if self.retry_sync_at.is_none_or(|retry_at| now < retry_at) {
             return;
         }
         match self.needs_sync {

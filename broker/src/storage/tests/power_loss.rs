@@ -14,20 +14,20 @@ use super::super::testing::{Follower, batch, clean_shutdown_marker, dirs_on, ima
 /// Asserts that the log has only complete batches, as appended and without gaps. Truncated batches may reappear: their
 /// epoch reveals them, and the follower truncates them again.
 fn assert_was_written(log: &Log, seed: u64) {
-    let (view, mut index) = (log.view(), ids::Offset::ZERO);
-    while index < log.log_end() {
+    let (view, mut offset) = (log.view(), ids::Offset::ZERO);
+    while offset < log.log_end() {
         let slice = view
-            .read(index, log.log_end(), 1_000_000, FirstBatch::Always)
+            .read(offset, log.log_end(), 1_000_000, FirstBatch::Always)
             .unwrap();
         let bytes = Bytes::from(slice.unwrap().read().unwrap());
         for found in Batches::new(bytes) {
-            let found = found.unwrap_or_else(|error| panic!("seed {seed}, at {index:?}: {error:?}"));
-            let appended = [b'a', b'b'].map(|value| batch(index.0, value));
+            let found = found.unwrap_or_else(|error| panic!("seed {seed}, at {offset:?}: {error:?}"));
+            let appended = [b'a', b'b'].map(|value| batch(offset.0, value));
             assert!(
                 appended.contains(&found.bytes),
-                "seed {seed}, at {index:?}: {found:?}"
+                "seed {seed}, at {offset:?}: {found:?}"
             );
-            index = ids::Offset(found.header.last_offset() + 1);
+            offset = ids::Offset(found.header.last_offset() + 1);
         }
     }
 }

@@ -333,7 +333,7 @@ fn build_batches(
     decision: &Decision,
     after: &mut Image,
 ) -> Result<Vec<(MetadataBatch, Bytes)>, Refusal> {
-    let mut created = Vec::new();
+    let mut batches = Vec::new();
     let mut rest = decision.records.as_slice();
     while !rest.is_empty() {
         let (batch, bytes) = next_batch(template, rest, after, decision.atomicity)?;
@@ -342,9 +342,9 @@ fn build_batches(
             // A record that fails to replay here would stop every node, so it must never reach the log.
             Refusal::DecisionFailed(error.to_string())
         })?;
-        created.push((batch, bytes));
+        batches.push((batch, bytes));
     }
-    Ok(created)
+    Ok(batches)
 }
 
 /// Builds a batch from as many records as fit. For an atomic decision, all must fit.

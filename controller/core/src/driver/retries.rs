@@ -203,13 +203,13 @@ mod tests {
     #[test]
     fn requests_expire_after_the_retention_time() {
         let (mut retries, before) = (RetryCache::default(), Arc::new(Image::default()));
-        let index = |time: Duration| Moment::from_start(time);
+        let at = |time: Duration| Moment::from_start(time);
         retries.record("old", &before, &deletion(1), 0);
-        retries.tick(index(Duration::from_secs(1)));
+        retries.tick(at(Duration::from_secs(1)));
         retries.record("new", &before, &deletion(1), 0);
-        retries.tick(index(Duration::from_secs(100)));
+        retries.tick(at(Duration::from_secs(100)));
 
-        retries.tick(index(Duration::from_secs(2) + RETENTION));
+        retries.tick(at(Duration::from_secs(2) + RETENTION));
 
         assert_eq!(known(&retries, &["old", "new"]), [false, true]);
     }

@@ -35,14 +35,14 @@ pub fn create(context: &DecisionContext<'_>, command: &CreatePartitions) -> Resu
         .collect();
     let too_many = check_total_partitions(image, &allowed);
     let mut usage = context.mutation_quota.start(command.strict_quota);
-    let duplicates = |topic: &&NewPartitions| CreatePartitionsOutcome {
+    let duplicate_outcome = |topic: &&NewPartitions| CreatePartitionsOutcome {
         name: topic.name.clone(),
         refusal: Some(Refusal::InvalidRequest(format!(
             "topic {:?} appears twice in the request",
             topic.name
         ))),
     };
-    let mut outcomes: Vec<CreatePartitionsOutcome> = repeated.iter().map(duplicates).collect();
+    let mut outcomes: Vec<CreatePartitionsOutcome> = repeated.iter().map(duplicate_outcome).collect();
     let mut records = Vec::new();
     for topic in unique {
         let result = match (authorize(topic), &too_many) {

@@ -240,10 +240,10 @@ mod tests {
     #[test]
     fn more_replicas_than_brokers_cannot_be_placed() {
         let three = candidates(&[(1, None, false), (2, None, false), (3, None, true)]);
-        let index = |factor| three.place(1, factor, &mut SeededRng::from_seed(0));
-        assert_eq!(index(4), Err(PlacementError::NotEnoughBrokers { candidates: 3 }));
-        assert_eq!(index(0), Err(PlacementError::NonPositiveFactor));
-        assert_eq!(index(3).unwrap().len(), 1);
+        let place = |factor| three.place(1, factor, &mut SeededRng::from_seed(0));
+        assert_eq!(place(4), Err(PlacementError::NotEnoughBrokers { candidates: 3 }));
+        assert_eq!(place(0), Err(PlacementError::NonPositiveFactor));
+        assert_eq!(place(3).unwrap().len(), 1);
     }
 
     #[test]

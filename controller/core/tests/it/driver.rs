@@ -114,11 +114,11 @@ fn follower_rejects_commands_and_an_activating_leader_queues_them() {
     let early = fixture.send(create("early"));
     assert_eq!(*refusal(&fixture, early), Refusal::NotActive);
     fixture.become_leader_without_blank();
-    let current = fixture.send(create("held"));
-    assert!(!fixture.replies.contains_key(&current));
+    let held = fixture.send(create("held"));
+    assert!(!fixture.replies.contains_key(&held));
     fixture.acknowledge();
     fixture.apply_blank();
-    assert!(is_created(&fixture, current));
+    assert!(is_created(&fixture, held));
 }
 
 #[test]
@@ -127,9 +127,9 @@ fn queued_commands_are_rejected_when_leadership_is_lost() {
     fixture.start(&[1]);
     fixture.lose_leadership();
     fixture.become_leader_without_blank();
-    let current = fixture.send(create("held"));
+    let held = fixture.send(create("held"));
     fixture.lose_leadership();
-    assert_eq!(*refusal(&fixture, current), Refusal::NotActive);
+    assert_eq!(*refusal(&fixture, held), Refusal::NotActive);
 }
 
 #[test]
@@ -183,7 +183,7 @@ fn rejected_proposal_fails_the_commands_that_depend_on_it() {
         Refusal::NotActive,
         "it has read the first"
     );
-    let current = fixture.send(create("third"));
+    let third = fixture.send(create("third"));
     assert!(
         fixture.proposed.len() == 1,
         "nothing is decided while outcomes are open"
@@ -193,7 +193,7 @@ fn rejected_proposal_fails_the_commands_that_depend_on_it() {
     assert_eq!(*refusal(&fixture, second), Refusal::NotActive, "it was skipped");
     assert!(fixture.proposed.iter().all(|(_, _, bytes)| !seen.contains(bytes)));
     fixture.commit();
-    assert!(is_created(&fixture, current));
+    assert!(is_created(&fixture, third));
     let names: Vec<_> = fixture.image().topic_names.keys().cloned().collect();
     assert_eq!(names, ["third"]);
 }
@@ -450,13 +450,13 @@ fn retried_request_gets_the_original_result() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     let first = fixture.send_with_request_id("1-a", create("orders"));
-    let lines = fixture.replies[&first].clone();
+    let first_reply = fixture.replies[&first].clone();
     assert!(is_created(&fixture, first));
     fixture.take_committed();
 
     let again = fixture.send_with_request_id("1-a", create("orders"));
     assert_eq!(
-        fixture.replies[&again], lines,
+        fixture.replies[&again], first_reply,
         "the same id, not that the topic exists"
     );
     assert!(
@@ -500,9 +500,9 @@ fn new_leader_recognizes_retries_of_committed_requests() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     let first = fixture.send_with_request_id("1-a", create("orders"));
-    let lines = fixture.replies[&first].clone();
+    let first_reply = fixture.replies[&first].clone();
     fixture.lose_leadership();
     fixture.become_leader();
     let again = fixture.send_with_request_id("1-a", create("orders"));
-    assert_eq!(fixture.replies[&again], lines);
+    assert_eq!(fixture.replies[&again], first_reply);
 }

@@ -294,8 +294,8 @@ proptest! {
                 requester: None,
                 mutation_quota: Default::default(),
             };
-            let result = Command::RegisterBroker(command.clone());
-            let Ok(decision) = decide(&view, fixture.driver.liveness(), &result) else { return };
+            let register = Command::RegisterBroker(command.clone());
+            let Ok(decision) = decide(&view, fixture.driver.liveness(), &register) else { return };
             assert!(matches!(decision.records.last(), Some(Record::BrokerRegistered(_))), "registered last");
             let mut after = fixture.image().clone();
             after.replay_all(&decision.records).unwrap();
@@ -303,9 +303,9 @@ proptest! {
             for id in after.lookup().assigned_to(command.broker) {
                 let (was, is) = (fixture.image().partition(id).unwrap(), after.partition(id).unwrap());
                 let at = is.replicas.iter().position(|it| *it == command.broker).unwrap();
-                let index = is.directories[at];
-                assert!(index.is_reserved() || registered.contains(&index), "{is:?}");
-                if index != was.directories[at] {
+                let directory = is.directories[at];
+                assert!(directory.is_reserved() || registered.contains(&directory), "{is:?}");
+                if directory != was.directories[at] {
                     assert!(!is.isr.contains(&command.broker) && !is.elr.contains(&command.broker));
                     assert_eq!(is.epoch, was.epoch.next(), "one change a partition");
                 }
@@ -317,8 +317,8 @@ proptest! {
     fn every_command_gets_exactly_one_reply(choices in choices()) {
         let mut fixture = run(&choices, |_, _| {});
         fixture.lose_leadership();
-        let response: BTreeSet<u64> = fixture.replies.keys().map(|id| id.0).collect();
-        prop_assert_eq!(response.len(), usize::try_from(fixture.commands_sent()).unwrap());
+        let answered_ids: BTreeSet<u64> = fixture.replies.keys().map(|id| id.0).collect();
+        prop_assert_eq!(answered_ids.len(), usize::try_from(fixture.commands_sent()).unwrap());
     }
 
     #[test]

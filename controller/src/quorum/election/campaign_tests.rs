@@ -93,25 +93,25 @@ fn alone() -> BTreeMap<ControllerId, String> {
 #[tokio::test(start_paused = true)]
 async fn node_does_not_lead_if_the_voter_is_another_directory() {
     let test_disk = TestDisk::default();
-    let bootstrapper = test_disk.start("the old disk", &alone()).await;
-    assert!(bootstrapper.becomes_leader().await);
-    bootstrapper.stop().await;
+    let node = test_disk.start("the old disk", &alone()).await;
+    assert!(node.becomes_leader().await);
+    node.stop().await;
 
     let learner = test_disk.start("a new disk", &alone()).await;
     assert!(!learner.becomes_leader().await);
     learner.stop().await;
 
-    let bootstrapper = test_disk.start("the old disk", &alone()).await;
-    assert!(bootstrapper.becomes_leader().await, "on its own disk it does");
+    let node = test_disk.start("the old disk", &alone()).await;
+    assert!(node.becomes_leader().await, "on its own disk it does");
 }
 
 /// The directory may be a copy from when the controller was the sole voter.
 #[tokio::test(start_paused = true)]
 async fn one_of_three_does_not_lead_on_an_old_single_voter_log() {
     let test_disk = TestDisk::default();
-    let bootstrapper = test_disk.start("disk", &alone()).await;
-    assert!(bootstrapper.becomes_leader().await);
-    bootstrapper.stop().await;
+    let node = test_disk.start("disk", &alone()).await;
+    assert!(node.becomes_leader().await);
+    node.stop().await;
     // The peers listen but never respond.
     let silent = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let mut voters = alone();

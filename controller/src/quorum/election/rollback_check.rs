@@ -116,9 +116,9 @@ impl RollbackCheck {
     /// Returns true if a candidate whose log ends at `last` may lead, based on the replies so far.
     pub fn allows(&self, last: Option<LastLogId>) -> bool {
         let waited = self.response_count() == self.peers.len() || WaitPhase::AllPeers < self.phase;
-        let mut state = self.peers.values().flatten();
-        let has_leader = state.clone().any(|state| state.is_leader);
-        let is_newest = state.all(|state| state.last <= last);
+        let mut states = self.peers.values().flatten();
+        let has_leader = states.clone().any(|states| states.is_leader);
+        let is_newest = states.all(|states| states.last <= last);
         self.has_majority() && waited && !has_leader && (is_newest || self.phase == WaitPhase::MajorityOnly)
     }
 }

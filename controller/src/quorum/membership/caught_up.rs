@@ -26,9 +26,9 @@ impl CatchUpTracker {
         }
         for (id, matched) in raft_metrics.replication.iter().flatten() {
             if self.end <= position(*matched)
-                && let Some(response) = last_response_at(raft_metrics, *id)
+                && let Some(responded_at) = last_response_at(raft_metrics, *id)
             {
-                self.caught_up_at.insert(*id, response);
+                self.caught_up_at.insert(*id, responded_at);
             }
         }
         self.end = raft_metrics.last_log_index.map_or(0, |index| index + 1);

@@ -278,19 +278,19 @@ impl MembershipLogger {
     }
 
     fn log_excluded(&mut self, view: &MembershipView) {
-        for (id, current) in &view.probed {
-            let Some(current) = current.as_ref().filter(|current| current.claims_to_be_voter) else {
+        for (id, probed) in &view.probed {
+            let Some(probed) = probed.as_ref().filter(|probed| probed.claims_to_be_voter) else {
                 continue;
             };
             if view
                 .members
                 .get(id)
-                .is_none_or(|member| member.directory != current.directory)
-                && self.excluded.insert(*id, current.directory.clone()).as_ref() != Some(&current.directory)
+                .is_none_or(|member| member.directory != probed.directory)
+                && self.excluded.insert(*id, probed.directory.clone()).as_ref() != Some(&probed.directory)
             {
                 tracing::warn!(
                     controller = id.0,
-                    directory = current.directory,
+                    directory = probed.directory,
                     "a controller is left out of the quorum: its directory lists it as a voter, but \
                      this quorum does not. Restart it with an empty directory"
                 );

@@ -58,7 +58,7 @@ impl FloorFile {
             if let Some((sequence, floor)) = decode_slot(&bytes)
                 && newest
                     .as_ref()
-                    .is_none_or(|(raft_metrics, _)| *raft_metrics < sequence)
+                    .is_none_or(|(newest_sequence, _)| *newest_sequence < sequence)
             {
                 newest = Some((sequence, floor));
             }

@@ -147,19 +147,19 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn startup_retries_only_transient_errors() {
-        let mut responses = [
+        let mut error_kinds = [
             ErrorKind::StorageFull,
             ErrorKind::OutOfMemory,
             ErrorKind::PermissionDenied,
         ]
         .into_iter();
-        let storage: Result<(), StoreOpenError> = retry_transient(|| {
-            let kind = responses.next().unwrap_or(ErrorKind::Other);
+        let result: Result<(), StoreOpenError> = retry_transient(|| {
+            let kind = error_kinds.next().unwrap_or(ErrorKind::Other);
             Err(StoreOpenError::Io(io::Error::from(kind)))
         })
         .await;
 
-        let refused = storage.err().map(|reason| reason.to_string()).unwrap_or_default();
+        let refused = result.err().map(|reason| reason.to_string()).unwrap_or_default();
         assert!(refused.contains("read and write permission"), "{refused}");
     }
 }

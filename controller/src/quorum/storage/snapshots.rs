@@ -344,9 +344,9 @@ mod tests {
                 .unwrap();
         }
 
-        let (probe, _, current) = snapshots(dir.path()).load_latest().unwrap().unwrap();
+        let (loaded_meta, _, loaded_contents) = snapshots(dir.path()).load_latest().unwrap().unwrap();
 
-        assert_eq!((probe, current), (meta(2, 100), contents(100)));
+        assert_eq!((loaded_meta, loaded_contents), (meta(2, 100), contents(100)));
         assert_eq!(snapshots(dir.path()).names().unwrap().len(), RETAINED_SNAPSHOTS);
     }
 
@@ -358,9 +358,9 @@ mod tests {
         let file = OsDisk.open(&newest.path, OpenMode::Write).unwrap();
         file.set_len(file.len().unwrap() - 1).unwrap();
 
-        let (probe, _, current) = snapshots(dir.path()).load_latest().unwrap().unwrap();
+        let (loaded_meta, _, loaded_contents) = snapshots(dir.path()).load_latest().unwrap().unwrap();
 
-        assert_eq!((probe, current), (meta(2, 5), contents(5)));
+        assert_eq!((loaded_meta, loaded_contents), (meta(2, 5), contents(5)));
     }
 
     /// openraft stops at the first error, and the controller exits with it.

@@ -35,8 +35,8 @@ impl<B: LogBackend, F: Fn(&TempDir) -> B + Send + Sync>
         let (state_machine, _) = StateMachine::new(snapshots, None, driver);
         tokio::spawn(async move {
             while let Some(next) = committed.recv().await {
-                if let Committed::CaptureSnapshot(request) = next {
-                    let _ = request.send(Box::new(SnapshotContents::default));
+                if let Committed::CaptureSnapshot(reply_tx) = next {
+                    let _ = reply_tx.send(Box::new(SnapshotContents::default));
                 }
             }
         });

@@ -32,8 +32,8 @@ impl AppendStream {
     pub fn open(mut client: QuorumClient<Channel>) -> AppendStream {
         let (requests, outbound) = mpsc::channel(IN_FLIGHT_MAX);
         let opening = async move {
-            let storage = client.append(ReceiverStream::new(outbound)).await;
-            storage.map(tonic::Response::into_inner)
+            let response = client.append(ReceiverStream::new(outbound)).await;
+            response.map(tonic::Response::into_inner)
         };
         AppendStream::new(requests, opening.try_flatten_stream().boxed())
     }
@@ -141,8 +141,8 @@ mod tests {
     fn stream_fails_when_the_peer_never_responds() {
         let (mut stream, _peer) = stream();
         (0..8).for_each(|number| send(&mut stream, number));
-        let discarded = stream.call(message(8)).now_or_never().unwrap().unwrap_err();
-        assert_eq!(discarded.code(), tonic::Code::DeadlineExceeded);
+        let error = stream.call(message(8)).now_or_never().unwrap().unwrap_err();
+        assert_eq!(error.code(), tonic::Code::DeadlineExceeded);
     }
 
     #[test]

@@ -47,8 +47,8 @@ impl RaftNode {
                 probe_bootstrap_servers(&self.peers).await;
                 targets.extend(self.peers.address_book().others());
             }
-            let mut request = locate_all(&self.peers, targets);
-            while let Some((id, probe)) = request.next().await {
+            let mut probes = locate_all(&self.peers, targets);
+            while let Some((id, probe)) = probes.next().await {
                 self.record_probe(id, probe.as_ref().map(|probe| &probe.reply))
                     .await;
             }

@@ -63,7 +63,7 @@ pub async fn detect_rollback(peers: &PeerRegistry, storage: &RaftStorage) -> Opt
             if let Some(reason) = probe
                 .reply
                 .acknowledged
-                .and_then(|address_book| current.rollback_reason(&address_book))
+                .and_then(|acknowledged| current.rollback_reason(&acknowledged))
             {
                 return Some(reason);
             }
@@ -174,7 +174,7 @@ async fn send_probe(
     address: &str,
 ) -> Result<v1::ProbeReply, Status> {
     let mut client = QuorumClient::new(dial(address, CHANNEL_TIMEOUTS));
-    let responded = tokio::time::timeout(RESPONSE_TIMEOUT, client.probe(request)).await;
+    let response = tokio::time::timeout(RESPONSE_TIMEOUT, client.probe(request)).await;
     let late = |_| Status::deadline_exceeded("the probe timed out");
-    Ok(responded.map_err(late)??.into_inner())
+    Ok(response.map_err(late)??.into_inner())
 }

@@ -84,20 +84,20 @@ impl Client {
     /// rejects the credentials.
     pub async fn connect(conn_config: &ConnectionConfig) -> Result<Self, ClientError> {
         let mut remaining = conn_config.brokers.iter();
-        let mut sent_id = JoinSet::new();
+        let mut attempts = JoinSet::new();
         let mut reasons = Vec::new();
-        let spawn_next = |sent_id: &mut JoinSet<_>, remaining: &mut std::slice::Iter<'_, Address>| {
+        let spawn_next = |attempts: &mut JoinSet<_>, remaining: &mut std::slice::Iter<'_, Address>| {
             if let Some(address) = remaining.next().cloned() {
                 let conn_config = conn_config.clone();
-                sent_id.spawn(async move {
+                attempts.spawn(async move {
                     let connected = Self::connect_to(&address, &conn_config).await;
                     connected.map_err(|cause| (address, cause))
                 });
             }
         };
-        spawn_next(&mut sent_id, &mut remaining);
+        spawn_next(&mut attempts, &mut remaining);
         loop {
-            match timeout(HEDGE_DELAY, sent_id.join_next()).await {
+            match timeout(HEDGE_DELAY, attempts.join_next()).await {
                 Ok(Some(Ok(Ok(client)))) => return Ok(client),
                 Ok(Some(Ok(Err((address, ConnectError::Unreachable(reason)))))) => {
                     reasons.push(format!("{address}: {reason}"));
@@ -110,7 +110,7 @@ impl Client {
                 Ok(None) => return Err(ClientError::Unreachable(reasons)),
                 Err(_) => {}
             }
-            spawn_next(&mut sent_id, &mut remaining);
+            spawn_next(&mut attempts, &mut remaining);
         }
     }
 

@@ -166,8 +166,8 @@ pub async fn try_resolve(
             .map(|ranges| (client, ranges))
         }
     });
-    for (task, (leader, led)) in join_all(tasks).await.into_iter().zip(&by_leader) {
-        match task {
+    for (outcome, (leader, led)) in join_all(tasks).await.into_iter().zip(&by_leader) {
+        match outcome {
             Ok((client, ranges)) => {
                 cluster.checkin(*leader, client);
                 results.extend(ranges);

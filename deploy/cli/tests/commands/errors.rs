@@ -15,7 +15,7 @@ async fn unknown_names_fail_with_a_next_step() {
         ApiKey::DescribeConfigs,
     ];
     let broker = FakeBroker::serving(APIS).await;
-    for (line, stderr_text) in [
+    for (line, expected) in [
         (
             &["topic", "create", "misspelt", "--config", "retention.mss=5"][..],
             "misspelt: INVALID_CONFIG: unknown topic configuration: retention.mss; `millrace keys` \
@@ -41,7 +41,7 @@ async fn unknown_names_fail_with_a_next_step() {
     ] {
         let refused = broker.command(line).await;
         assert_eq!(refused.status.code(), Some(1), "{line:?}");
-        assert_eq!(err(&refused), format!("millrace: {stderr_text}\n"), "{line:?}");
+        assert_eq!(err(&refused), format!("millrace: {expected}\n"), "{line:?}");
     }
 }
 

@@ -58,8 +58,8 @@ impl FakeBroker {
     async fn start(apis: &'static [ApiKey], tls: Option<Arc<Tls>>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let request: Arc<Mutex<Vec<String>>> = Arc::default();
-        let request_log = request.clone();
+        let shared_log: Arc<Mutex<Vec<String>>> = Arc::default();
+        let request_log = shared_log.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let (request_log, tls) = (request_log.clone(), tls.clone());
@@ -77,7 +77,7 @@ impl FakeBroker {
         });
         Self {
             address,
-            requests: request,
+            requests: shared_log,
         }
     }
 
@@ -99,7 +99,7 @@ impl FakeBroker {
     }
 }
 
-async fn serve(mut stream: Stream, apis: &'static [ApiKey], request: Arc<Mutex<Vec<String>>>) {
+async fn serve(mut stream: Stream, apis: &'static [ApiKey], request_log: Arc<Mutex<Vec<String>>>) {
     let port = stream.socket().local_addr().unwrap().port();
     let mut prefix = [0; frame::PREFIX];
     let mut is_authenticated = !apis.contains(&ApiKey::SaslHandshake);
@@ -114,7 +114,7 @@ async fn serve(mut stream: Stream, apis: &'static [ApiKey], request: Arc<Mutex<V
         if !is_authenticated && !is_pre_auth {
             return;
         }
-        let sent = handle_request(&header, &mut reader, (apis, port), &request);
+        let sent = handle_request(&header, &mut reader, (apis, port), &request_log);
         if sent.is_empty() {
             // Never respond, which also blocks later requests on this connection.
             std::future::pending::<()>().await;
@@ -129,15 +129,20 @@ fn handle_request(
     header: &RequestHeader,
     reader: &mut Reader,
     (apis, port): (&[ApiKey], u16),
-    request: &Mutex<Vec<String>>,
+    request_log: &Mutex<Vec<String>>,
 ) -> Bytes {
     let version = header.api_version;
-    let note = |text: String| request.lock().unwrap().push(format!("{} {text}", header.api_key));
+    let note = |text: String| {
+        request_log
+            .lock()
+            .unwrap()
+            .push(format!("{} {text}", header.api_key))
+    };
     match header.api_key {
         ApiKey::ApiVersions => reply(header, &api_versions(apis)),
         ApiKey::CreateTopics => {
-            let request = CreateTopicsRequest::decode(version, reader).unwrap();
-            let topic = &request.topics[0];
+            let request_log = CreateTopicsRequest::decode(version, reader).unwrap();
+            let topic = &request_log.topics[0];
             note(format!(
                 "{} {} {} {:?}",
                 topic.name,
@@ -151,8 +156,8 @@ fn handle_request(
             }
         }
         ApiKey::DeleteTopics => {
-            let request = DeleteTopicsRequest::decode(version, reader).unwrap();
-            let names: Vec<String> = request
+            let request_log = DeleteTopicsRequest::decode(version, reader).unwrap();
+            let names: Vec<String> = request_log
                 .topics
                 .into_iter()
                 .filter_map(|topic| topic.name)
@@ -162,24 +167,24 @@ fn handle_request(
         }
         ApiKey::Metadata => reply(header, &metadata_response(apis, port)),
         ApiKey::DescribeTopicPartitions => {
-            let request = DescribeTopicPartitionsRequest::decode(version, reader).unwrap();
+            let request_log = DescribeTopicPartitionsRequest::decode(version, reader).unwrap();
             note(format!(
                 "from {:?}",
-                request.cursor.as_ref().map(|cursor| cursor.partition_index)
+                request_log.cursor.as_ref().map(|cursor| cursor.partition_index)
             ));
-            reply(header, &partitions_page(request.cursor.is_some()))
+            reply(header, &partitions_page(request_log.cursor.is_some()))
         }
         ApiKey::DescribeCluster => reply(header, &describe_cluster(port)),
         ApiKey::DescribeLogDirs => reply(header, &log_dirs()),
         ApiKey::DescribeQuorum => reply(header, &quorum_timeout()),
         ApiKey::DescribeConfigs => {
-            let request = DescribeConfigsRequest::decode(version, reader).unwrap();
-            reply(header, &describe_configs(&request))
+            let request_log = DescribeConfigsRequest::decode(version, reader).unwrap();
+            reply(header, &describe_configs(&request_log))
         }
         ApiKey::IncrementalAlterConfigs => handle_alter_configs(header, reader),
         ApiKey::FindCoordinator => reply(header, &find_coordinator(apis, port)),
         ApiKey::DescribeGroups => {
-            let is_ready = !request.lock().unwrap().is_empty();
+            let is_ready = !request_log.lock().unwrap().is_empty();
             note(String::new());
             reply(header, &group_not_found(is_ready))
         }
@@ -506,7 +511,7 @@ fn documented_key(resource: &DescribeConfigsResource) -> Option<&str> {
 
 fn requests_key(resource: &DescribeConfigsResource, key: &str) -> bool {
     let keys = resource.configuration_keys.iter().flatten();
-    keys.into_iter().any(|request| request == key)
+    keys.into_iter().any(|requested_key| requested_key == key)
 }
 
 /// Broker 1 describes only itself and names an unreachable controller. Topics have `min.insync.replicas=2`.

@@ -495,13 +495,13 @@ async fn stdout_write_error_fails_the_command() {
 }
 
 /// Runs a command with `response` as its standard output.
-async fn run_with_stdout(broker: &FakeBroker, line: &[&str], response: Stdio) -> Output {
+async fn run_with_stdout(broker: &FakeBroker, line: &[&str], stdout: Stdio) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_millrace"));
     let child = command
         .args(line)
         .env_clear()
         .env("MILLRACE_BOOTSTRAP", &broker.address)
-        .stdout(response)
+        .stdout(stdout)
         .stderr(Stdio::piped())
         .kill_on_drop(true)
         .spawn()
@@ -642,10 +642,10 @@ async fn up_starts_nothing_without_the_node_binaries() {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let alone = dir.path().join("millrace");
     std::fs::hard_link(env!("CARGO_BIN_EXE_millrace"), &alone).unwrap();
-    let fixture = dir.path().join("cluster");
+    let cluster_dir = dir.path().join("cluster");
     let output = Command::new(&alone)
         .args(["up", "--dir"])
-        .arg(&fixture)
+        .arg(&cluster_dir)
         .output()
         .await
         .unwrap();
@@ -655,7 +655,7 @@ async fn up_starts_nothing_without_the_node_binaries() {
         "{}",
         err(&output)
     );
-    assert!(!fixture.exists(), "a mistake leaves nothing behind");
+    assert!(!cluster_dir.exists(), "a mistake leaves nothing behind");
 }
 
 /// "Connection reset by peer" alone does not tell the user that the address is a controller's.

@@ -61,12 +61,12 @@ impl TestCa {
     }
 }
 
-fn server(base: &KeyAndChain, trusted: Option<&TestCa>) -> Arc<Tls> {
+fn server(identity: &KeyAndChain, trusted: Option<&TestCa>) -> Arc<Tls> {
     let settings = TlsSettings {
         prefix: String::new(),
         key_store: Some(Store::Inline(Secret::new(format!(
             "{}\n{}",
-            base.key, base.chain
+            identity.key, identity.chain
         )))),
         key_password: None,
         trust_store: trusted.map(|one| Store::Inline(Secret::new(one.pem.clone()))),
@@ -160,15 +160,15 @@ async fn truststore_can_be_a_file_or_inline() {
 #[tokio::test]
 async fn bootstrap_servers_and_tls_from_the_file_apply_to_every_connection() {
     let ca = TestCa::new("ca");
-    let base = ca.issue("alice", "localhost", 4000);
+    let identity = ca.issue("alice", "localhost", 4000);
     let broker =
         FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), Some(&ca))).await;
     let text = tls_properties(&format!(
         "bootstrap.servers={}\nssl.truststore.type=PEM\nssl.truststore.location=ca.pem\nssl.keystore.type=PEM\n\
          ssl.keystore.key={}\nssl.keystore.certificate.chain={}\n",
         broker.address,
-        property_value(&base.key),
-        property_value(&base.chain)
+        property_value(&identity.key),
+        property_value(&identity.chain)
     ));
     let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
     let (code, reason) = client.run_failing(&["group", "describe", "g"]).await;
@@ -180,10 +180,10 @@ async fn bootstrap_servers_and_tls_from_the_file_apply_to_every_connection() {
 #[tokio::test]
 async fn pkcs12_and_jks_stores_are_read_with_their_passwords() {
     let ca = TestCa::new("ca");
-    let base = ca.issue("alice", "localhost", 4000);
+    let identity = ca.issue("alice", "localhost", 4000);
     let broker =
         FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), Some(&ca))).await;
-    let both = format!("{}{}", base.key, base.chain);
+    let both = format!("{}{}", identity.key, identity.chain);
     for kind in ["PKCS12", "JKS"] {
         let text = tls_properties(&format!(
             "bootstrap.servers={}\nssl.truststore.type={kind}\nssl.truststore.location=trusted\n\
@@ -335,19 +335,19 @@ async fn status_shows_certificate_expiry_and_check_warns_early() {
         .command(&["status", "--check", "--json", "--bootstrap", &broker.address])
         .await;
     let certificates = json(&checked)["certificates"].clone();
-    let output = certificates.as_array().unwrap().iter();
-    let output = output
+    let broker_certs = certificates.as_array().unwrap().iter();
+    let broker_certs = broker_certs
         .filter(|one| one["of"][0] == "broker 1")
         .collect::<Vec<_>>();
-    assert_eq!(output.len(), 1, "{certificates}");
-    assert_eq!(output[0]["subject"], "CN=broker");
-    assert_eq!(output[0]["days_left"], 3_999, "a moment has passed");
+    assert_eq!(broker_certs.len(), 1, "{certificates}");
+    assert_eq!(broker_certs[0]["subject"], "CN=broker");
+    assert_eq!(broker_certs[0]["days_left"], 3_999, "a moment has passed");
     assert!(!err(&checked).contains("certificate"), "{}", err(&checked));
 
     let late = FakeBroker::serving_tls(APIS, server(&ca.issue("late", "127.0.0.1", 12), None)).await;
     let line = ["status", "--check", "--bootstrap", &late.address];
     let (code, reason) = client.run_failing(&line).await;
     assert_eq!(code, Some(1));
-    let stderr_text = "the certificate of CN=late (broker 1) expires in 11 days: replace it";
-    assert!(reason.contains(stderr_text), "{reason}");
+    let expected = "the certificate of CN=late (broker 1) expires in 11 days: replace it";
+    assert!(reason.contains(expected), "{reason}");
 }

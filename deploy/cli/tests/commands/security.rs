@@ -304,9 +304,9 @@ async fn acl_remove_removes_only_the_named_acls() {
     assert_eq!(forgiven.status.code(), Some(0));
 
     let line = ["acl", "remove", "--all", "--allow", "User:bob", "--validate-only"];
-    let request = broker.command(&line).await;
+    let dry_run = broker.command(&line).await;
     assert_eq!(
-        out(&request),
+        out(&dry_run),
         "would be removed: allow User:bob read on topic ord*\nwould be removed: allow User:bob read on group billing\n"
     );
     assert_eq!(
@@ -326,7 +326,7 @@ async fn acl_explain_denial_exits_with_3_and_suggests_a_command() {
         let args: Vec<&str> = ["acl", "explain"].into_iter().chain(line.split(' ')).collect();
         broker.command(&args).await
     };
-    for (line, code, stderr_text) in [
+    for (line, code, expected) in [
         (
             "User:bob read --topic orders",
             0,
@@ -357,13 +357,13 @@ async fn acl_explain_denial_exits_with_3_and_suggests_a_command() {
              millrace acl remove --deny 'User:*' --to delete --topic '*' --from 10.0.0.0/8\n",
         ),
     ] {
-        let new_output = explain(line).await;
+        let output = explain(line).await;
         assert_eq!(
-            (new_output.status.code(), out(&new_output).as_str()),
-            (Some(code), stderr_text),
+            (output.status.code(), out(&output).as_str()),
+            (Some(code), expected),
             "{line}"
         );
-        assert_eq!(err(&new_output), "", "{line}");
+        assert_eq!(err(&output), "", "{line}");
     }
     let open = explain("User:alice delete --topic orders").await;
     assert_eq!(open.status.code(), Some(2));

@@ -72,9 +72,9 @@ async fn member_that_times_out_reports_why_it_could_not_join() {
     ];
     let broker = FakeBroker::serving(APIS).await;
     let line = ["consume", "orders", "--group", "g", "--timeout", "5"];
-    let fenced = broker.command(&line).await;
-    assert_eq!(fenced.status.code(), Some(1));
-    let stderr_text = err(&fenced);
+    let output = broker.command(&line).await;
+    assert_eq!(output.status.code(), Some(1));
+    let stderr_text = err(&output);
     let reason = stderr_text.lines().last().unwrap();
     assert!(
         reason.starts_with(
@@ -189,10 +189,10 @@ async fn produce_timeout_on_too_few_replicas_names_the_missing_broker() {
         .args(["--bootstrap", &broker.address])
         .env_clear()
         .stdin(one_line());
-    let fenced = producer.output().await.unwrap();
-    assert_eq!(fenced.status.code(), Some(1));
+    let output = producer.output().await.unwrap();
+    assert_eq!(output.status.code(), Some(1));
     assert_eq!(
-        err(&fenced),
+        err(&output),
         "millrace: records were not written within 0 s: orders-0: NOT_ENOUGH_REPLICAS: orders-0 rejects \
          writes: 1 replica in sync (2), min.insync.replicas is 2; broker 1 is up but not in the ISR yet; \
          run `millrace status` for details\n"
@@ -207,9 +207,9 @@ async fn produce_times_out_when_the_leader_never_responds() {
     producer
         .args("produce orders --partition 0 --acks 1 --timeout 5 --bootstrap".split(' '))
         .arg(&broker.address);
-    let fenced = producer.env_clear().stdin(one_line()).output().await.unwrap();
-    assert_eq!(fenced.status.code(), Some(1));
-    let stderr_text = err(&fenced);
+    let output = producer.env_clear().stdin(one_line()).output().await.unwrap();
+    assert_eq!(output.status.code(), Some(1));
+    let stderr_text = err(&output);
     assert!(
         stderr_text
             .contains("not written within 5 s: the leader of orders-0 has not responded and may still"),

@@ -401,8 +401,8 @@ fn invalid_fields_are_rejected_by_name() {
         version: VERSION,
         bytes: negative.encode_to_vec().into(),
     };
-    let reject = Record::from_encoded(&encoded).unwrap_err();
-    assert_eq!(reject.to_string(), "record type 15: broker is not valid");
+    let error = Record::from_encoded(&encoded).unwrap_err();
+    assert_eq!(error.to_string(), "record type 15: broker is not valid");
 
     let short = messages::TopicDeleted {
         topic: Bytes::from_static(&[1; 15]),
@@ -412,8 +412,8 @@ fn invalid_fields_are_rejected_by_name() {
         version: VERSION,
         bytes: short.encode_to_vec().into(),
     };
-    let reject = Record::from_encoded(&encoded).unwrap_err();
-    assert_eq!(reject.to_string(), "record type 9: topic is not valid");
+    let error = Record::from_encoded(&encoded).unwrap_err();
+    assert_eq!(error.to_string(), "record type 9: topic is not valid");
 }
 
 /// A value from another release must never be misread as a known one, least of all in an ACL.
@@ -478,8 +478,8 @@ fn empty_or_oversized_batch_is_rejected() {
 #[test]
 fn input_over_the_size_limit_is_rejected_before_decoding() {
     let size = BATCH_BYTES_MAX + 1;
-    let reject = MetadataBatch::decode(&vec![0; size]);
-    assert_eq!(reject, Err(DecodeError::TooLong { size }));
+    let error = MetadataBatch::decode(&vec![0; size]);
+    assert_eq!(error, Err(DecodeError::TooLong { size }));
 }
 
 proptest::proptest! {

@@ -339,17 +339,17 @@ fn parse_synonym(cell: &'static str) -> Option<(&'static str, i64)> {
 }
 
 /// Returns the Levenshtein distance between two strings.
-fn edit_distance(left: &str, valid: &str) -> usize {
-    let valid: Vec<char> = valid.chars().collect();
-    let mut line: Vec<usize> = (0..=valid.len()).collect();
+fn edit_distance(left: &str, right: &str) -> usize {
+    let right: Vec<char> = right.chars().collect();
+    let mut line: Vec<usize> = (0..=right.len()).collect();
     for (row, ch) in left.chars().enumerate() {
         let mut diagonal = line[0];
         line[0] = row + 1;
-        for (column, other) in valid.iter().enumerate() {
+        for (column, other) in right.iter().enumerate() {
             let changed = diagonal + usize::from(ch != *other);
             diagonal = line[column + 1];
             line[column + 1] = changed.min(diagonal + 1).min(line[column] + 1);
         }
     }
-    line[valid.len()]
+    line[right.len()]
 }

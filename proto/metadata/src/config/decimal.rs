@@ -114,11 +114,11 @@ impl PartialOrd for Decimal {
 
 impl Ord for Decimal {
     fn cmp(&self, other: &Self) -> Ordering {
-        let by_magnitude = |left: &Self, valid: &Self| {
+        let by_magnitude = |left: &Self, right: &Self| {
             // Zero is below every positive number, whatever its exponent.
-            match (left.digits.is_empty(), valid.digits.is_empty()) {
-                (false, false) => left.magnitude().cmp(&valid.magnitude()),
-                (left, valid) => valid.cmp(&left),
+            match (left.digits.is_empty(), right.digits.is_empty()) {
+                (false, false) => left.magnitude().cmp(&right.magnitude()),
+                (left, right) => right.cmp(&left),
             }
         };
         match (self.sign, other.sign) {

@@ -200,12 +200,12 @@ pub fn describe_cluster_default(cluster: &dyn ConfigLayer) -> Vec<ConfigDescript
         let Some(key) = catalogue().find(Scope::Node, name) else {
             return unknown_key(name, ConfigSource::Cluster);
         };
-        let synonyms = synonym(key, name, text, ConfigSource::Cluster);
+        let cluster_synonym = synonym(key, name, text, ConfigSource::Cluster);
         describe_key(
             key,
             key.value_type.parse(text).unwrap_or(Value::Null),
             Some(text),
-            vec![synonyms],
+            vec![cluster_synonym],
         )
     };
     cluster.pairs().into_iter().map(entry).collect()

@@ -249,7 +249,7 @@ mod tests {
 
     #[test]
     fn errors_do_not_contain_the_input() {
-        for (text, properties) in [
+        for (text, expected) in [
             ("", "expected a login module"),
             ("hunter2", "expected the word required"),
             ("hunter2 hunter2 hunter2;", "expected the word required"),
@@ -271,7 +271,7 @@ mod tests {
             ),
         ] {
             let error = JaasConfig::parse(text).unwrap_err();
-            assert!(error.starts_with(properties), "{text}: {error}");
+            assert!(error.starts_with(expected), "{text}: {error}");
             assert!(!error.contains("hunter2"), "{error}");
         }
     }

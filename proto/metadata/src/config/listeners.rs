@@ -94,9 +94,9 @@ pub(super) fn broker_listeners(
             tls.client_auth = tls.client_auth.max(ClientAuth::Requested);
         }
     }
-    let advertised_entry =
+    let is_advertised =
         |listener: &BrokerListener| listener.advertised.is_some() && listener.bind.name == inter_broker;
-    if !listeners.is_empty() && !listeners.iter().any(advertised_entry) {
+    if !listeners.is_empty() && !listeners.iter().any(is_advertised) {
         let allowed = "must be the name of an advertised listener";
         errors.push(ConfigError::conflict(INTER_BROKER, &inter_broker, allowed));
     }
@@ -360,13 +360,13 @@ fn check_ports(bound: &[ListenerAddress], errors: &mut Vec<ConfigError>) {
     }
 }
 
-fn is_dual_stack_pair(left: &ListenerAddress, valid: &ListenerAddress) -> bool {
+fn is_dual_stack_pair(left: &ListenerAddress, right: &ListenerAddress) -> bool {
     let is_v6 = |endpoint: &ListenerAddress| endpoint.host.as_deref().is_some_and(|host| host.contains(':'));
     let is_v4 = |endpoint: &ListenerAddress| {
         let dotted = |host: &str| host.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
         endpoint.host.as_deref().is_some_and(dotted)
     };
-    (is_v4(left) && is_v6(valid)) || (is_v6(left) && is_v4(valid))
+    (is_v4(left) && is_v6(right)) || (is_v6(left) && is_v4(right))
 }
 
 /// Returns the protocol map, and reports each bound listener that is missing from it.
@@ -430,12 +430,12 @@ fn advertise(
     errors: &mut Vec<ConfigError>,
 ) -> Vec<BrokerListener> {
     let provided = config.raw_value(ADVERTISED).is_some();
-    let advertised_entry = if provided {
+    let advertised_list = if provided {
         endpoints(config, ADVERTISED, errors)
     } else {
         bound.clone()
     };
-    for endpoint in &advertised_entry {
+    for endpoint in &advertised_list {
         if endpoint.host.as_deref().is_some_and(is_unspecified) {
             let display_value = format!(
                 "{}://{}:{}",
@@ -458,7 +458,7 @@ fn advertise(
         }
     }
     let advertised = |name: &str| {
-        advertised_entry
+        advertised_list
             .iter()
             .find(|endpoint| endpoint.name == name)
             .map(|endpoint| AdvertisedAddress {

@@ -96,7 +96,7 @@ fn first_messages_are_read_as_kafka_writes_them() {
     assert!(read("n,,n=id,r=abc,tokenauth=true").unwrap().is_token_auth);
     assert_eq!(read("y,a=other,n=me,r=abc,x=1").unwrap().authzid, "other");
 
-    for error in [
+    for malformed in [
         "",
         "n",
         "n,",
@@ -110,7 +110,7 @@ fn first_messages_are_read_as_kafka_writes_them() {
         "n,b=me,n=me,r=abc",
         "p=tls-unique,,n=me,r=abc",
     ] {
-        assert!(read(error).is_err(), "{error:?} was taken");
+        assert!(read(malformed).is_err(), "{malformed:?} was taken");
     }
     assert!(parse_client_first(b"n,,n=\xff,r=abc").is_err());
 }

@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn invalid_or_unsupported_rules_fail_to_parse() {
-        for (rules, describe) in [
+        for (rules, expected) in [
             ("RULE:a/b", "a rule is DEFAULT or"),
             ("DEFAULT,RULE:a/b/x", "a rule is DEFAULT or"),
             ("default", "a rule is DEFAULT or"),
@@ -215,7 +215,7 @@ mod tests {
                 line.starts_with("ssl.principal.mapping.rules: ") && !line.contains('\n'),
                 "{line}"
             );
-            assert!(line.contains(describe), "{line}");
+            assert!(line.contains(expected), "{line}");
         }
     }
 

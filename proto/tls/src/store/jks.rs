@@ -119,7 +119,7 @@ fn to_latin1(store_key: &StoreConfigKey, password: &Secret) -> Result<Vec<u8>, T
 
 /// Checks the structure that the `jks` crate assumes: an algorithm identifier, then an octet string.
 fn is_encrypted_key(encrypted: &[u8]) -> bool {
-    let parsed = |reader: &mut SliceReader<'_>| {
+    let parse = |reader: &mut SliceReader<'_>| {
         reader.sequence(|reader| {
             let _: AlgorithmIdentifierRef<'_> = reader.decode()?;
             let _: &OctetStringRef = reader.decode()?;
@@ -127,7 +127,7 @@ fn is_encrypted_key(encrypted: &[u8]) -> bool {
         })
     };
     let reader = SliceReader::new(encrypted);
-    reader.is_ok_and(|mut reader| parsed(&mut reader).is_ok() && reader.is_finished())
+    reader.is_ok_and(|mut reader| parse(&mut reader).is_ok() && reader.is_finished())
 }
 
 /// A validating JKS reader. Its methods return `None` on any inconsistency.

@@ -58,7 +58,7 @@ fn persistent_reload_error_is_logged_once_and_a_renewal_immediately() {
     let (_dir, path) = temp_store(&first);
     let now = at(2031, 1, 1);
     let tls = Tls::open_at(&settings(&path), now).unwrap();
-    let store_key = format!("listener.name.outside.ssl.keystore.location={}", path.display());
+    let prefix = format!("listener.name.outside.ssl.keystore.location={}", path.display());
     assert_eq!(tls.refresh_at(now), []);
 
     // The file is partly written, and is complete at the next poll.
@@ -66,9 +66,8 @@ fn persistent_reload_error_is_logged_once_and_a_renewal_immediately() {
     assert_eq!(tls.refresh_at(now), []);
     assert!(tls.reload_error().is_some());
     std::fs::write(&path, self_signed_pem((2030, 1, 1), (2035, 1, 1))).unwrap();
-    let reported = format!(
-        "{store_key}: a new certificate is in use, with subject CN=a, valid until 2035-01-01 00:00 UTC"
-    );
+    let reported =
+        format!("{prefix}: a new certificate is in use, with subject CN=a, valid until 2035-01-01 00:00 UTC");
     assert_eq!(tls.refresh_at(now), [ReloadEvent::Info(reported)]);
     assert_eq!(tls.reload_error(), None);
 
@@ -76,7 +75,7 @@ fn persistent_reload_error_is_logged_once_and_a_renewal_immediately() {
     assert_eq!(tls.refresh_at(now), []);
     let reported = tls.refresh_at(now);
     assert!(
-        matches!(&reported[..], [ReloadEvent::Warning(text)] if text.starts_with(&store_key) && text.ends_with("stays in use"))
+        matches!(&reported[..], [ReloadEvent::Warning(text)] if text.starts_with(&prefix) && text.ends_with("stays in use"))
     );
     assert_eq!(tls.refresh_at(now), []);
 }
@@ -100,17 +99,17 @@ fn expiry_warning_is_logged_daily_and_at_expiry() {
     let (_dir, path) = temp_store(&self_signed_pem((2030, 1, 1), (2040, 1, 31)));
     let end = at(2040, 1, 31);
     let tls = Tls::open_at(&settings(&path), end - 60 * DAY).unwrap();
-    let reported = |now| tls.refresh_at(now).len();
+    let event_count = |now| tls.refresh_at(now).len();
 
-    assert_eq!(reported(end - 31 * DAY), 0);
-    assert_eq!(reported(end - 29 * DAY), 1);
-    assert_eq!(reported(end - 29 * DAY + 3600), 0);
-    assert_eq!(reported(end - 28 * DAY), 1);
-    assert_eq!(reported(end - 60), 1);
+    assert_eq!(event_count(end - 31 * DAY), 0);
+    assert_eq!(event_count(end - 29 * DAY), 1);
+    assert_eq!(event_count(end - 29 * DAY + 3600), 0);
+    assert_eq!(event_count(end - 28 * DAY), 1);
+    assert_eq!(event_count(end - 60), 1);
     let ended = "listener.name.outside.ssl.keystore.location: the certificate of CN=a expired at 2040-01-31 00:00 UTC; renew it";
     assert_eq!(tls.refresh_at(end + 1), [ReloadEvent::Warning(ended.to_owned())]);
-    assert_eq!(reported(end + 60), 0);
-    assert_eq!(reported(end + DAY + 1), 1);
+    assert_eq!(event_count(end + 60), 0);
+    assert_eq!(event_count(end + DAY + 1), 1);
 }
 
 #[test]
@@ -141,12 +140,12 @@ async fn reload_loop_keeps_polling() {
     let (_dir, path) = temp_store(&until(4000));
     let tls = Tls::open(&settings(&path)).unwrap();
     let keeper = tokio::spawn(Tls::reload_loop(vec![tls.clone()]));
-    let mut args = tokio::time::interval(Duration::from_millis(20));
+    let mut ticker = tokio::time::interval(Duration::from_millis(20));
 
     for year in [4001, 4002] {
         std::fs::write(&path, until(year)).unwrap();
         while tls.certificates()[0].not_after != at(year, 1, 1) * 1000 {
-            args.tick().await;
+            ticker.tick().await;
         }
     }
 

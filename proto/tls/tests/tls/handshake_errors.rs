@@ -179,12 +179,12 @@ fn plaintext_peer_is_reported_as_plaintext() {
     let tls = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
     let plain = "the peer uses plaintext, not TLS; its security.protocol should be SSL";
     // A Kafka request and an HTTP request.
-    for negotiated in [
+    for plaintext in [
         &b"\x00\x00\x00\x1a\x00\x12\x00\x04\x00\x00\x00\x01\x00\x04"[..],
         b"GET / HTTP/1.1\r\n\r\n",
     ] {
         let mut server = ServerConnection::new(tls.server().unwrap()).unwrap();
-        server.read_tls(&mut &*negotiated).unwrap();
+        server.read_tls(&mut &*plaintext).unwrap();
         let error = server.process_new_packets().unwrap_err();
         assert_eq!(
             describe_error(&io::Error::new(io::ErrorKind::InvalidData, error)),

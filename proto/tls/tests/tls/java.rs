@@ -76,10 +76,10 @@ fn certificates_that_kafka_accepts_work_on_both_sides_in_each_tls_version() {
     let (dir, shop) = (WorkDir::new(), TestCa::new("shop"));
     // The command from Kafka's documentation.
     dir.run("openssl req -new -x509 -nodes -keyout ca-key -out ca-cert -days 9 -subj /CN=ca");
-    let parsed = |name: &str| std::fs::read_to_string(dir.path(name)).unwrap();
+    let read_file = |name: &str| std::fs::read_to_string(dir.path(name)).unwrap();
     let documented = IssuedCertificate {
-        certificate: parsed("ca-cert"),
-        key: parsed("ca-key"),
+        certificate: read_file("ca-cert"),
+        key: read_file("ca-key"),
     };
     for (identity, trusted) in [
         (version_1(&documented, "localhost", RSA), documented.certificate),
@@ -259,20 +259,22 @@ fn ca_certificate_used_as_a_leaf_gets_all_other_checks() {
 
     assert_eq!(with(|_| ()), "connected");
     assert!(
-        with(|identity| identity.not_after = date_time_ymd(2001, 2, 3)).contains("expired at 2001-02-03")
+        with(|ca_template| ca_template.not_after = date_time_ymd(2001, 2, 3))
+            .contains("expired at 2001-02-03")
     );
     assert!(
-        with(|identity| identity.not_before = date_time_ymd(3001, 2, 3))
+        with(|ca_template| ca_template.not_before = date_time_ymd(3001, 2, 3))
             .contains("valid only from 3001-02-03")
     );
-    let signs_certificates = with(|identity| identity.key_usages = vec![KeyUsagePurpose::KeyCertSign]);
+    let signs_certificates = with(|ca_template| ca_template.key_usages = vec![KeyUsagePurpose::KeyCertSign]);
     assert!(signs_certificates.contains("is for signing other certificates only"));
-    let serves = with(|identity| identity.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth]);
+    let serves =
+        with(|ca_template| ca_template.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth]);
     assert!(serves.contains("is not valid for client authentication"));
-    let unknown = with(|identity| {
+    let unknown = with(|ca_template| {
         let mut extension = CustomExtension::from_oid_content(&[1, 2, 3, 4], vec![5, 0]);
         extension.set_criticality(true);
-        identity.custom_extensions = vec![extension];
+        ca_template.custom_extensions = vec![extension];
     });
     assert!(unknown.contains("has an unsupported critical extension"));
 }
@@ -286,20 +288,20 @@ fn any_change_to_the_signed_data_or_signature_is_rejected() {
         shop.issue(&ca_params_for(&[])),
     ] {
         let (good, key) = (der(&identity.certificate), signing(&identity));
-        let presented = |bytes: Vec<u8>| {
+        let present = |bytes: Vec<u8>| {
             connect(
                 &client_presenting(&shop, vec![bytes.into()], key.clone()),
                 &server,
             )
         };
-        assert_eq!(presented(good.to_vec()), "connected");
+        assert_eq!(present(good.to_vec()), "connected");
         // The bytes between the two ranges only name the signature algorithm.
         let (signed, signature) = (0..good.len() - 90, good.len() - 60..good.len());
         for at in signed.chain(signature).step_by(11) {
             let mut bytes = good.to_vec();
             bytes[at] ^= 1;
-            assert_ne!(presented(bytes), "connected", "byte {at}");
+            assert_ne!(present(bytes), "connected", "byte {at}");
         }
-        assert_ne!(presented([good.to_vec(), vec![0]].concat()), "connected");
+        assert_ne!(present([good.to_vec(), vec![0]].concat()), "connected");
     }
 }

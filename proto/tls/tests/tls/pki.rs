@@ -182,11 +182,11 @@ pub fn handshake(client: &Tls, server: &Tls, server_name: &str) -> HandshakeResu
 
 fn feed(
     mut bytes: &[u8],
-    mut parsed: impl FnMut(&mut dyn io::Read) -> io::Result<usize>,
+    mut read_tls: impl FnMut(&mut dyn io::Read) -> io::Result<usize>,
     error: &mut Option<rustls::Error>,
 ) {
     while !bytes.is_empty() && error.is_none() {
-        parsed(&mut bytes).unwrap();
+        read_tls(&mut bytes).unwrap();
     }
 }
 

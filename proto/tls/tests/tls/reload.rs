@@ -36,8 +36,8 @@ fn new_key_and_new_cas_are_reloaded_independently() {
         open_endpoint(&server(&old), &old.pem()),
         open_endpoint(&server(&new), &new.pem()),
     );
-    let is_accepted = |client: &Tls| handshake(client, &node, "localhost");
-    assert!(is_accepted(&old_client).is_connected());
+    let connect_from = |client: &Tls| handshake(client, &node, "localhost");
+    assert!(connect_from(&old_client).is_connected());
     let before = node.server().unwrap();
 
     node.refresh();
@@ -49,7 +49,7 @@ fn new_key_and_new_cas_are_reloaded_independently() {
     dir.write("own.pem", server(&new).key_and_certificate());
     node.refresh();
     // The node presents the new certificate, but still trusts only the old CA.
-    let handshake_result = is_accepted(&new_client);
+    let handshake_result = connect_from(&new_client);
     assert!(
         handshake_result
             .by_server
@@ -65,8 +65,8 @@ fn new_key_and_new_cas_are_reloaded_independently() {
 
     dir.write("trusted.pem", new.pem());
     node.refresh();
-    assert!(is_accepted(&new_client).is_connected());
-    assert!(!is_accepted(&old_client).is_connected());
+    assert!(connect_from(&new_client).is_connected());
+    assert!(!connect_from(&old_client).is_connected());
     assert_eq!(node.reload_error(), None);
 }
 
@@ -242,10 +242,10 @@ fn key_store_may_be_a_mounted_secret_and_a_partial_update_is_ignored() {
     let (first, second) = (server(&shop), server(&shop));
     let (secret, trusted) = (dir.path(""), dir.write("ca.crt", shop.pem()));
     dir.write("tls.key", first.key.trim_end());
-    let invalid = Tls::open(&file_settings(&secret, &trusted))
+    let error = Tls::open(&file_settings(&secret, &trusted))
         .unwrap_err()
         .to_string();
-    assert!(invalid.contains("tls.crt: No such file"), "{invalid}");
+    assert!(error.contains("tls.crt: No such file"), "{error}");
     dir.write("tls.crt", &first.certificate);
     let node = open(&secret, &trusted);
     let before = node.server().unwrap();

@@ -122,7 +122,7 @@ fn openssl_pkcs12_is_read_in_current_and_legacy_format() {
 #[test]
 fn keytool_stores_are_read_regardless_of_the_configured_type() {
     let dir = WorkDir::new();
-    for (made, output, algorithm) in [
+    for (made, declared, algorithm) in [
         ("PKCS12", StoreType::Jks, "EC -groupname secp256r1"),
         ("JKS", StoreType::Pkcs12, "RSA -keysize 2048"),
         ("JKS", StoreType::Jks, "EC -groupname secp384r1"),
@@ -147,17 +147,17 @@ fn keytool_stores_are_read_regardless_of_the_configured_type() {
             store(&trust)
         ));
         let mut settings = stores(
-            file(&dir.path(&identity), output, PASSWORD),
-            file(&dir.path(&trust), output, PASSWORD),
+            file(&dir.path(&identity), declared, PASSWORD),
+            file(&dir.path(&trust), declared, PASSWORD),
         );
         settings.key_password = (made == "JKS").then(|| Secret::new("key-secret"));
         assert!(self_connects(&settings), "{made}");
 
         // A key store can serve as a trust store, and a JKS trust store needs no password.
-        settings.trust_store = file(&dir.path(&identity), output, PASSWORD);
+        settings.trust_store = file(&dir.path(&identity), declared, PASSWORD);
         assert!(self_connects(&settings), "{made}");
         if made == "JKS" {
-            settings.trust_store = file(&dir.path(&trust), output, "");
+            settings.trust_store = file(&dir.path(&trust), declared, "");
             assert!(self_connects(&settings));
             settings.key_password = None;
             let line = open_error(&settings);
@@ -260,7 +260,7 @@ fn damaged_store_is_an_error_and_never_a_panic() {
             "keytool -genkeypair -alias me -keyalg EC -dname CN=me {store}"
         ));
         let whole = std::fs::read(dir.path(kind)).unwrap();
-        let invalid = |name: &str, bytes: &[u8]| {
+        let try_open = |name: &str, bytes: &[u8]| {
             let path = dir.write(name, bytes);
             for password in [PASSWORD, ""] {
                 let store = || file(&path, StoreType::Jks, password);
@@ -270,12 +270,12 @@ fn damaged_store_is_an_error_and_never_a_panic() {
             }
         };
         for length in (0..whole.len()).step_by(whole.len() / 16) {
-            invalid("beginning", &whole[..length]);
+            try_open("beginning", &whole[..length]);
         }
         for at in (3..whole.len()).step_by(whole.len() / 16) {
             let mut bytes = whole.clone();
             bytes[at] ^= 0xff;
-            invalid("damaged", &bytes);
+            try_open("damaged", &bytes);
         }
     }
 }
@@ -302,16 +302,13 @@ fn no_secret_is_ever_shown() {
         body(&identity.key),
         bytes.collect::<Vec<_>>().join(", "),
     ];
-    let is_clean = |presented: &str| secrets.iter().all(|secret| !presented.contains(secret.as_str()));
+    let is_clean = |printed: &str| secrets.iter().all(|secret| !printed.contains(secret.as_str()));
 
     let encrypted = std::fs::read_to_string(dir.path("locked.pem")).unwrap() + &identity.certificate;
     let mut settings = stores(inline(encrypted), inline(shop.pem()));
     settings.key_password = Some(Secret::new("key-secret"));
-    let presented = format!("{:?} {settings:?}", Tls::open(&settings).unwrap());
-    assert!(
-        presented.contains("CN=server") && is_clean(&presented),
-        "{presented}"
-    );
+    let printed = format!("{:?} {settings:?}", Tls::open(&settings).unwrap());
+    assert!(printed.contains("CN=server") && is_clean(&printed), "{printed}");
 
     // Each case has one error.
     settings.key_password = Some(Secret::new("key-secret-"));

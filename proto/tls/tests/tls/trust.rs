@@ -197,7 +197,7 @@ fn expired_future_or_wrong_purpose_certificate_is_rejected() {
     let shop = TestCa::new("shop");
     let server = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
     // `Tls::open` rejects such a local certificate, so the test builds the client directly.
-    let invalid = |params: &CertificateParams| {
+    let error_for = |params: &CertificateParams| {
         let presented = shop.issue(params);
         connect(&resuming_client(&shop, &presented), &server)
     };
@@ -209,14 +209,14 @@ fn expired_future_or_wrong_purpose_certificate_is_rejected() {
     servers_only.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
 
     assert_eq!(
-        invalid(&past),
+        error_for(&past),
         "the peer's certificate expired at 2001-02-03 00:00 UTC"
     );
     assert_eq!(
-        invalid(&future),
+        error_for(&future),
         "the peer's certificate is valid only from 3001-02-03 00:00 UTC"
     );
-    assert!(invalid(&servers_only).contains("is not valid for client authentication"));
+    assert!(error_for(&servers_only).contains("is not valid for client authentication"));
 }
 
 #[test]
@@ -227,7 +227,7 @@ fn mapping_rules_derive_the_principal_and_reject_unmatched_subjects() {
         .distinguished_name
         .push(DnType::OrganizationalUnitName, "tills");
     let alice = open_endpoint(&shop.issue(&params), &shop.pem());
-    let anonymous = open_endpoint(&shop.issue(&cert_params("Mallory", &[])), &shop.pem());
+    let unmapped = open_endpoint(&shop.issue(&cert_params("Mallory", &[])), &shop.pem());
     let server = Tls::open(&TlsSettings {
         key_store: inline(
             shop.issue(&cert_params("server", &["localhost"]))
@@ -241,7 +241,7 @@ fn mapping_rules_derive_the_principal_and_reject_unmatched_subjects() {
 
     let known = handshake(&alice, &server, "localhost").by_server.unwrap();
     assert_eq!(known.principal, Principal::user("alice@tills"));
-    let unknown = handshake(&anonymous, &server, "localhost").by_server.unwrap_err();
+    let unknown = handshake(&unmapped, &server, "localhost").by_server.unwrap_err();
     assert!(
         unknown.starts_with("ssl.principal.mapping.rules: no rule matches the certificate of CN=Mallory")
     );

@@ -314,8 +314,8 @@ impl Broker {
             Ok(appended) => appended,
             Err(reason) => return self.complete_writes(at, &append, WriteOutcome::Failed(reason), out),
         };
-        for (id, key, commit) in write_batch.offsets {
-            let (by, at) = (self.incarnation, Offset(first.0 + id));
+        for (delta, key, commit) in write_batch.offsets {
+            let (by, at) = (self.incarnation, Offset(first.0 + delta));
             out.push(Output::Observe(Observation::OffsetAppended {
                 by,
                 at,

@@ -38,9 +38,7 @@ impl Broker {
             Task::AppendMarker(call, partition, marker) => {
                 self.append_marker(at, call, partition, marker, out)
             }
-            Task::MarkerResult(context, marker_result) => {
-                self.on_marker_result(at, context, marker_result, out)
-            }
+            Task::MarkerResult(owner, marker_result) => self.on_marker_result(at, owner, marker_result, out),
             Task::WriteTimeout(waiter) => self.on_write_timeout(at, waiter, out),
         }
     }

@@ -21,10 +21,10 @@ impl Broker {
         leader_epoch: LeaderEpoch,
     ) {
         self.stop_fetching(partition);
-        let Some(partitions) = self.partitions.get(&partition) else {
+        let Some(hosted) = self.partitions.get(&partition) else {
             return;
         };
-        let (local, high_watermark) = (partitions.local_log(), partitions.high_watermark());
+        let (local, high_watermark) = (hosted.local_log(), hosted.high_watermark());
         let backoff_max = std::time::Duration::from_millis(1000);
         let fetcher = self
             .fetchers

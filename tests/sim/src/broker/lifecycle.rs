@@ -42,10 +42,10 @@ impl Broker {
                 self.send_to_controller(message, out);
             }
             Effect::Heartbeat(heartbeat) => {
-                let expected = log_reports::partitions_to_report(&self.applied, self.config.me)
+                let to_report = log_reports::partitions_to_report(&self.applied, self.config.me)
                     .filter(|_| heartbeat.desired_state != DesiredState::StayFenced);
                 let message = StreamMessage::Heartbeat(Heartbeat {
-                    log_reports: expected
+                    log_reports: to_report
                         .filter_map(|id| Some((id, self.partitions.get(&id)?.report())))
                         .collect(),
                     cordoned_directories: None,

@@ -336,7 +336,7 @@ impl Broker {
 
     /// Returns the lifecycle state.
     pub fn phase(&self) -> &BrokerState {
-        self.lifecycle.phase()
+        self.lifecycle.state()
     }
 
     /// Returns the broker epoch, once registered.

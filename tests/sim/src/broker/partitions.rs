@@ -337,8 +337,8 @@ impl Broker {
     /// Reports each follower proposed for the ISR to the checkers, with the leader's view of its log.
     fn report_isr_expansion(&self, proposal: &IsrProposal, out: &mut Vec<Output>) {
         let (by, partition) = (self.incarnation, proposal.partition);
-        let local = self.partitions.get(&partition).map(|local| local.replica.role());
-        let Some(Role::Leader(leader)) = local else {
+        let role = self.partitions.get(&partition).map(|role| role.replica.role());
+        let Some(Role::Leader(leader)) = role else {
             return;
         };
         let (high_watermark, epoch_start) = (leader.log().high_watermark.0, leader.epoch_start().0);

@@ -112,11 +112,11 @@ impl DelayedFetch {
     /// Returns true if this event on `partition` should wake the fetch.
     pub fn is_woken(&self, partition: PartitionId, wake: WakeReason) -> bool {
         match &self.waiter {
-            FetchWaiter::Consumer(_, (expected, ..)) => {
-                *expected == partition && should_wake(wake, FetchIsolation::HighWatermark)
+            FetchWaiter::Consumer(_, (fetched, ..)) => {
+                *fetched == partition && should_wake(wake, FetchIsolation::HighWatermark)
             }
             FetchWaiter::Follower(_, _, _, fetches) => {
-                fetches.iter().any(|(expected, _)| *expected == partition)
+                fetches.iter().any(|(fetched, _)| *fetched == partition)
                     && should_wake(wake, FetchIsolation::LogEnd)
             }
         }

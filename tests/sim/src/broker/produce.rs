@@ -285,7 +285,7 @@ impl Broker {
             .filter(|(_, held)| setup::is_plain(&held.name) == is_plain);
         let infos = topics.flat_map(|(topic, held)| {
             held.partitions.iter().map(|(index, state)| {
-                let handle = message::PartitionInfo {
+                let info = message::PartitionInfo {
                     topic: held.name.clone(),
                     leader: state.leader,
                     leader_epoch: state.leader_epoch,
@@ -296,7 +296,7 @@ impl Broker {
                         topic: *topic,
                         index: *index,
                     },
-                    handle,
+                    info,
                 )
             })
         });

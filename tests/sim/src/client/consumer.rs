@@ -95,7 +95,10 @@ impl Consumer {
         self.pause_until.retain(|_, until| now < *until);
         let partitions: Vec<PartitionId> = self.connections.partitions.keys().copied().collect();
         for partition in partitions {
-            let is_in_flight = self.in_flight.values().any(|(request, _)| *request == partition);
+            let is_in_flight = self
+                .in_flight
+                .values()
+                .any(|(fetching, _)| *fetching == partition);
             if is_in_flight || self.pause_until.contains_key(&partition) {
                 continue;
             }

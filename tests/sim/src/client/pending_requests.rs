@@ -64,8 +64,8 @@ impl<T> PendingRequests<T> {
     /// The partition whose leader coordinates a key.
     pub fn coordinator_partition(&self, kind: CoordinatorType, key: &str) -> Option<PartitionId> {
         let partitions = self.partitions(kind.topic());
-        let info = coordinator::partition_for(key, i32::try_from(partitions.len()).ok()?)?;
-        partitions.get(usize::try_from(info).ok()?).copied()
+        let index = coordinator::partition_for(key, i32::try_from(partitions.len()).ok()?)?;
+        partitions.get(usize::try_from(index).ok()?).copied()
     }
 
     /// Returns true if no request is outstanding.
@@ -107,11 +107,11 @@ impl<T> PendingRequests<T> {
                 self.connections.update_metadata(up_to, partitions)
             }
             Input::Message(_, StreamMessage::Response(number, response)) => {
-                let info = self
+                let index = self
                     .attempts
                     .iter()
                     .position(|attempt| attempt.sent.is_some_and(|(sent, _)| sent == number))?;
-                return Some((self.attempts.remove(info).request, response));
+                return Some((self.attempts.remove(index).request, response));
             }
             _ => {}
         }

@@ -19,13 +19,13 @@ impl Invariant for GrantedIsCommitted {
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {
         let Observation::Granted {
             controller,
-            grant: kind,
+            grant,
             image,
         } = observation
         else {
             return Ok(());
         };
-        let exists = match kind {
+        let exists = match grant {
             Grant::Registration(epoch) => image.brokers.values().any(|broker| broker.epoch == *epoch),
             Grant::Topic(topic) => image.topics.contains_key(topic),
             Grant::Isr(partition, epoch) => image.partition(*partition).is_some_and(|it| *epoch <= it.epoch),
@@ -33,7 +33,7 @@ impl Invariant for GrantedIsCommitted {
         match exists {
             true => Ok(()),
             false => Err(format!(
-                "controller {controller} granted {kind:?}, which is not in its image at {}",
+                "controller {controller} granted {grant:?}, which is not in its image at {}",
                 image.next_offset
             )),
         }

@@ -22,9 +22,9 @@ impl Invariant for MinIsrEnforced {
                 by,
                 partition,
                 to,
-                isr: Some((existing, required)),
-            } if existing < required => Err(format!(
-                "{by:?} {partition}: to {to} with {existing} of {required} in sync"
+                isr: Some((in_sync, required)),
+            } if in_sync < required => Err(format!(
+                "{by:?} {partition}: to {to} with {in_sync} of {required} in sync"
             )),
             _ => Ok(()),
         }

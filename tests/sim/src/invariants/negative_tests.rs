@@ -418,12 +418,12 @@ fn a_controller_that_is_active_before_it_has_applied_the_log_is_rejected() {
 
 #[test]
 fn uncommitted_grant_is_rejected() {
-    let granted = |kind| Observation::Granted {
+    let granted = |grant| Observation::Granted {
         controller: ControllerId(1),
-        grant: kind,
+        grant,
         image: image(10, false, state(|_| {})),
     };
-    let refused = |kind| rejected_by(&[granted(kind)]);
+    let refused = |grant| rejected_by(&[granted(grant)]);
     assert_eq!(refused(Grant::Registration(BrokerEpoch(0))), [""; 0]);
     assert_eq!(refused(Grant::Topic(TOPIC)), [""; 0]);
     assert_eq!(refused(Grant::Isr(PARTITION, PartitionEpoch(7))), [""; 0]);
@@ -493,7 +493,7 @@ fn offset_fetched(commit: Option<&str>, epoch: i32) -> Observation {
 fn a_committed_offset_that_goes_back_after_a_failover_is_rejected() {
     let [a, b] = [offset_appended("a", 4), offset_appended("b", 9)];
     let name = ["committed offsets never back"];
-    let response = |commit, epoch| {
+    let after_fetch = |commit, epoch| {
         rejected_by(&[
             a.clone(),
             b.clone(),
@@ -503,16 +503,16 @@ fn a_committed_offset_that_goes_back_after_a_failover_is_rejected() {
             offset_fetched(commit, epoch),
         ])
     };
-    assert_eq!(response(Some("b"), 3), [""; 0]);
-    assert_eq!(response(Some("a"), 3), name, "an older one");
-    assert_eq!(response(None, 3), name, "none");
+    assert_eq!(after_fetch(Some("b"), 3), [""; 0]);
+    assert_eq!(after_fetch(Some("a"), 3), name, "an older one");
+    assert_eq!(after_fetch(None, 3), name, "none");
     assert_eq!(
-        response(Some("a"), 1),
+        after_fetch(Some("a"), 1),
         [""; 0],
         "a former coordinator does not know better"
     );
-    assert_eq!(response(None, 1), name, "but what it acknowledged itself");
-    assert_eq!(response(Some("c"), 3), name, "a commit that is in no log");
+    assert_eq!(after_fetch(None, 1), name, "but what it acknowledged itself");
+    assert_eq!(after_fetch(Some("c"), 3), name, "a commit that is in no log");
 }
 
 #[test]
@@ -573,9 +573,9 @@ fn hole_below_the_high_watermark_is_rejected() {
 #[test]
 fn a_replica_in_a_failed_directory_that_is_in_sync_is_rejected() {
     let (works, failed) = (DirectoryId(Uuid(600)), DirectoryId(Uuid(601)));
-    let isr = |remaining, members: &[i32], leader: Option<i32>| {
+    let violations = |directory, members: &[i32], leader: Option<i32>| {
         let partition = state(|state| {
-            state.directories = vec![remaining, works];
+            state.directories = vec![directory, works];
             state.isr = members.iter().copied().map(BrokerId).collect();
             state.leader = leader.map(BrokerId);
         });
@@ -588,11 +588,15 @@ fn a_replica_in_a_failed_directory_that_is_in_sync_is_rejected() {
         rejected_by(&[committed(&Arc::new(image))])
     };
     let name = ["replicas in failed directories in no in-sync set"];
-    assert_eq!(isr(works, &[1, 2], Some(1)), [""; 0]);
-    assert_eq!(isr(failed, &[1, 2], Some(2)), name);
-    assert_eq!(isr(failed, &[2], Some(2)), [""; 0]);
-    assert_eq!(isr(failed, &[1], None), [""; 0], "nobody can take its place");
-    assert_eq!(isr(failed, &[1], Some(1)), name);
+    assert_eq!(violations(works, &[1, 2], Some(1)), [""; 0]);
+    assert_eq!(violations(failed, &[1, 2], Some(2)), name);
+    assert_eq!(violations(failed, &[2], Some(2)), [""; 0]);
+    assert_eq!(
+        violations(failed, &[1], None),
+        [""; 0],
+        "nobody can take its place"
+    );
+    assert_eq!(violations(failed, &[1], Some(1)), name);
 }
 
 #[test]
@@ -615,14 +619,14 @@ fn a_producer_whose_oldest_open_batch_is_out_of_order_is_rejected() {
 #[test]
 fn taking_a_full_directory_offline_is_rejected() {
     let (by, reason) = (incarnation(1), "no space left".to_owned());
-    let fenced = Observation::LogDirOffline { by, reason };
+    let offline = Observation::LogDirOffline { by, reason };
     let failed = |broker| Observation::DiskFailed {
         broker: BrokerId(broker),
     };
     let name = ["a full disk is not given up"];
-    assert_eq!(rejected_by(std::slice::from_ref(&fenced)), name);
-    assert_eq!(rejected_by(&[failed(2), fenced.clone()]), name);
-    assert_eq!(rejected_by(&[failed(1), fenced]), [""; 0]);
+    assert_eq!(rejected_by(std::slice::from_ref(&offline)), name);
+    assert_eq!(rejected_by(&[failed(2), offline.clone()]), name);
+    assert_eq!(rejected_by(&[failed(1), offline]), [""; 0]);
 }
 
 /// Batches of one record each: offset, key, and value unless it is a tombstone.
@@ -734,7 +738,7 @@ fn read_of_an_uncommitted_transaction_is_rejected() {
 #[test]
 fn partially_visible_transaction_is_rejected() {
     let name = ["atomic across partitions"];
-    let final_state = |seen: &[Observation]| {
+    let violations = |seen: &[Observation]| {
         rejected_by(
             &[
                 &[commit_requested()],
@@ -744,23 +748,19 @@ fn partially_visible_transaction_is_rejected() {
             .concat(),
         )
     };
-    assert_eq!(final_state(&[]), [""; 0], "its outcome was never told");
+    assert_eq!(violations(&[]), [""; 0], "its outcome was never told");
     assert_eq!(
-        final_state(&[record_read(0), record_read(1), offset_read(Some(FIRST))]),
+        violations(&[record_read(0), record_read(1), offset_read(Some(FIRST))]),
         [""; 0]
     );
+    assert_eq!(violations(&[ended(TxnResult::Commit)]), name, "all of it is lost");
     assert_eq!(
-        final_state(&[ended(TxnResult::Commit)]),
-        name,
-        "all of it is lost"
-    );
-    assert_eq!(
-        final_state(&[record_read(0), offset_read(Some(FIRST))]),
+        violations(&[record_read(0), offset_read(Some(FIRST))]),
         name,
         "a partition lacks it"
     );
     assert_eq!(
-        final_state(&[record_read(0), record_read(1), offset_read(None)]),
+        violations(&[record_read(0), record_read(1), offset_read(None)]),
         name,
         "its offset is lost"
     );

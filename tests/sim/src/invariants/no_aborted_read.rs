@@ -22,7 +22,7 @@ impl Invariant for NoAbortedRead {
     }
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {
-        let (reader, name, kind) = match observation {
+        let (reader, name, what) = match observation {
             Observation::CommitRequested { name, .. } => {
                 self.commit_requested.insert(*name);
                 return Ok(());
@@ -38,7 +38,7 @@ impl Invariant for NoAbortedRead {
         match self.commit_requested.contains(name) {
             true => Ok(()),
             false => Err(format!(
-                "client {reader} has read {kind} of transaction {name}, which nobody has committed"
+                "client {reader} has read {what} of transaction {name}, which nobody has committed"
             )),
         }
     }

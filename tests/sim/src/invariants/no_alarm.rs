@@ -18,7 +18,7 @@ impl Invariant for NoAlarm {
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {
         match observation {
-            Observation::Alarm { by, message: kind } => Err(format!("{by}: {kind}")),
+            Observation::Alarm { by, message } => Err(format!("{by}: {message}")),
             _ => Ok(()),
         }
     }

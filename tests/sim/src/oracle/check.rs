@@ -184,11 +184,11 @@ pub fn check(history: &History) -> Verdict {
     check_all_read(&indexed, &mut violations);
     check_atomic_batches(&indexed, &mut violations);
     check_ack_order(&indexed, &mut violations);
-    let count = |expected: fn(&Outcome) -> bool| {
+    let count = |predicate: fn(&Outcome) -> bool| {
         history
             .sends
             .iter()
-            .filter(|send| expected(&send.outcome))
+            .filter(|send| predicate(&send.outcome))
             .count()
     };
     let acknowledged = count(|outcome| matches!(outcome, Outcome::Acknowledged(_) | Outcome::Confirmed));

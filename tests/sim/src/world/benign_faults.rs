@@ -57,8 +57,8 @@ impl World {
                 false => self.queue.schedule(self.now, WorldEvent::Stop(*id)),
             }
         }
-        let details = if is_killed { "killed" } else { "stopped" };
-        (!half.is_empty()).then(|| format!("brokers {half:?} are {details}"))
+        let verb = if is_killed { "killed" } else { "stopped" };
+        (!half.is_empty()).then(|| format!("brokers {half:?} are {verb}"))
     }
 
     pub(super) fn track_fenced(&mut self, expired: &ExpiredSession) {

@@ -563,8 +563,9 @@ impl World {
             let is_present = registered
                 .is_some_and(|existing| Some(existing.epoch) == process.epoch() && !existing.fenced);
             let mut states = image.topics.values().flat_map(|topic| topic.partitions.values());
-            let isr = states.all(|state| !state.replicas.contains(&broker) || state.isr.contains(&broker));
-            !(is_present && isr)
+            let is_in_sync =
+                states.all(|state| !state.replicas.contains(&broker) || state.isr.contains(&broker));
+            !(is_present && is_in_sync)
         };
         let corrupted = &self.corrupted;
         self.lost_data

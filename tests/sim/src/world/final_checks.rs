@@ -130,8 +130,8 @@ impl World {
             return Some(format!("the disk of broker {id} is damaged"));
         }
         let mut indexes = 0..setup::topics(&self.plan).len();
-        if let Some(position) = indexes.find(|position| !self.topics_created.contains(position)) {
-            return Some(format!("topic {position} is not created"));
+        if let Some(topic_index) = indexes.find(|topic_index| !self.topics_created.contains(topic_index)) {
+            return Some(format!("topic {topic_index} is not created"));
         }
         for topic in image.topics.values() {
             for (index, state) in &topic.partitions {

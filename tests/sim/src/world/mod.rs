@@ -373,12 +373,12 @@ impl World {
         self.trace.push((self.now, description));
     }
 
-    fn record_violation(&mut self, description: &str, details: String) {
+    fn record_violation(&mut self, property: &str, details: String) {
         if self.violation.is_none() {
-            self.log_trace(format!("BROKEN: {description}: {details}"));
+            self.log_trace(format!("BROKEN: {property}: {details}"));
             self.violation = Some(Violation {
                 at: self.now,
-                property: description.to_owned(),
+                property: property.to_owned(),
                 details,
             });
         }
@@ -459,14 +459,14 @@ impl World {
         let reach = |from, to| {
             runs(&from) && runs(&to) && network.can_reach(NodeId::Controller(from), NodeId::Controller(to))
         };
-        let response = self.quorum.round(self.now, &reach, &mut self.coverage);
-        self.notify_controllers(response);
+        let events = self.quorum.round(self.now, &reach, &mut self.coverage);
+        self.notify_controllers(events);
         self.queue
             .schedule(self.quorum.next_round(), WorldEvent::QuorumRound);
     }
 
-    fn notify_controllers(&mut self, response: Vec<(i32, quorum::VoterEvent)>) {
-        for (id, response) in response {
+    fn notify_controllers(&mut self, events: Vec<(i32, quorum::VoterEvent)>) {
+        for (id, events) in events {
             let Some(slot) = self.controllers.get(&id) else {
                 continue;
             };
@@ -474,7 +474,7 @@ impl World {
                 node: NodeId::Controller(id),
                 boot: slot.boot,
             };
-            let response = match response {
+            let events = match events {
                 quorum::VoterEvent::Elected(term, end) => {
                     self.log_trace(format!("controller {id} leads the quorum in term {term}"));
                     QuorumEvent::Elected(term, end)
@@ -486,7 +486,7 @@ impl World {
                 }
             };
             self.queue
-                .schedule(self.now, WorldEvent::Input(to, Input::Quorum(response)));
+                .schedule(self.now, WorldEvent::Input(to, Input::Quorum(events)));
         }
     }
 
@@ -756,10 +756,10 @@ fn step<P: Process>(
     };
     let outputs = process.handle_input(at, input);
     // An overdue tick must not keep time from advancing.
-    let expected = process
+    let next_tick = process
         .next_tick()
         .map(|next| next.max(at.elapsed + Duration::from_micros(100)));
-    let tick = expected.filter(|expected| slot.tick_at.is_none_or(|scheduled| *expected < scheduled));
+    let tick = next_tick.filter(|next_tick| slot.tick_at.is_none_or(|scheduled| *next_tick < scheduled));
     if tick.is_some() {
         slot.tick_at = tick;
     }

@@ -131,8 +131,8 @@ impl World {
             let details = invariant.observe(observation).err()?;
             Some((format!("{} [{}]", invariant.name(), invariant.source()), details))
         });
-        if let Some((event, details)) = violation {
-            self.record_violation(&event, details);
+        if let Some((property, details)) = violation {
+            self.record_violation(&property, details);
         }
         self.track(observation);
     }

@@ -73,12 +73,12 @@ impl World {
 
     pub(super) fn track_levels(&mut self, before: &Image, after: &Image) {
         let [was, is] = [before, after].map(|image| image.feature_level(MILLRACE_VERSION));
-        let coverage = [
+        let marks = [
             (was < is && !before.is_empty(), Mark::LevelRaised),
             (is < was, Mark::LevelLowered),
             (before.security != after.security, Mark::NewRecordWritten),
         ];
-        coverage
+        marks
             .into_iter()
             .filter(|(is_reached, _)| *is_reached)
             .for_each(|(_, mark)| self.coverage.hit(mark));
@@ -96,7 +96,7 @@ impl World {
 }
 
 fn quota(is_set: bool) -> Command {
-    let request = QuotaAlteration {
+    let alteration = QuotaAlteration {
         entity: vec![("user".to_owned(), Some("alice".to_owned()))],
         ops: vec![(
             "producer_byte_rate".to_owned(),
@@ -106,7 +106,7 @@ fn quota(is_set: bool) -> Command {
         )],
     };
     Command::AlterClientQuotas(AlterClientQuotas {
-        entries: vec![request],
+        entries: vec![alteration],
         validate_only: false,
     })
 }

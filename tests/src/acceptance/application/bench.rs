@@ -51,13 +51,13 @@ pub fn checks(report: &mut Report) {
         );
         let summary = all["summary"].as_array().context("a summary")?;
         let lines: Vec<&str> = summary.iter().filter_map(Value::as_str).collect();
-        let measurement = format!(
+        let overview = format!(
             "{minutes} minutes, {} cells\n{}",
             selected.len(),
             lines.join("\n")
         );
         compared = Some(all);
-        Ok(format!("{measurement}\n{output}"))
+        Ok(format!("{overview}\n{output}"))
     });
     for cell in selected {
         let all = compared.as_ref();
@@ -100,17 +100,17 @@ fn check_scenario(all: &Value, cell: &str) -> Result<String> {
         .context("the cell is missing")?;
     let stats = outcome["figures"].as_array().context("figures")?;
     let mut lines = Vec::new();
-    for summary in stats {
+    for figure in stats {
         let values = |system: &str| -> Vec<f64> {
-            let all = summary[system].as_array().into_iter().flatten();
+            let all = figure[system].as_array().into_iter().flatten();
             all.filter_map(Value::as_f64).collect()
         };
         let (theirs, ours) = (values("kafka"), values("millrace"));
         ensure!(
             theirs.len() == 3 && ours.len() == 3,
-            "{summary}: not measured three times on both"
+            "{figure}: not measured three times on both"
         );
-        let name = summary["figure"].as_str().unwrap_or_default();
+        let name = figure["figure"].as_str().unwrap_or_default();
         if name == "records/s acknowledged" {
             let min = theirs
                 .iter()
@@ -118,7 +118,7 @@ fn check_scenario(all: &Value, cell: &str) -> Result<String> {
                 .fold(f64::MAX, |min, value| min.min(*value));
             at_least("records/s", min as u64, 900_u64)?;
         }
-        let ratio = summary["times_better"].as_f64();
+        let ratio = figure["times_better"].as_f64();
         if let Some(ratio) = ratio {
             lines.push(format!(
                 "{name}: {ratio:.2} times better ({ours:.2?} instead of {theirs:.2?})"

@@ -293,8 +293,12 @@ fn librdkafka(cluster: &Cluster) -> Result<String> {
         .or_else(nothing_to_commit)?;
     drop(one);
     wait::until("everything is read", REBALANCE_TIMEOUT, || {
-        let actual = note(&two);
-        ensure!(actual >= record.sends.len(), "{actual} of {}", record.sends.len());
+        let read_count = note(&two);
+        ensure!(
+            read_count >= record.sends.len(),
+            "{read_count} of {}",
+            record.sends.len()
+        );
         Ok(())
     })?;
     two.commit_consumer_state(CommitMode::Sync)?;

@@ -323,10 +323,10 @@ fn delete_records(cluster: &mut Cluster) -> Result<Vec<String>> {
     let file = cluster.dir().join("offsets.json");
     let mut seen = Vec::new();
     for before in [40, 20, 1000] {
-        let expected = format!(
+        let offsets_json = format!(
             r#"{{"partitions":[{{"topic":"{topic}","partition":0,"offset":{before}}}],"version":1}}"#
         );
-        std::fs::write(&file, expected)?;
+        std::fs::write(&file, offsets_json)?;
         let path = file.to_str().context("a path in UTF-8")?;
         let output = run(cluster, "kafka-delete-records", &["--offset-json-file", path])?;
         // The last line names the file.

@@ -48,7 +48,7 @@ const CLIENTS: &[(&str, ClientProbe)] = &[
 /// Runs two password checks and two token checks per client.
 pub fn checks(report: &mut Report, sasl: &SaslCluster) {
     for (client, probe) in CLIENTS {
-        let mut rejected = |reason: &str, credentials: Result<SaslCredentials>, expected: &str| {
+        let mut check_rejected = |reason: &str, credentials: Result<SaslCredentials>, expected: &str| {
             report.check(&format!("refused {client} {reason}"), || {
                 let [_, over_tls] = sasl.cluster.sasl_configs(&credentials?);
                 let started = Instant::now();
@@ -76,17 +76,17 @@ pub fn checks(report: &mut Report, sasl: &SaslCluster) {
             "aiokafka" => ["Invalid username or password", by_scram, "AttributeError"],
             _ => ["Invalid username or password", by_scram, "invalid_token"],
         };
-        rejected("wrong password", wrong("PLAIN"), plain_error);
-        rejected("wrong password SCRAM", wrong("SCRAM-SHA-512"), scram_error);
+        check_rejected("wrong password", wrong("PLAIN"), plain_error);
+        check_rejected("wrong password SCRAM", wrong("SCRAM-SHA-512"), scram_error);
         if !supports_oauth(client) {
             continue;
         }
-        rejected(
+        check_rejected(
             "expired token",
             sasl.token_credentials(OAuthServer::EXPIRED),
             token_error,
         );
-        rejected(
+        check_rejected(
             "token of others",
             sasl.token_credentials(OAuthServer::WRONG_AUDIENCE),
             token_error,

@@ -90,13 +90,13 @@ fn compare(tool: &str, all: &[&str], ours: &Cluster, theirs: &Cluster) -> Result
         let (ours_output, theirs_output) = (ours_output.map_err(|_| anyhow!("a panic"))??, theirs_output?);
         if ours_output != theirs_output {
             count += 1;
-            let output = |lines: &[String]| {
+            let indent = |lines: &[String]| {
                 lines
                     .iter()
                     .map(|line| format!("    {line}\n"))
                     .collect::<String>()
             };
-            let (ours_output, theirs_output) = (output(&ours_output), output(&theirs_output));
+            let (ours_output, theirs_output) = (indent(&ours_output), indent(&theirs_output));
             different +=
                 &format!("{tool} {arguments}\n  Apache Kafka:\n{theirs_output}  here:\n{ours_output}");
         }

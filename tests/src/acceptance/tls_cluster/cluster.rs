@@ -78,8 +78,8 @@ pub fn hostname(id: NodeId) -> String {
 
 /// Returns the bootstrap servers for the listener on this port.
 pub fn bootstrap_servers(port: u16) -> String {
-    let ports = (1..=3).map(|n| format!("{}:{port}", lan::fqdn(&hostname(broker(n)))));
-    ports.collect::<Vec<_>>().join(",")
+    let addresses = (1..=3).map(|n| format!("{}:{port}", lan::fqdn(&hostname(broker(n)))));
+    addresses.collect::<Vec<_>>().join(",")
 }
 
 impl<'a> NetworkedCluster<'a> {
@@ -131,10 +131,10 @@ impl<'a> NetworkedCluster<'a> {
             // The network is private to the cluster, so it can be trusted.
             text += "controller.listener.trusted.network=true\n";
         } else {
-            let created = self.pki.node(&name);
-            distribute_certificates(&created, &mut secret)?;
-            let lines = std::fs::read_to_string(created.join("tls.properties"))?;
-            text += &lines.replace(&display_path(&created), &display_path(&dir.join("tls")));
+            let issued_dir = self.pki.node(&name);
+            distribute_certificates(&issued_dir, &mut secret)?;
+            let lines = std::fs::read_to_string(issued_dir.join("tls.properties"))?;
+            text += &lines.replace(&display_path(&issued_dir), &display_path(&dir.join("tls")));
         }
         text += &match (id.role(), mode) {
             (Role::Controller, _) => format!("listeners=CONTROLLER://:{CONTROLLER_PORT}\n"),
@@ -280,8 +280,8 @@ fn log_tail(node: &NetworkedNode) -> String {
     lines[lines.len().saturating_sub(5)..].join("\n")
 }
 
-fn distribute_certificates(created: &Path, secret: &mut Secret) -> Result<()> {
-    let read = |name: &str| std::fs::read_to_string(created.join(name));
+fn distribute_certificates(issued_dir: &Path, secret: &mut Secret) -> Result<()> {
+    let read = |name: &str| std::fs::read_to_string(issued_dir.join(name));
     let (own, trusted) = (read(KEYSTORE)?, read(TRUSTSTORE)?);
     secret.put(&[(KEYSTORE, &own), (TRUSTSTORE, &trusted)])
 }

@@ -59,8 +59,8 @@ impl Lan {
     /// Runs a closure on a host, in its own thread.
     pub fn run_on<T: Send>(&self, machine: &str, what: impl FnOnce() -> Result<T> + Send) -> Result<T> {
         std::thread::scope(|scope| {
-            let remote = scope.spawn(|| enter(machine).and_then(|()| what()));
-            remote
+            let worker = scope.spawn(|| enter(machine).and_then(|()| what()));
+            worker
                 .join()
                 .map_err(|_| anyhow!("what was done on {machine} panicked"))?
         })

@@ -60,12 +60,12 @@ fn clients() -> PathBuf {
 
 /// Python with the libraries of `requirements.txt`.
 fn python() -> Result<PathBuf> {
-    let (dir, expected) = (
+    let (dir, requirements) = (
         cache()?.join("clients"),
         clients().join("python/requirements.txt"),
     );
     let (python, installed) = (dir.join("bin/python3"), dir.join("requirements.txt"));
-    let text = std::fs::read(&expected)?;
+    let text = std::fs::read(&requirements)?;
     if std::fs::read(&installed).is_ok_and(|installed| installed == text) {
         return Ok(python);
     }
@@ -76,7 +76,9 @@ fn python() -> Result<PathBuf> {
     )?;
     let mut install = Command::new(&python);
     run(
-        install.args(["-m", "pip", "install", "-q", "-r"]).arg(&expected),
+        install
+            .args(["-m", "pip", "install", "-q", "-r"])
+            .arg(&requirements),
         "pip",
     )?;
     std::fs::write(installed, text)?;

@@ -245,8 +245,8 @@ impl LargeCluster {
         let results = self.results.join("; ");
         self.runtime.shutdown_background();
         at_most("milliseconds of a heartbeat", slowest, &LATE_MS).context(results.clone())?;
-        for (what, summary, goal) in goals {
-            at_most(what, *summary, goal).context(results.clone())?;
+        for (what, measured, goal) in goals {
+            at_most(what, *measured, goal).context(results.clone())?;
         }
         Ok(results)
     }

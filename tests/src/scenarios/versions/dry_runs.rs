@@ -102,8 +102,8 @@ pub fn static_and_dynamic_config() -> Result<String> {
     cluster.terminate(broker(1))?;
     cluster.configure(broker(1), &[(KEY, "14")])?;
     cluster.start_all()?;
-    let output = Connection::open(&address)?.describe_config(resource::BROKER, "1", KEY)?;
-    ensure!((output.value.as_str(), output.source) == ("4", 2), "{output:?}");
+    let entry = Connection::open(&address)?.describe_config(resource::BROKER, "1", KEY)?;
+    ensure!((entry.value.as_str(), entry.source) == ("4", 2), "{entry:?}");
     for (value, expected) in [
         ("14", code::INVALID_REQUEST),
         ("1", code::INVALID_REQUEST),

@@ -93,12 +93,12 @@ fn standalone_offsets_expire_individually_and_the_group_with_the_last() {
 
     assert_eq!((fixture.fetch_offset(1), fixture.state()), (None, "Dead"));
     assert_eq!(fixture.fail_over().shard.group_count(), 0);
-    let result = |with_group| ExpiredOffsets {
+    let expiry = |with_group| ExpiredOffsets {
         group: GROUP.into(),
         offsets: 1,
         group_deleted: with_group,
     };
-    assert_eq!(fixture.expired, [result(false), result(true)]);
+    assert_eq!(fixture.expired, [expiry(false), expiry(true)]);
 }
 
 #[test]

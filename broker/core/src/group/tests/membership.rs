@@ -218,8 +218,8 @@ fn the_common_protocol_with_the_most_votes_wins() {
         b"a",
         "what a says of itself for b"
     );
-    let unknown = fixture.send(knows("d", &["y"]));
-    assert_eq!(fixture.join_error(unknown).0, Refusal::InconsistentProtocol);
+    let rejected = fixture.send(knows("d", &["y"]));
+    assert_eq!(fixture.join_error(rejected).0, Refusal::InconsistentProtocol);
 }
 
 #[test]
@@ -348,11 +348,11 @@ fn comparing_100_000_protocols_is_fast() {
     };
     let first = fixture.send(joins("a", many("a").collect()));
 
-    let unknown = fixture.send(joins("b", many("b").collect()));
+    let rejected = fixture.send(joins("b", many("b").collect()));
     let other = fixture.send(joins("c", many("c").chain([protocol("a99999", "m")]).collect()));
     fixture.advance(60);
 
-    assert_eq!(fixture.join_error(unknown).0, Refusal::InconsistentProtocol);
+    assert_eq!(fixture.join_error(rejected).0, Refusal::InconsistentProtocol);
     assert_eq!(fixture.joined(other).protocol, "a99999");
     assert_eq!(fixture.joined(first).protocol, "a99999");
 }

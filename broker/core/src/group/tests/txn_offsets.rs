@@ -113,9 +113,9 @@ fn a_marker_does_not_restore_deleted_offsets() {
     ];
     for delete in deletions {
         let mut fixture = Fixture::new(settings());
-        let mut pending_offsets = commit(0, 7);
-        pending_offsets.offsets[0].topic_id = Some(topic);
-        txn_commit(&mut fixture, 1, pending_offsets);
+        let mut pending_commit = commit(0, 7);
+        pending_commit.offsets[0].topic_id = Some(topic);
+        txn_commit(&mut fixture, 1, pending_commit);
         delete(&mut fixture);
         fixture.commit_writes();
         assert!(!is_unstable(&mut fixture));

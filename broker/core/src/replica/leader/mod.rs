@@ -432,10 +432,10 @@ fn followers(assignment: &ReplicaAssignment, at: Moment) -> BTreeMap<BrokerId, F
     let others = state.replicas.iter().filter(|broker| **broker != assignment.me);
     others
         .map(|broker| {
-            let isr = state.isr.contains(broker);
+            let is_in_isr = state.isr.contains(broker);
             (
                 *broker,
-                if isr {
+                if is_in_isr {
                     FollowerProgress::for_isr_member(at)
                 } else {
                     FollowerProgress::default()

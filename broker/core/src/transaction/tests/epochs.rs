@@ -104,8 +104,11 @@ fn the_next_producer_id_is_in_the_prepare_record_and_survives_failover() {
     assert_eq!(fixture.end(producer, Commit, Two), Ok(NEXT));
 
     let mut next = fixture.fail_over();
-    let marker_result = next.marker_requests[0].marker.producer;
-    assert_eq!((marker_result.id, marker_result.epoch), (producer.id, i16::MAX));
+    let marker_producer = next.marker_requests[0].marker.producer;
+    assert_eq!(
+        (marker_producer.id, marker_producer.epoch),
+        (producer.id, i16::MAX)
+    );
     assert_eq!(
         next.end(producer, Commit, Two),
         Err(Refusal::ConcurrentTransactions)

@@ -88,13 +88,13 @@ fn the_next_transaction_waits_for_the_markers_and_is_written_with_the_completion
     let mut fixture = Fixture::new();
     let producer = fixture.begin_txn();
     let next = fixture.end(producer, Commit, Two).unwrap();
-    let requested = [fixture.send(add(next, &[1])), fixture.send(add(next, &[2]))];
+    let reply_ids = [fixture.send(add(next, &[1])), fixture.send(add(next, &[2]))];
     assert!(fixture.pending.is_empty());
 
     fixture.write_markers_except(&[]);
-    assert_eq!((fixture.pending.len(), fixture.response(requested[0])), (3, None));
+    assert_eq!((fixture.pending.len(), fixture.response(reply_ids[0])), (3, None));
     fixture.commit_writes();
-    assert_eq!(requested.map(|to| fixture.response(to)), [ADDED, ADDED]);
+    assert_eq!(reply_ids.map(|to| fixture.response(to)), [ADDED, ADDED]);
     assert_eq!(
         fixture.describe().unwrap().partitions,
         partitions(&[1, 2]).into_iter().collect()

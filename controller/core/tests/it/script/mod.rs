@@ -362,7 +362,7 @@ impl ScriptRunner {
         });
         let deletes = line.words.iter().filter_map(|word| word.strip_prefix('-'));
         let deletes = deletes.map(|key| (key.to_owned(), ConfigOperation::Delete));
-        let request = if line.has_word("replace") {
+        let change = if line.has_word("replace") {
             let pairs = line.pairs.iter();
             ConfigChange::Replace(
                 pairs
@@ -373,10 +373,7 @@ impl ScriptRunner {
             ConfigChange::Incremental(sets.chain(deletes).collect())
         };
         self.call(Command::AlterConfigs(AlterConfigs {
-            resources: vec![ConfigAlteration {
-                resource,
-                change: request,
-            }],
+            resources: vec![ConfigAlteration { resource, change }],
             validate_only: line.has_word("validate-only"),
         }))
     }

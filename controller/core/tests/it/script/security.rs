@@ -91,8 +91,8 @@ fn quota(line: &Line<'_>) -> Command {
         .map(|(kind, text)| ((*kind).to_owned(), name(text)));
     let set = limits.into_iter().map(|(key, value)| {
         let rate = Rate::new(value.parse().unwrap());
-        let request = rate.map_or(QuotaOp::Invalid((*value).to_owned()), QuotaOp::Set);
-        ((*key).to_owned(), request)
+        let op = rate.map_or(QuotaOp::Invalid((*value).to_owned()), QuotaOp::Set);
+        ((*key).to_owned(), op)
     });
     let removed = line.words.iter().filter_map(|word| word.strip_prefix('-'));
     let removed = removed.map(|key| (key.to_owned(), QuotaOp::Remove));

@@ -123,20 +123,20 @@ mod tests {
 
     #[test]
     fn node_names_parse_as_nodes_and_other_names_as_clients() {
-        let reported = |text: &str| {
+        let role_and_uri = |text: &str| {
             let subject: Subject = text.parse().unwrap();
             assert_eq!(subject.name(), text);
             (subject.role(), subject.uri())
         };
         assert_eq!(
-            reported("broker-1"),
+            role_and_uri("broker-1"),
             (Some(Role::Broker), Some("millrace:broker:1".to_owned()))
         );
         assert_eq!(
-            reported("controller-101"),
+            role_and_uri("controller-101"),
             (Some(Role::Controller), Some("millrace:controller:101".to_owned()))
         );
-        assert_eq!(reported("orders"), (None, None));
+        assert_eq!(role_and_uri("orders"), (None, None));
         let orders: Subject = "orders".parse().unwrap();
         assert_eq!(orders.principal().to_string(), "User:CN=orders");
     }

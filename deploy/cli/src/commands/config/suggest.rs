@@ -48,8 +48,8 @@ mod tests {
     #[test]
     fn only_unknown_keys_get_a_suggestion() {
         let topic = ConfigTarget::Topic("orders".to_owned());
-        let selected = "; did you mean retention.ms?";
-        assert_eq!(suggestion(&topic, "retention.mss").as_deref(), Some(selected));
+        let expected = "; did you mean retention.ms?";
+        assert_eq!(suggestion(&topic, "retention.mss").as_deref(), Some(expected));
         assert_eq!(suggestion(&topic, "retention.ms"), None);
         assert_eq!(suggestion(&topic, "nothing.like.it.at.all"), None);
         let hint = suggestion(&ConfigTarget::AllBrokers, "log.retention.mss");

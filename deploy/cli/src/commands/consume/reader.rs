@@ -150,12 +150,12 @@ impl Fetcher {
             self.maybe_refresh_metadata().await?;
             self.send_fetches();
             let started = self.clock.now();
-            let task = timeout(RETRY_BACKOFF, self.requests.next()).await;
+            let completed = timeout(RETRY_BACKOFF, self.requests.next()).await;
             let waited = self.clock.now().since(started);
             self.in_flight
                 .values_mut()
                 .for_each(|in_flight| in_flight.waited += waited);
-            match task {
+            match completed {
                 Ok(Some((leader, result))) => self.handle_result(leader, result)?,
                 Ok(None) => sleep(RETRY_BACKOFF).await,
                 Err(_) => {}

@@ -168,7 +168,7 @@ impl<'a> PreparedDrill<'a> {
         let mut writers: JoinSet<_> = (0..partitions).map(write).collect();
         let (mut steps, limit) = (Vec::new(), self.args.limit);
         let mut stopped = tokio::select! {
-            results = self.run_rounds(&ctx, &mut steps) => results.err().map(|reason| reason.to_string()),
+            outcome = self.run_rounds(&ctx, &mut steps) => outcome.err().map(|reason| reason.to_string()),
             reason = wait_limit_exceeded(&ctx, limit) => Some(reason),
             Some(ended) = writers.join_next() => Some(ended.map_or_else(|reason| reason.to_string(), |Err(reason)| reason.to_string())),
             () = interrupt.recv() => Some("interrupted by a signal".to_owned()),

@@ -118,13 +118,13 @@ fn failed_queries_are_reported_as_unknown_not_healthy() {
     );
 }
 
-fn controller(id: i32, state: &str, responses: bool) -> ControllerView {
+fn controller(id: i32, state: &str, responded: bool) -> ControllerView {
     ControllerView {
         learns: false,
         id: Some(id),
         address: Some(format!("127.0.0.1:{id}")),
         state: state.to_owned(),
-        answers: responses,
+        answers: responded,
         log_end: Some(7),
         lag: Some(0),
         quarantine: None,
@@ -220,11 +220,11 @@ fn unresponsive_broker_is_shown_before_it_is_fenced() {
 fn unreachable_controllers_are_not_reported_as_leaderless() {
     let mut view = status_view(None, &[]);
     (view.brokers, view.partitions) = (Some(vec![]), None);
-    let quorum = |responses| QuorumView {
+    let quorum = |responded| QuorumView {
         cluster_id: None,
         leader: None,
         term: None,
-        controllers: vec![controller(101, "s", false), controller(102, "s", responses)],
+        controllers: vec![controller(101, "s", false), controller(102, "s", responded)],
     };
     view.quorum = Some(quorum(false));
     assert_eq!(view.problems()[0], "no controller answers");
@@ -240,11 +240,11 @@ fn offline_log_on_a_leader_is_a_problem() {
         broker: 1,
         partitions: ["orders-0".to_owned()].into(),
     }];
-    let reported = "broker 1: leads orders-0 but has no usable log";
+    let expected = "broker 1: leads orders-0 but has no usable log";
     let text = lines(&view).join("\n");
-    assert!(text.contains(reported), "{text}");
+    assert!(text.contains(expected), "{text}");
     assert!(
-        view.problems().iter().any(|item| item.starts_with(reported)),
+        view.problems().iter().any(|item| item.starts_with(expected)),
         "{:?}",
         view.problems()
     );

@@ -183,8 +183,8 @@ async fn list_from_coordinators(
     let (mut listed, now_ms) = (Vec::new(), OsClock::new().wall().0);
     for (broker, results) in results {
         match results {
-            Ok(description) => listed.extend(
-                description
+            Ok(descriptions) => listed.extend(
+                descriptions
                     .into_iter()
                     .map(|item| tracked_listing(item, broker, now_ms)),
             ),

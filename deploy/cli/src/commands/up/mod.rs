@@ -173,19 +173,19 @@ fn serving_json(plan: &ClusterPlan, nodes: &Supervisor) -> serde_json::Value {
         .into_iter()
         .map(|(name, pid)| (name, pid.into()))
         .collect();
-    let mut response = serde_json::json!({
+    let mut summary = serde_json::json!({
         "cluster_id": plan.cluster_id,
         "bootstrap": plan.addresses(Role::Broker),
         "controllers": plan.addresses(Role::Controller),
         "pids": pids,
     });
     if let Some(path) = plan.client_properties() {
-        response["command_config"] = path.display().to_string().into();
+        summary["command_config"] = path.display().to_string().into();
     }
     if let Some(path) = plan.user_properties() {
-        response["user_config"] = path.display().to_string().into();
+        summary["user_config"] = path.display().to_string().into();
     }
-    response
+    summary
 }
 
 fn serving_lines(plan: &ClusterPlan, program: &str, topics: &[String]) -> Vec<String> {

@@ -213,8 +213,8 @@ mod tests {
         start(&before, true, &clock);
         OsDisk.rename(&before, &after).unwrap();
         start(&after, true, &clock);
-        let reported = plan(&after, true).client_properties().unwrap();
-        let reported = String::from_utf8(OsDisk.read_file(&reported, 1 << 16).unwrap()).unwrap();
-        assert!(!reported.contains(&*before.to_string_lossy()), "{reported}");
+        let properties = plan(&after, true).client_properties().unwrap();
+        let properties = String::from_utf8(OsDisk.read_file(&properties, 1 << 16).unwrap()).unwrap();
+        assert!(!properties.contains(&*before.to_string_lossy()), "{properties}");
     }
 }

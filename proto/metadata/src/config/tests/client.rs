@@ -35,16 +35,16 @@ fn stores_are_parsed_and_passwords_are_hidden() {
         password: Some(Secret::new("geheim")),
     };
     assert_eq!(tls.trust_store, Some(trusted));
-    let overrides = tls.key_store.unwrap();
+    let key_store = tls.key_store.unwrap();
     assert!(
         matches!(
-            overrides,
+            key_store,
             Store::File {
                 store_type: StoreType::Jks,
                 ..
             }
         ),
-        "as in Kafka: {overrides:?}"
+        "as in Kafka: {key_store:?}"
     );
     assert_eq!(tls.key_password, Some(Secret::new("geheim")));
     assert_eq!(tls.versions, [TlsVersion::V1_3]);
@@ -97,7 +97,7 @@ fn misspelt_security_key_is_reported_without_its_value() {
 
 #[test]
 fn unsupported_settings_are_rejected_with_a_reason() {
-    for (text, properties) in [
+    for (text, expected) in [
         (
             "security.protocol=TLS",
             "security.protocol=TLS: not allowed; must be one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL",
@@ -117,6 +117,6 @@ fn unsupported_settings_are_rejected_with_a_reason() {
              backslash, as in a path, twice",
         ),
     ] {
-        assert_eq!(error_lines(text), [properties], "{text}");
+        assert_eq!(error_lines(text), [expected], "{text}");
     }
 }

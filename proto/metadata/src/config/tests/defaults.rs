@@ -34,7 +34,7 @@ fn every_default_matches_the_kafka_table() {
             _ => Scope::ClientMetrics,
         };
         let key = catalogue().find(scope, row[1]).unwrap();
-        let existing = match &key.default {
+        let actual = match &key.default {
             None => "required".to_owned(),
             Some(Value::Null) => "null".to_owned(),
             Some(value) => value
@@ -43,8 +43,8 @@ fn every_default_matches_the_kafka_table() {
                 .unwrap_or_else(|| "\"\"".to_owned()),
         };
         let ours = OVERRIDDEN_DEFAULTS.iter().find(|(name, _)| *name == row[1]);
-        if existing != ours.map_or(row[3], |(_, default)| default) {
-            differing.push(format!("{} {}: {existing}, not {}", row[0], row[1], row[3]));
+        if actual != ours.map_or(row[3], |(_, default)| default) {
+            differing.push(format!("{} {}: {actual}, not {}", row[0], row[1], row[3]));
         }
     }
     assert_eq!(differing, Vec::<String>::new());

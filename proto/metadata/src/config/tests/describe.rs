@@ -180,7 +180,7 @@ fn description_has_both_parsed_and_raw_value() {
 fn broker_description_matches_kafka() {
     let node = broker(&[("auto.create.topics.enable", "true"), ("num.partitions", "1")]).unwrap();
     let entries = describe_broker(&node, &(), &());
-    let properties = |name: &str| {
+    let summary_of = |name: &str| {
         let entry = find(&entries, name);
         let code = entry.value_type.map(|value_type| value_type.code()).unwrap();
         (
@@ -217,12 +217,12 @@ fn broker_description_matches_kafka() {
     for (name, value, source, code, read_only, sensitive) in expected {
         let synonyms = owned(&[(name, value.as_deref().unwrap(), 5)]);
         assert_eq!(
-            properties(name),
+            summary_of(name),
             (value, source, code, read_only, sensitive, synonyms)
         );
     }
     assert_eq!(
-        properties("num.partitions"),
+        summary_of("num.partitions"),
         (
             text("1"),
             4,
@@ -232,9 +232,9 @@ fn broker_description_matches_kafka() {
             owned(&[("num.partitions", "1", 4), ("num.partitions", "1", 5)])
         )
     );
-    assert_eq!(properties("log.retention.ms"), (None, 5, 5, false, false, vec![]));
-    assert_eq!(properties("sasl.jaas.config"), (None, 5, 9, false, true, vec![]));
-    assert_eq!(properties("node.id").0, text("7"));
+    assert_eq!(summary_of("log.retention.ms"), (None, 5, 5, false, false, vec![]));
+    assert_eq!(summary_of("sasl.jaas.config"), (None, 5, 9, false, true, vec![]));
+    assert_eq!(summary_of("node.id").0, text("7"));
     assert!(
         !entries
             .iter()
@@ -252,13 +252,13 @@ fn unknown_override_is_sensitive_and_untyped() {
     let all = map(&[("nonsense", "1"), ("follower.replication.throttled.rate", "5")]);
     let node = default_config();
     let entries = describe_broker(&node, &(), &all);
-    let is_unknown = find(&entries, "nonsense");
+    let unknown_entry = find(&entries, "nonsense");
     assert_eq!(
         (
-            is_unknown.value.as_deref(),
-            is_unknown.value_type,
-            is_unknown.sensitive,
-            is_unknown.read_only
+            unknown_entry.value.as_deref(),
+            unknown_entry.value_type,
+            unknown_entry.sensitive,
+            unknown_entry.read_only
         ),
         (None, None, true, true)
     );

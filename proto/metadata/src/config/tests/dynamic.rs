@@ -71,8 +71,8 @@ fn static_keys_and_invalid_values_are_rejected_as_overrides() {
         ),
     ] {
         for resource in [&ONE, &ALL] {
-            let reject = validate_override(resource, key, value).unwrap_err();
-            assert_eq!((reject.key.as_str(), reject.kind), (key, problem));
+            let error = validate_override(resource, key, value).unwrap_err();
+            assert_eq!((error.key.as_str(), error.kind), (key, problem));
         }
     }
 }
@@ -121,13 +121,13 @@ fn listener_value_beats_the_broker_value_in_any_layer() {
 #[test]
 fn per_ip_limits_accept_ipv4_and_ipv6() {
     let limits = parse_per_ip_limits(" 10.0.0.7:100, ::1:5,::ffff:10.0.0.8:0").expect("they are right");
-    let properties: Vec<(String, u32)> = limits
+    let actual: Vec<(String, u32)> = limits
         .into_iter()
         .map(|(address, count)| (address.to_string(), count))
         .collect();
     let expected = [("10.0.0.7", 100), ("10.0.0.8", 0), ("::1", 5)];
     assert_eq!(
-        properties,
+        actual,
         expected.map(|(address, count)| (address.to_owned(), count))
     );
     for wrong in [

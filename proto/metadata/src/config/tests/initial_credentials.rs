@@ -65,7 +65,7 @@ fn salt_and_salted_password_are_used_as_given() {
 
 #[test]
 fn invalid_entry_is_reported_by_number_without_its_value() {
-    let reject = [
+    let cases = [
         ("hidden", "entry 1 has no ["),
         (
             "SCRAM-MD5=[name=a,password=hidden]",
@@ -100,7 +100,7 @@ fn invalid_entry_is_reported_by_number_without_its_value() {
             "entry 2 repeats the name and mechanism of an earlier entry",
         ),
     ];
-    for (text, expected) in reject {
+    for (text, expected) in cases {
         let reason = read(text).unwrap_err();
         assert!(
             reason.starts_with("initial.scram.credentials: wrong type; entry "),

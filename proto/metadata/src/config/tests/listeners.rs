@@ -43,14 +43,14 @@ fn broker_listeners_have_bind_and_advertised_addresses() {
     let [plain, inside, secret] = &settings.listeners[..] else {
         panic!("{:?}", settings.listeners)
     };
-    let properties = plain.advertised.as_ref().unwrap();
+    let advertised = plain.advertised.as_ref().unwrap();
     assert_eq!(
-        (properties.host.as_deref(), properties.port),
+        (advertised.host.as_deref(), advertised.port),
         (Some("broker.example"), Some(19092))
     );
     assert_eq!((inside.bind.host.as_deref(), inside.bind.port), (Some("::1"), 0));
-    let properties = inside.advertised.as_ref().unwrap();
-    assert_eq!((properties.host.as_deref(), properties.port), (None, None));
+    let advertised = inside.advertised.as_ref().unwrap();
+    assert_eq!((advertised.host.as_deref(), advertised.port), (None, None));
     assert_eq!(
         (secret.bind.host.as_deref(), secret.advertised.as_ref()),
         (None, None)

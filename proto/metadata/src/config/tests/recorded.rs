@@ -68,8 +68,8 @@ fn recorded(resource: &str) -> BTreeMap<&'static str, String> {
 fn row(entry: &ConfigDescription) -> String {
     let text = |value: &Option<String>| value.clone().unwrap_or_else(|| "-".to_owned());
     let yes = |flag| if flag { "y" } else { "n" };
-    let entries = |one: &Synonym| format!("{}={}@{}", one.name, text(&one.value), one.source.code());
-    let synonyms: Vec<String> = entry.synonyms.iter().map(entries).collect();
+    let format_synonym = |one: &Synonym| format!("{}={}@{}", one.name, text(&one.value), one.source.code());
+    let synonyms: Vec<String> = entry.synonyms.iter().map(format_synonym).collect();
     let value_type = entry.value_type.map_or(0, |value_type| value_type.code());
     let (value, source) = (text(&entry.value), entry.source.code());
     let (read_only, sensitive) = (yes(entry.read_only), yes(entry.sensitive));

@@ -278,12 +278,12 @@ fn listener_keys_are_ignored_or_rejected_like_the_base_key() {
             key: "listener.name.plaintext.max.connections".to_owned()
         }]
     );
-    for tls_enabled in [
+    for rejected_key in [
         "listener.name.x.ssl.engine.factory.class",
         "listener.name.x.sasl.kerberos.service.name",
     ] {
         assert_eq!(
-            broker(&[(tls_enabled, "v")]).unwrap_err()[0].kind,
+            broker(&[(rejected_key, "v")]).unwrap_err()[0].kind,
             ConfigErrorKind::Unsupported
         );
     }

@@ -144,10 +144,10 @@ fn changes<S: PartialEq>(key: &Key, read: impl Fn(Overrides<'_>) -> Option<S>) -
     let defaults = read(&[]);
     assert!(defaults.is_some(), "a node that is told nothing else starts");
     let values = other_values(key);
-    let mut properties = values
+    let mut variants = values
         .iter()
         .filter_map(|value| read(&[(key.name, value.as_str())]));
-    properties.any(|settings| Some(settings) != defaults)
+    variants.any(|settings| Some(settings) != defaults)
 }
 
 #[test]

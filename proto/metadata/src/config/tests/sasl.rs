@@ -168,7 +168,7 @@ fn sasl_errors_name_the_key_and_the_fix() {
 #[test]
 fn invalid_jaas_config_is_rejected_without_showing_it() {
     const MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
-    for (text, properties) in [
+    for (text, expected_text) in [
         (
             "",
             "missing; for example: org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME=",
@@ -192,7 +192,7 @@ fn invalid_jaas_config_is_rejected_without_showing_it() {
         ),
     ] {
         let lines = lines(&[(PLAIN, text)]);
-        let expected = format!("{PLAIN}: {properties}");
+        let expected = format!("{PLAIN}: {expected_text}");
         assert!(lines[0].starts_with(&expected), "{lines:?}");
         assert!(!lines.concat().to_lowercase().contains("geheim"), "{lines:?}");
     }
@@ -330,7 +330,7 @@ fn oauthbearer_keys_configure_token_validation() {
         (Duration::from_millis(100), Duration::from_secs(10))
     );
 
-    let properties = with_tokens(&[
+    let customized = with_tokens(&[
         ("sasl.oauthbearer.jwks.endpoint.url", "file:///etc/keys.json"),
         ("sasl.oauthbearer.scope", "read write"),
         ("sasl.oauthbearer.scope.claim.name", "scp"),
@@ -345,22 +345,22 @@ fn oauthbearer_keys_configure_token_validation() {
         ),
         ("listener.name.tokens.oauthbearer.sasl.jaas.config", OAUTH_JAAS),
     ]);
-    let properties = properties.unwrap().oauth.unwrap();
+    let customized = customized.unwrap().oauth.unwrap();
     assert_eq!(
-        (properties.jwks_url.as_str(), properties.tls),
+        (customized.jwks_url.as_str(), customized.tls),
         ("file:///etc/keys.json", None)
     );
-    assert_eq!(properties.scopes, ["read", "write"]);
+    assert_eq!(customized.scopes, ["read", "write"]);
     assert_eq!(
-        (properties.scope_claim.as_str(), properties.subject_claim.as_str()),
+        (customized.scope_claim.as_str(), customized.subject_claim.as_str()),
         ("scp", "user")
     );
     assert_eq!(
-        (properties.clock_skew.as_secs(), properties.refresh.as_secs()),
+        (customized.clock_skew.as_secs(), customized.refresh.as_secs()),
         (5, 1)
     );
     assert_eq!(
-        properties.retry_backoff,
+        customized.retry_backoff,
         (Duration::from_millis(20), Duration::from_millis(30))
     );
 }
@@ -406,17 +406,17 @@ fn only_kafkas_builtin_classes_are_accepted() {
         "sasl.oauthbearer.jwt.retriever.class",
         "sasl.oauthbearer.jwt.validator.class",
     ] {
-        let reject = lines(&[(key, "com.example.Own")]);
+        let error_lines = lines(&[(key, "com.example.Own")]);
         assert!(
-            reject[0].starts_with(&format!("{key}: refused; custom Java classes are not supported")),
-            "{reject:?}"
+            error_lines[0].starts_with(&format!("{key}: refused; custom Java classes are not supported")),
+            "{error_lines:?}"
         );
     }
     let unsecured = "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler";
-    let reject = lines(&[("sasl.server.callback.handler.class", unsecured)]);
+    let error_lines = lines(&[("sasl.server.callback.handler.class", unsecured)]);
     assert!(
-        reject[0].contains("unsigned tokens are not accepted"),
-        "{reject:?}"
+        error_lines[0].contains("unsigned tokens are not accepted"),
+        "{error_lines:?}"
     );
 }
 
@@ -449,10 +449,10 @@ fn unsupported_sasl_features_are_rejected_with_a_reason() {
             "per-listener SASL keys have the form",
         ),
     ] {
-        let reject = lines(&[(key, "geheim")]);
+        let error_lines = lines(&[(key, "geheim")]);
         assert!(
-            reject[0].starts_with(key) && reject[0].contains(reason),
-            "{reject:?}"
+            error_lines[0].starts_with(key) && error_lines[0].contains(reason),
+            "{error_lines:?}"
         );
     }
 }
@@ -503,7 +503,7 @@ fn client_sasl_settings_are_parsed() {
 #[test]
 fn missing_client_sasl_keys_are_reported() {
     let sasl = "security.protocol=SASL_PLAINTEXT\n";
-    for (text, properties) in [
+    for (text, expected_text) in [
         ("", "sasl.mechanism: missing; use one of PLAIN"),
         (
             "sasl.mechanism=GSSAPI",
@@ -526,7 +526,7 @@ fn missing_client_sasl_keys_are_reported() {
             "sasl.oauthbearer.client.credentials.client.id: missing;",
         ),
     ] {
-        let reject = client(&format!("{sasl}{text}")).unwrap_err();
-        assert!(reject[0].starts_with(properties), "{reject:?}");
+        let errors = client(&format!("{sasl}{text}")).unwrap_err();
+        assert!(errors[0].starts_with(expected_text), "{errors:?}");
     }
 }

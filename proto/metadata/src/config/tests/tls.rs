@@ -135,12 +135,12 @@ fn inter_broker_listener_always_requests_a_client_certificate() {
 
 #[test]
 fn controller_tls_listener_requires_mutual_tls() {
-    let tls_enabled = [
+    let tls_pairs = [
         ("listener.security.protocol.map", "CONTROLLER:SSL"),
         ("ssl.keystore.location", "/k"),
         ("super.users", "User:CN=broker-1,O=Shop; User:CN=controller-1"),
     ];
-    let node = controller(&tls_enabled).unwrap();
+    let node = controller(&tls_pairs).unwrap();
     let settings = ControllerSettings::from_config(&node).unwrap();
     assert_eq!(
         settings.listeners[0].tls.as_ref().unwrap().client_auth,

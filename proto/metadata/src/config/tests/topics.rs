@@ -61,7 +61,7 @@ fn values_are_accepted_and_rejected_as_in_kafka() {
             "{pair:?}"
         );
     }
-    let reject = [
+    let invalid = [
         ("retention.ms", ""),
         ("retention.ms", "1h"),
         ("retention.ms", "-2"),
@@ -84,7 +84,7 @@ fn values_are_accepted_and_rejected_as_in_kafka() {
         ("segment.ms", "0"),
         ("flush.messages", "0"),
     ];
-    for pair in reject {
+    for pair in invalid {
         let refusal = validate_topic(&given(&[pair]), &default_config()).unwrap_err();
         assert!(
             matches!(refusal, TopicConfigRefusal::InvalidValue(_)),
@@ -146,11 +146,11 @@ fn compaction_lags_are_checked_against_node_defaults() {
 
 #[test]
 fn remote_storage_is_the_only_rejected_topic_key() {
-    let security_keys = catalogue()
+    let rejected_keys = catalogue()
         .keys(Scope::Topic)
         .filter(|key| key.state == KeyState::Rejected);
     assert_eq!(
-        security_keys.map(|key| key.name).collect::<Vec<_>>(),
+        rejected_keys.map(|key| key.name).collect::<Vec<_>>(),
         ["remote.storage.enable"]
     );
     assert!(validate_topic(&given(&[("remote.storage.enable", "false")]), &default_config()).is_ok());
@@ -269,7 +269,7 @@ fn topic_compaction_settings_override_the_brokers() {
         ("log.segment.delete.delay.ms", "8"),
     ])
     .unwrap();
-    let properties = |it: TopicSettings| {
+    let summarize = |it: TopicSettings| {
         let lag_max = it.compaction_lag_max.unwrap();
         let times = [
             it.compaction_lag_min,
@@ -279,7 +279,7 @@ fn topic_compaction_settings_override_the_brokers() {
         ];
         (it.dirty_ppm_min, times.map(|time| time.as_millis()))
     };
-    assert_eq!(properties(settings(&[], &[], &node)), (100, [5, 6, 7, 8]));
+    assert_eq!(summarize(settings(&[], &[], &node)), (100, [5, 6, 7, 8]));
     let overrides = [
         ("min.cleanable.dirty.ratio", ".25"),
         ("min.compaction.lag.ms", "1"),
@@ -288,7 +288,7 @@ fn topic_compaction_settings_override_the_brokers() {
         ("file.delete.delay.ms", "4"),
     ];
     assert_eq!(
-        properties(settings(&overrides, &[], &node)),
+        summarize(settings(&overrides, &[], &node)),
         (250_000, [1, 2, 3, 4])
     );
 }

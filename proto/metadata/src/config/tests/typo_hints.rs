@@ -39,8 +39,8 @@ fn errors_hint_at_common_formatting_mistakes() {
         ("process.roles", "“broker”", "quotes"),
     ];
     for (key, text, words) in spelled.into_iter().chain(others) {
-        let synonyms = broker(&[(key, text)]).unwrap_err()[0].to_string();
-        assert!(synonyms.contains(words), "{synonyms}");
+        let message = broker(&[(key, text)]).unwrap_err()[0].to_string();
+        assert!(message.contains(words), "{message}");
     }
 }
 

@@ -56,7 +56,7 @@ pub async fn run(args: &CompareArgs, style: Style) -> Result<(), CliError> {
         true => SCENARIOS.to_vec(),
         false => SCENARIOS
             .iter()
-            .filter(|scenario| args.cells.iter().any(|chunk| chunk.contains(scenario)))
+            .filter(|scenario| args.cells.iter().any(|cell| cell.contains(scenario)))
             .copied()
             .collect(),
     };

@@ -216,7 +216,7 @@ impl ScenarioResult {
 
     /// Returns the scenario name, the measurement that ranks it, and Millrace's speedup.
     fn headline(&self) -> Option<(&'static str, &'static str, f64)> {
-        let requested = match self.scenario.mode {
+        let metric = match self.scenario.mode {
             LoadMode::Full => "records/s acknowledged",
             LoadMode::Half | LoadMode::Calm => "end to end p99 ms",
             LoadMode::Small => "ack p99 ms, from due",
@@ -226,8 +226,8 @@ impl ScenarioResult {
             .runs
             .comparisons()
             .into_iter()
-            .find(|item| item.name == requested)?;
-        Some((self.scenario.name, requested, compared.speedup()?))
+            .find(|item| item.name == metric)?;
+        Some((self.scenario.name, metric, compared.speedup()?))
     }
 }
 
