@@ -25,6 +25,7 @@ mod readiness;
 mod restarts;
 mod sasl;
 mod transactions;
+mod tutorial;
 mod up;
 mod validation;
 mod versions;
