@@ -285,7 +285,7 @@ mod tests {
              position: 0 CreateTime: 1007 size: {size} magic: 2 compresscodec: gzip crc: {crc} isvalid: true\n\
              | offset: 5 CreateTime: 1000 keySize: 1 valueSize: 2 sequence: -1 headerKeys: [a,b] key: k payload: v1\n\
              | offset: 6 CreateTime: 1007 keySize: -1 valueSize: -1 sequence: -1 headerKeys: []\n\
-             Found 4 invalid bytes at the end of 00000000000000000005.log: 4 bytes are less than a batch's header\n"
+             Found 4 invalid bytes at the end of 00000000000000000005.log: only 4 bytes remain, too few for a batch header\n"
         );
         assert_eq!(String::from_utf8(text).unwrap(), expected);
         assert_eq!(

@@ -109,11 +109,11 @@ async fn run_blocking<T: Send + 'static>(
 fn resume(node: &Node) {
     let handles = node.partitions.all();
     for (dir, copy, topic) in node.dirs.unfinished_moves() {
-        let matches_copy = |handles: &&Arc<PartitionHandle>| {
-            handles.name == copy.partition && topic.is_none_or(|topic| topic == handles.id.topic)
+        let matches_copy = |handle: &&Arc<PartitionHandle>| {
+            handle.name == copy.partition && topic.is_none_or(|topic| topic == handle.id.topic)
         };
         match handles.iter().find(matches_copy) {
-            Some(handles) => start_move_or_report(node, handles, dir),
+            Some(handle) => start_move_or_report(node, handle, dir),
             // Keep it: it may be the only copy of a log.
             None if topic.is_some() => continue,
             None => {}

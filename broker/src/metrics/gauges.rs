@@ -173,7 +173,7 @@ fn collect(node: &Node, collected: &mut Collected) {
         node.clock.wall().0 - node.config.integer("transaction.max.timeout.ms") - LATE_AFTER_MS;
     handles
         .iter()
-        .for_each(|handles| replicas.count(handles, late_before_ms));
+        .for_each(|handle| replicas.count(handle, late_before_ms));
     replicas.collect(collected);
     partitions::collect(&handles, collected);
     collect_log_dirs(node, collected);

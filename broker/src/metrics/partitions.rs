@@ -99,17 +99,17 @@ fn series_values(handle: &PartitionHandle) -> [u64; SERIES.len()] {
 pub fn collect(handles: &[Arc<PartitionHandle>], collected: &mut Collected) {
     let mut rows: Vec<_> = handles
         .iter()
-        .map(|handles| (series_values(handles), handles))
+        .map(|handle| (series_values(handle), handle))
         .collect();
     // Break ties by ID, so that every scrape labels the same partitions.
-    rows.sort_unstable_by_key(|(values, handles)| (Reverse(*values), handles.id));
+    rows.sort_unstable_by_key(|(values, handle)| (Reverse(*values), handle.id));
     let (named, others) = rows.split_at(rows.len().min(LABELED_PARTITIONS_MAX));
     for (index, (name, help)) in SERIES.into_iter().enumerate() {
         let rest: u64 = others.iter().map(|(values, _)| values[index]).sum();
         collected.gauge(name, help, rest as f64);
-        for (values, handles) in named {
-            let partition = handles.name.partition.to_string();
-            let labels = [("topic", handles.name.topic.as_str()), ("partition", &partition)];
+        for (values, handle) in named {
+            let partition = handle.name.partition.to_string();
+            let labels = [("topic", handle.name.topic.as_str()), ("partition", &partition)];
             collected.gauge_with_labels(name, help, &labels, values[index] as f64);
         }
     }

@@ -205,13 +205,13 @@ fn replacement_directory_gets_the_lost_replicas_outside_the_isr() {
     assert_eq!(moved.keys().copied().collect::<BTreeSet<_>>(), lost);
     for (id, change) in &moved {
         let partition = image.partition(*id).unwrap();
-        let partition = partition
+        let index = partition
             .replicas
             .iter()
             .position(|it| *it == BrokerId(1))
             .unwrap();
         // The new directory is empty and the others have four replicas each, so it gets all four.
-        assert_eq!(change.directories.as_ref().unwrap()[partition], new, "{id}");
+        assert_eq!(change.directories.as_ref().unwrap()[index], new, "{id}");
         assert!(!change.isr.as_ref().unwrap().contains(&BrokerId(1)), "{id}");
     }
 }

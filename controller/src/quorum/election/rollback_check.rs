@@ -117,8 +117,8 @@ impl RollbackCheck {
     pub fn allows(&self, last: Option<LastLogId>) -> bool {
         let waited = self.response_count() == self.peers.len() || WaitPhase::AllPeers < self.phase;
         let mut states = self.peers.values().flatten();
-        let has_leader = states.clone().any(|states| states.is_leader);
-        let is_newest = states.all(|states| states.last <= last);
+        let has_leader = states.clone().any(|state| state.is_leader);
+        let is_newest = states.all(|state| state.last <= last);
         self.has_majority() && waited && !has_leader && (is_newest || self.phase == WaitPhase::MajorityOnly)
     }
 }

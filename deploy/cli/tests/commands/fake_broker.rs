@@ -157,11 +157,8 @@ fn handle_request(
         }
         ApiKey::DeleteTopics => {
             let request_log = DeleteTopicsRequest::decode(version, reader).unwrap();
-            let names: Vec<String> = request_log
-                .topics
-                .into_iter()
-                .filter_map(|topic| topic.name)
-                .collect();
+            let names = request_log.topics.into_iter().filter_map(|topic| topic.name);
+            let names: Vec<String> = names.collect();
             note(names.join(" "));
             reply(header, &delete_topics(&names))
         }
