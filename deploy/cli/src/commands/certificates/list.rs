@@ -48,7 +48,7 @@ pub fn run(args: &ListCertificatesArgs, style: Style) -> Result<(), CliError> {
                 vec![row.name.clone(), format_date(row.at), left, row.names.join(",")]
             };
             let cells: Vec<_> = rows.iter().map(cells).collect();
-            let lines = table(&["name", "ends", "left", "names"], &cells);
+            let lines = table(&["name", "expires", "left", "names"], &cells);
             lines.iter().for_each(|line| print(line));
         }
     }

@@ -142,7 +142,7 @@ fn lines(reply: &PreviewElectionReply) -> Vec<String> {
         ]
     };
     table(
-        &["broker", "last epoch", "log end", "knew committed", ""],
+        &["broker", "last epoch", "log end", "high watermark", ""],
         &reply.replicas.iter().map(row).collect::<Vec<_>>(),
     )
 }

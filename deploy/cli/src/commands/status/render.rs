@@ -72,7 +72,7 @@ fn broker_lines(brokers: Option<&[BrokerView]>, log_dirs: &[LogDirView]) -> Vec<
     let rows: Vec<_> = brokers.iter().map(broker).collect();
     let mut lines = vec![format!("brokers: {}", brokers.len())];
     lines.extend(indented(&table(
-        &["id", "state", "endpoint", "room", "rack"],
+        &["id", "state", "endpoint", "disk space", "rack"],
         &rows,
     )));
     lines
