@@ -1,5 +1,5 @@
 //! Formats a certificate subject exactly as Java's `X500Principal.getName()` does. `super.users`, mapping rules and
-//! ACLs refer to that text.
+//! ACLs match the subject in this form.
 
 use x509_parser::asn1_rs::{Tag, ToDer};
 use x509_parser::x509::{AttributeTypeAndValue, RelativeDistinguishedName, X509Name};

@@ -106,7 +106,7 @@ impl ProduceStages {
         self.add_scaled(before, -1.0)
     }
 
-    /// Adds the counters of another period or broker.
+    /// Adds the counters in `other` to these, for example to sum them over brokers.
     pub fn merge(self, other: &ProduceStages) -> ProduceStages {
         self.add_scaled(other, 1.0)
     }
