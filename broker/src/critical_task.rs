@@ -3,7 +3,7 @@
 //! A panic in one of them means that the broker's state is wrong. A broker that exits is fenced and replaced, but one
 //! that runs without its lanes, session or metadata would give wrong responses.
 //!
-//! Must not: catch a panic and continue.
+//! This module must not catch a panic and continue.
 
 use std::future::Future;
 use std::panic::AssertUnwindSafe;

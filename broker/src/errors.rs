@@ -1,6 +1,6 @@
 //! The only place that maps typed errors to Kafka error codes.
 //!
-//! Must not: decide anything else. A handler gets its codes here, or cites the rule that fixes the code.
+//! This module must not decide anything else. A handler gets its codes here, or cites the rule that fixes the code.
 
 use broker_core::coordinator::CoordinatorUnavailable;
 use broker_core::fetch::FetchRefusal;

@@ -2,8 +2,8 @@
 //!
 //! This crate is a shell that applies the core's decisions.
 //!
-//! Must not: contain a decision that the simulator should check, controller code, Kafka's wire format beyond the
-//! handlers, or protobuf beyond `controller_client` and `replication`.
+//! This module must not contain a decision that the simulator should check, controller code, Kafka's wire format beyond
+//! the handlers, or protobuf beyond `controller_client` and `replication`.
 #![deny(clippy::unwrap_used)]
 
 mod cleaner;

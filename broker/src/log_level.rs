@@ -1,7 +1,7 @@
 //! The process's log level, which can change at runtime. Kafka has a logger per class; this broker has one, named after
 //! Kafka's root logger.
 //!
-//! Must not: know its callers.
+//! This module must not know its callers.
 
 use std::sync::OnceLock;
 

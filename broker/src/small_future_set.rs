@@ -3,7 +3,7 @@
 //! `FuturesUnordered` wakes its task again whenever it has polled all its futures, and the runtime then wakes another
 //! thread to share the work. With one or two futures, that happens on every request.
 //!
-//! Must not: hold many futures.
+//! This module must not hold many futures.
 
 use std::future::poll_fn;
 use std::task::Poll;

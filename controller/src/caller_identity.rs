@@ -1,7 +1,7 @@
 //! Verifies the node ID that a caller claims. With TLS, it must match the node that the certificate names, if it names
 //! one. Over plaintext, every claim is accepted.
 //!
-//! Must not: admit connections; that is decided before a call is read.
+//! This module must not admit connections. Admission is decided before a call is read.
 
 use metadata::config::{NodeId, Role};
 use net::Caller;

@@ -1,7 +1,7 @@
 //! The credentials with which a controller authenticates nodes. They come from the committed metadata, or from the
 //! configuration until the metadata has them.
 //!
-//! Must not: decide which principals are nodes.
+//! This module must not decide which principals are nodes.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};

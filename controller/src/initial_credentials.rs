@@ -1,7 +1,8 @@
 //! The cluster's initial users from `initial.scram.credentials`, hashed once at startup.
 //!
-//! Controllers authenticate each other with these until the metadata has them. Must not: keep a password, or decide
-//! when they are written; the driver does.
+//! Controllers authenticate each other with these until the metadata has them. This module must not keep a password.
+//! This module also must not decide when the initial credentials are written. The driver decides when to write the
+//! credentials.
 
 use host::Entropy;
 use metadata::config::{InitialCredential, InitialSecret};

@@ -1,7 +1,7 @@
 //! Checks that a metadata directory's `meta.properties` belongs to this controller.
 //!
-//! A damaged file can be replaced. A file of another node or cluster is a configuration mistake, and is left as it is. Must not:
-//! touch a disk.
+//! A damaged file can be replaced. A file of another node or cluster is a configuration mistake, and is left as it is.
+//! This module must not touch a disk.
 
 use ids::ControllerId;
 use ids::meta_properties::{MetaProperties, MetaPropertiesError};

@@ -1,7 +1,7 @@
 //! A controller's keys, certificates and SASL settings. Each is loaded once, shared by all users, and reloaded when its
 //! files are replaced.
 //!
-//! Must not: decide which principals are nodes; [`net::NodeSecurity`] does.
+//! This module must not decide which principals are nodes. [`net::NodeSecurity`] decides that.
 
 use std::sync::Arc;
 

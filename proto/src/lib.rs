@@ -3,7 +3,7 @@
 //!
 //! Protobuf types do not leave the services that use them.
 //!
-//! Must not: make decisions, or contain Kafka's wire protocol.
+//! This module must not make decisions, or contain Kafka's wire protocol.
 #![deny(clippy::unwrap_used)]
 
 pub mod convert;

@@ -1,6 +1,6 @@
 //! Stock consumers as members of a group, each a process of its own that prints what it reads.
 //!
-//! Must not: know what a group should do.
+//! This module must not know what a group should do.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

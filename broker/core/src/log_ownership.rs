@@ -2,7 +2,8 @@
 //! topics may be in different lanes, so the new one may appear before the old one's lane has seen the deletion. The new
 //! topic takes the name immediately, and the old topic's remaining operations on that log are ignored.
 //!
-//! Must not: touch a directory. The shell renames and removes directories, in the order in which it calls this module.
+//! This module must not touch a directory. The shell renames and removes directories, in the order in which it calls
+//! this module.
 
 use std::collections::BTreeMap;
 

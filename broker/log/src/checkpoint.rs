@@ -1,7 +1,7 @@
 //! Kafka's small text files: checkpoints, `partition.metadata` and the clean shutdown marker.
 //!
 //! Formats and parses the exact bytes that Kafka uses (L-1, L-3, L-4, L-5). A file that cannot be parsed gives `None`,
-//! and each caller decides what a missing file means. Must not: touch the disk.
+//! and each caller decides what a missing file means. This module must not touch the disk.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;

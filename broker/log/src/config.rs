@@ -1,6 +1,6 @@
 //! The topic configuration that applies to a log.
 //!
-//! Must not: know key names or synonyms; the configuration catalogue does.
+//! This module must not know key names or synonyms. The configuration catalogue knows the names and synonyms.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Dumps a segment file as text: its batches, their records and their contents.
 //!
-//! The format is that of Kafka's dump tool, so that the outputs can be compared. Must not: need a log, an index or any
-//! other file.
+//! The format is that of Kafka's dump tool, so that the outputs can be compared. This module must not need a log, an
+//! index or any other file.
 
 use std::io::{self, Write};
 use std::path::Path;

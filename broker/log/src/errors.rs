@@ -1,6 +1,6 @@
 //! The errors of the log: refusals (the request is invalid or stale) and faults (I/O failed).
 //!
-//! Must not: choose Kafka's error codes; the broker maps these types to codes in one place.
+//! This module must not choose Kafka's error codes. The broker maps these types to codes in one place.
 
 use std::io;
 use std::path::{Path, PathBuf};

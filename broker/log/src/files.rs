@@ -1,6 +1,6 @@
 //! The host that stores logs, and helpers that name, open, replace and remove their files.
 //!
-//! Must not: know the contents of a file.
+//! This module must not know the contents of a file.
 
 use std::fmt;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,6 @@
 //! The leader epoch cache: the start offset of each leader epoch, from which diverging logs find their common prefix.
 //!
-//! Both epochs and start offsets only increase. Must not: know which broker was the leader.
+//! Both epochs and start offsets only increase. This module must not know which broker was the leader.
 
 use ids::{LeaderEpoch, Offset};
 

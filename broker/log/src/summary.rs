@@ -1,6 +1,6 @@
 //! A summary of a log, for choosing among several copies of it.
 //!
-//! Must not: change anything, or require the log to be intact.
+//! This module must not change anything, or require the log to be intact.
 
 use std::path::Path;
 

@@ -1,6 +1,6 @@
 //! Newtypes for the numbers of a partition log.
 //!
-//! Must not: hold a sentinel. Kafka's −1 is `None` here; only the file formats use −1.
+//! This module must not hold a sentinel. Kafka's −1 is `None` here. Only the file formats use −1.
 
 use std::fmt;
 

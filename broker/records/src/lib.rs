@@ -1,6 +1,6 @@
 //! Coordinator records in Kafka's formats, in the versions that Kafka 4.4 writes.
 //!
-//! Must not: decide what is written.
+//! This module must not decide what is written.
 #![deny(clippy::unwrap_used)]
 
 mod groups;

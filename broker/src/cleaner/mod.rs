@@ -6,7 +6,8 @@
 //!  pass ─────── one compaction pass: the log's lane starts it and installs its result
 //!  throttler ── limits the number of threads and their I/O rate
 //! ```
-//! Must not: decide which records are kept ([`partition_log::CleaningPass`] does), or block a lane.
+//! This module must not decide which records are kept. [`partition_log::CleaningPass`] decides that. This module also
+//! must not block a lane.
 
 mod pass;
 mod queue;

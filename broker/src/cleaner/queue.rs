@@ -1,6 +1,7 @@
 //! Picks the next log to compact (L-36) and tracks uncleanable logs (L-43). Kafka's equivalent is `LogCleanerManager`.
 //!
-//! Must not: give two threads logs with the same name. A recreated topic uses the same file names as the old one.
+//! This module must not give two threads logs with the same name. A recreated topic uses the same file names as the old
+//! one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

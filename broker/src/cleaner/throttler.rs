@@ -1,6 +1,6 @@
 //! Throttles the cleaner threads by `log.cleaner.threads` and `log.cleaner.io.max.bytes.per.second`.
 //!
-//! Must not: let a thread sleep through a settings change or shutdown.
+//! This module must not let a thread sleep through a settings change or shutdown.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Accepts client connections and spawns a task for each.
 //!
-//! Must not: read from a connection.
+//! This module must not read from a connection.
 
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Authentication failures: their reasons and the responses for the client.
 //!
-//! Must not: send the response.
+//! This module must not send the response.
 
 use wire::messages::SaslAuthenticateResponse;
 use wire::{ErrorCode, RequestHeader};

@@ -4,7 +4,7 @@
 //! An unauthenticated client costs almost nothing: its frames are small, and `PendingHandshakes` limits their number
 //! and duration.
 //!
-//! Must not: know a mechanism, or serve requests.
+//! This module must not know a mechanism, or serve requests.
 
 use std::fmt;
 use std::io;

@@ -1,7 +1,7 @@
 //! One client connection: reads requests and writes responses. [`broker_core::pipeline`] decides when a request starts
 //! and which response is sent next; this module applies those decisions.
 //!
-//! Must not: know an API beyond whether it is Produce, or hold memory while idle.
+//! This module must not know an API beyond whether it is Produce, or hold memory while idle.
 
 use std::collections::VecDeque;
 use std::future::pending;

@@ -1,6 +1,6 @@
 //! Looks up SCRAM credentials in the latest metadata, so a deleted user cannot authenticate again.
 //!
-//! Must not: cache credentials.
+//! This module must not cache credentials.
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! Implements `connections.max.idle.ms` with one timer shared by many requests.
 //!
-//! Must not: touch the runtime's timers while the connection is busy.
+//! This module must not touch the runtime's timers while the connection is busy.
 
 use std::pin::Pin;
 use std::time::Duration;

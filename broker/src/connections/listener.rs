@@ -1,6 +1,6 @@
 //! A client listener: runs the TLS and SASL handshakes and reports rejected connections to the operator.
 //!
-//! Must not: serve requests.
+//! This module must not serve requests.
 
 use std::fmt::Display;
 use std::io::ErrorKind;

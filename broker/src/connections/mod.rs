@@ -5,7 +5,7 @@
 //!                                       ▲                   │ re-authentication
 //!                                       └───────────────────┘
 //! ```
-//! Must not: know an API beyond whether it is Produce or part of SASL authentication.
+//! This module must not know an API beyond whether it is Produce or part of SASL authentication.
 
 pub mod accept;
 mod auth_failure;

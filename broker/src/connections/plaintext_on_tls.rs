@@ -1,7 +1,7 @@
 //! Sends a plaintext client on a TLS listener an error that it understands and treats as fatal. Most clients retry
 //! forever, silently, if the connection just closes.
 //!
-//! Must not: serve a request.
+//! This module must not serve a request.
 
 use std::io;
 use std::time::Duration;

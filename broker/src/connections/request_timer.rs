@@ -1,6 +1,6 @@
 //! Times request handlers: when a handler first waited, and how long a thread worked on it.
 //!
-//! Must not: know what the work is.
+//! This module must not know what the work is.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};

@@ -1,7 +1,7 @@
 //! Identifies the clients that are still served when all connection slots are taken: other brokers, which replication
 //! needs, and the CLI, which diagnoses the problem.
 //!
-//! Must not: consume bytes from a connection; it only peeks.
+//! This module must not consume bytes from a connection. This module only peeks at the bytes.
 
 use std::time::Duration;
 

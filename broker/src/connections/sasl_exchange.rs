@@ -1,6 +1,6 @@
 //! One SASL exchange: passes frames through `SaslServerState` and the mechanism, and sends the responses.
 //!
-//! Must not: decide which frame is valid when, or inspect a token.
+//! This module must not decide which frame is valid when, or inspect a token.
 
 use std::io;
 use std::net::IpAddr;

@@ -1,6 +1,6 @@
 //! Fetches the cluster ID from the controllers when the log directories do not have one.
 //!
-//! Must not: give up. A broker that starts before its controllers waits for them (BC-049).
+//! This module must not give up. A broker that starts before its controllers waits for them (BC-049).
 
 use std::sync::Arc;
 use std::time::Duration;

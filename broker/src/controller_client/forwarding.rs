@@ -3,7 +3,7 @@
 //!
 //! A command carries a request ID, so a retry after a failover gets the result of the first attempt.
 //!
-//! Must not: validate a command; the controller does.
+//! This module must not validate a command. The controller validates commands.
 
 use std::future::Future;
 use std::sync::Arc;

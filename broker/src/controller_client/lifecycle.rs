@@ -1,7 +1,7 @@
 //! Applies [`broker_core::lifecycle`]: runs the session stream with the active controller, from registration to the
 //! goodbye message. Kafka's equivalent is `BrokerLifecycleManager`.
 //!
-//! Must not: decide when to send a request or what a response means.
+//! This module must not decide when to send a request or what a response means.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -5,7 +5,7 @@
 //! The lineage is stored in every log directory next to `meta.properties`. Directories from earlier releases have none,
 //! and are never rejected.
 //!
-//! Must not: compare lineages; the controller does.
+//! This module must not compare lineages. The controller compares lineages.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Applies `broker_core::metadata_loader`: opens the stream of committed metadata, publishes images and sends their
 //! changes to the lanes.
 //!
-//! Must not: decide what may be published, or wait for a lane.
+//! This module must not decide what may be published, or wait for a lane.
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;

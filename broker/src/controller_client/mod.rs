@@ -1,7 +1,7 @@
 //! The broker's controller client: addresses, the session, the metadata stream and forwarded commands. Kafka's
 //! equivalent is `NodeToControllerChannelManager`.
 //!
-//! Must not: cache a resolved address. Names are resolved again on every connect (BC-048).
+//! This module must not cache a resolved address. Names are resolved again on every connect (BC-048).
 
 pub mod cluster_id;
 pub mod events;

@@ -1,6 +1,6 @@
 //! Checks whether any controller address accepts connections.
 //!
-//! Must not: treat an unresponsive controller as absent. It may be busy, or about to become active.
+//! This module must not treat an unresponsive controller as absent. It may be busy, or about to become active.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! Queries the active controller for the quorum status.
 //!
-//! Must not: trust the status from a controller that is not active.
+//! This module must not trust the status from a controller that is not active.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Decides when to warn that no controller is reachable: after a short delay, with each address and its error, and then
 //! at growing intervals.
 //!
-//! Must not: log, or choose the controller to try.
+//! This module must not log, or choose the controller to try.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Packs a coordinator's writes into batches. Each write is appended atomically and in order.
 //!
-//! Must not: append.
+//! This module must not append.
 
 use broker_core::coordinator::{Record, WriteEntry};
 use broker_core::shard::{TOMBSTONES_BYTES_MAX, WriteId};

@@ -1,6 +1,6 @@
 //! The events that coordinator lanes receive, and their replies.
 //!
-//! Must not: know the sender of an event, or how a lane handles it.
+//! This module must not know the sender of an event, or how a lane handles it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

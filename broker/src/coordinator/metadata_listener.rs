@@ -1,6 +1,6 @@
 //! Notifies the coordinator lanes of leadership changes on the internal topics and of deleted topics.
 //!
-//! Must not: report a leadership before the storage layer has applied it.
+//! This module must not report a leadership before the storage layer has applied it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -11,7 +11,7 @@
 //! committed offset is never reported as unknown (BC-005). [`broker_core::coordinator`] makes the decisions; lanes
 //! apply them and never touch a disk.
 //!
-//! Must not: decide, or wait.
+//! This module must not decide, or wait.
 
 mod batches;
 mod event;

@@ -1,7 +1,7 @@
 //! Runs one coordinator partition on its lane: tracks pending replies and applies effects. Kafka has a class of the
 //! same name, `CoordinatorRuntime`.
 //!
-//! Must not: wait, or decide.
+//! This module must not wait, or decide.
 
 use std::collections::HashMap;
 use std::sync::Arc;

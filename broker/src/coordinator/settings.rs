@@ -1,6 +1,6 @@
 //! Coordinator settings, and the definitions of the internal topics, which are created on first use (G-1, T-35).
 //!
-//! Must not: know its callers.
+//! This module must not know its callers.
 
 use std::time::Duration;
 

@@ -1,6 +1,7 @@
 //! Tracks the result of the records that a coordinator lane sent to storage.
 //!
-//! Must not: abandon a write that is in the log. It takes effect when it is committed, even if no caller still waits.
+//! This module must not abandon a write that is in the log. It takes effect when it is committed, even if no caller
+//! still waits.
 
 use std::sync::Arc;
 use std::time::Duration;

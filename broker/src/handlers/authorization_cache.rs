@@ -1,7 +1,7 @@
 //! Caches a connection's recent topic authorizations. Evaluating the ACLs would take longer than the rest of a small
 //! request.
 //!
-//! Must not: cache a denial, or keep entries after an ACL change or re-authentication.
+//! This module must not cache a denial, or keep entries after an ACL change or re-authentication.
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! Authorizes requests against the ACLs in the request's metadata image.
 //!
-//! Must not: know an API or the shape of its error response.
+//! This module must not know an API or the shape of its error response.
 
 use ids::BrokerId;
 use metadata::config::{NodeId, Role};

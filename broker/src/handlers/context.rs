@@ -1,6 +1,6 @@
 //! The context of a request: the client, the API version, and the metadata image for the whole response.
 //!
-//! Must not: know an API.
+//! This module must not know an API.
 
 use std::net::IpAddr;
 use std::sync::Arc;

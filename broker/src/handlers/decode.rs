@@ -1,6 +1,6 @@
 //! Starts a handler: decodes the request, and turns a panic into the API's own error response.
 //!
-//! Must not: let a handler's panic affect another connection.
+//! This module must not let a handler's panic affect another connection.
 
 use std::future::Future;
 use std::panic::AssertUnwindSafe;

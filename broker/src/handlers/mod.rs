@@ -16,7 +16,7 @@
 //! Helpers for all modules are next to this file: `context`, `response`, `authorize`, `partitions`, `topic_names` and
 //! `authorized_operations`. Helpers for one module are in that module.
 //!
-//! Must not: decide what an API returns.
+//! This module must not decide what an API returns.
 
 mod authorization_cache;
 mod authorize;

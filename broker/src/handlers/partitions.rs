@@ -1,7 +1,7 @@
 //! Partition facts that several handlers report, from one image: the leader as seen from a listener, and the offline
 //! replicas.
 //!
-//! Must not: differ by API; API-specific logic belongs in the handler.
+//! This module must not differ by API. API-specific logic belongs in the handler.
 
 use ids::{BrokerId, PartitionIndex};
 use metadata::image::{Image, Partition, Topic};

@@ -3,7 +3,7 @@
 //!
 //! On a sequence gap librdkafka bumps its epoch, and its retries are then no longer deduplicated in any partition.
 //!
-//! Must not: hide a gap permanently. A retry of the same batch gets the real error.
+//! This module must not hide a gap permanently. A retry of the same batch gets the real error.
 
 use std::collections::VecDeque;
 

@@ -1,6 +1,6 @@
 //! The results of a handler: an immediate response, or pending progress reports.
 //!
-//! Must not: know an API.
+//! This module must not know an API.
 
 use std::future::Future;
 use std::pin::Pin;

@@ -1,6 +1,6 @@
 //! A connection's identity and its expiry. Re-authentication replaces the session.
 //!
-//! Must not: know a mechanism.
+//! This module must not know a mechanism.
 
 use std::sync::Arc;
 

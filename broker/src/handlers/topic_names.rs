@@ -1,6 +1,6 @@
 //! Topic name validation, and the names of internal topics.
 //!
-//! Must not: know whether a topic exists.
+//! This module must not know whether a topic exists.
 
 /// Topics that the cluster itself writes.
 const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];

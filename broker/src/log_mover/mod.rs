@@ -2,7 +2,7 @@
 //!
 //! A move's only persistent state is its `-future` directory; startup restarts any move that it finds.
 //!
-//! Must not: wait for a disk on a network thread.
+//! This module must not wait for a disk on a network thread.
 
 pub mod directory_assignment;
 

@@ -1,6 +1,6 @@
 //! SASL authentication metrics of one listener.
 //!
-//! Must not: know who authenticates.
+//! This module must not know who authenticates.
 
 use observe::{Counter, Metrics};
 

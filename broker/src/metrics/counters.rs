@@ -1,6 +1,6 @@
 //! All of the broker's counters, in one shared struct.
 //!
-//! Must not: read the node's state; `gauges` does.
+//! This module must not read the node's state. `gauges` reads that state.
 
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@
 //!  counters (requests, traffic, purgatory, idle, authentication, cleaner) ◄─ storage, net, handlers: one atomic add
 //!  gauges, health ─► the node's state, read at scrape time
 //! ```
-//! Must not: be used for a decision.
+//! This module must not be used for a decision.
 
 mod authentication;
 mod cleaner;

@@ -3,7 +3,7 @@
 //! Kafka's split (see [`super::requests`]) combines disk time, lane queueing and decoding in one number, and cannot
 //! show where slow requests waited. The six stages here add up to the total.
 //!
-//! Must not: read a clock.
+//! This module must not read a clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

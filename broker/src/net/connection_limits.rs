@@ -1,6 +1,6 @@
 //! Connection counts and limits, in total and per IP address.
 //!
-//! Must not: know what a connection is for.
+//! This module must not know what a connection is for.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

@@ -11,7 +11,7 @@
 //! A request reserves its full size before it is read, so a request that has started can always finish. A request
 //! larger than its share takes the whole share and is served alone.
 //!
-//! Must not: read or send.
+//! This module must not read or send.
 
 use std::pin::Pin;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Sockets: listening, reading frames and sending responses.
 //!
-//! Must not: know what a request means or what handles it.
+//! This module must not know what a request means or what handles it.
 
 pub mod connection_limits;
 pub mod memory_pool;

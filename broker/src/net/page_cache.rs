@@ -1,7 +1,7 @@
 //! Ensures that file bytes are in the page cache before they are sent, so that a network thread never waits for the
 //! disk.
 //!
-//! Must not: send.
+//! This module must not send.
 
 use std::io;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Reads frames from a socket. Memory grows with the bytes received, never with the announced length. A large request
 //! is read only after memory for all of it is reserved.
 //!
-//! Must not: parse a frame, except to detect Produce.
+//! This module must not parse a frame, except to detect Produce.
 
 use std::fmt;
 use std::io;

@@ -1,6 +1,6 @@
 //! A response as the socket sees it: bytes in memory, and file slices that the kernel sends directly.
 //!
-//! Must not: know what the bytes mean, or touch a socket.
+//! This module must not know what the bytes mean, or touch a socket.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! A plaintext or TLS socket.
 //!
-//! Must not: know about frames.
+//! This module must not know about frames.
 
 use std::io;
 

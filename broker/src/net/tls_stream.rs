@@ -3,7 +3,8 @@
 //!
 //! Scratch buffers are thread-local, so an idle connection holds almost no memory.
 //!
-//! Must not: await between reading bytes from the socket and buffering them, or a cancelled read would lose them.
+//! This module must not await between reading bytes from the socket and buffering them, or a cancelled read would lose
+//! them.
 
 use std::cell::RefCell;
 use std::fmt;

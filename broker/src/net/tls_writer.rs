@@ -1,6 +1,6 @@
 //! Sends responses over TLS: gathers bytes and file slices into full records, a few at a time.
 //!
-//! Must not: encrypt more until the previous chunk is sent, or a slow reader would consume memory.
+//! This module must not encrypt more until the previous chunk is sent, or a slow reader would consume memory.
 
 use std::io::{self, IoSlice};
 

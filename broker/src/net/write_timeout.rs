@@ -1,6 +1,6 @@
 //! The timeout for a peer that does not read.
 //!
-//! Must not: send.
+//! This module must not send.
 
 use std::io;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Sends responses: bytes with one vectored write, and file slices with `sendfile` straight from the page cache. A
 //! small response is copied into one buffer first. TLS responses go through [`tls_writer`](super::tls_writer).
 //!
-//! Must not: reorder responses, or continue after a partial response.
+//! This module must not reorder responses, or continue after a partial response.
 
 use std::io::{self, IoSlice};
 use std::time::Duration;

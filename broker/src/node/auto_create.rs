@@ -1,6 +1,6 @@
 //! Tracks topic auto-creations: those in flight, and recent failure reasons.
 //!
-//! Must not: send the creation request; the handler does.
+//! This module must not send the creation request. The handler sends that request.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! Connection limits and rates. Every key can change while the broker runs (R4.22).
 //!
-//! Must not: count connections.
+//! This module must not count connections.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

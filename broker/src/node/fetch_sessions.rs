@@ -1,6 +1,6 @@
 //! This broker's fetch sessions, behind one lock that is held only for lookups, never during reads.
 //!
-//! Must not: decide; `broker_core::fetch_session` does.
+//! This module must not make decisions. `broker_core::fetch_session` makes the decisions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

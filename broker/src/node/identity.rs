@@ -1,6 +1,6 @@
 //! Checks which broker a TLS connection may act as.
 //!
-//! Must not: know what the connection requests.
+//! This module must not know what the connection requests.
 
 use ids::BrokerId;
 use metadata::config::{NodeId, Role};

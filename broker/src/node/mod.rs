@@ -1,6 +1,6 @@
 //! The node: the state shared by all handlers and tasks of this broker.
 //!
-//! Must not: decide. It only holds the components and connects them.
+//! This module must not decide. It only holds the components and connects them.
 
 mod auto_create;
 mod connection_quotas;

@@ -1,6 +1,6 @@
 //! Applies [`broker_core::producer_ids`]: assigns producer IDs and requests the next block from the controller.
 //!
-//! Must not: make a client wait for the controller.
+//! This module must not make a client wait for the controller.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Lets a component request that the node stop, with a reason.
 //!
-//! Must not: stop anything itself.
+//! This module must not stop anything itself.
 
 use std::sync::OnceLock;
 

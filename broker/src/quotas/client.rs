@@ -1,6 +1,6 @@
 //! Resolves the quotas of a connection's client, once per metadata image and not per request.
 //!
-//! Must not: charge anything.
+//! This module must not charge anything.
 
 use std::sync::Arc;
 

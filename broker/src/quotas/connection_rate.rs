@@ -1,6 +1,6 @@
 //! Connection creation rate limits, in total and per IP address.
 //!
-//! Must not: know a listener's configuration, or touch a socket.
+//! This module must not know a listener's configuration, or touch a socket.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Charges one request to its quotas and computes the throttle time for its response.
 //!
-//! Must not: know an API, or read a metadata image.
+//! This module must not know an API, or read a metadata image.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

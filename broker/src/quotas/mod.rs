@@ -4,7 +4,7 @@
 //! Reading order: [`client`] (the quotas of a connection), [`meter`] (the charge and throttle time of one request),
 //! [`connection_rate`] (new connections). [`broker_core::quota`] computes throttle times.
 //!
-//! Must not: wait, or know a handler.
+//! This module must not wait, or know a handler.
 
 mod client;
 mod connection_rate;

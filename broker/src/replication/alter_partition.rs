@@ -1,7 +1,7 @@
 //! Applies `broker_core::alter_partition`: sends ISR proposals to the controller, one request at a time (F-32, R3.56).
 //! Kafka's equivalent is `AlterPartitionManager`.
 //!
-//! Must not: drop a proposal, or interpret a response.
+//! This module must not drop a proposal, or interpret a response.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! A Kafka-protocol connection to another broker, with one request at a time.
 //!
-//! Must not: retry, or cache a resolved address.
+//! This module must not retry, or cache a resolved address.
 
 use std::io;
 use std::time::Duration;

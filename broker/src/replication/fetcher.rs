@@ -6,7 +6,7 @@
 //!                            ▲                           │
 //!   lane: append, truncate ──┴──────── effects ◄── response
 //! ```
-//! Must not: touch a log; its lane does.
+//! This module must not touch a log. The log's lane works on the log.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;

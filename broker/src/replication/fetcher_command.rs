@@ -1,6 +1,6 @@
 //! Commands from the lanes to the replica fetchers.
 //!
-//! Must not: specify how to fetch.
+//! This module must not specify how to fetch.
 
 use broker_core::offsets::HighWatermark;
 use broker_core::replica_fetcher::LocalLog;

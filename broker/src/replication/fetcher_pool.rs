@@ -1,6 +1,6 @@
 //! Routes the lanes' commands to the fetcher task of each leader.
 //!
-//! Must not: fetch.
+//! This module must not fetch.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,6 +1,7 @@
 //! Replication: this broker as a follower and a witness of other brokers, and its ISR proposals as a leader.
 //!
-//! Must not: decide. `broker_core::replica_fetcher`, [`broker_core::witness`] and `broker_core::alter_partition` do.
+//! This module must not make decisions. `broker_core::replica_fetcher`, [`broker_core::witness`] and
+//! `broker_core::alter_partition` make the decisions.
 
 pub mod alter_partition;
 pub mod broker_client;

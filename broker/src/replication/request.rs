@@ -1,6 +1,6 @@
 //! Builds a follower's requests and parses their responses.
 //!
-//! Must not: send.
+//! This module must not send.
 
 use std::collections::BTreeMap;
 

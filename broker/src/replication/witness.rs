@@ -1,6 +1,6 @@
 //! Applies [`broker_core::witness`]: keeps one connection to each neighbour and probes it with ApiVersions.
 //!
-//! Must not: send a request that waits for a disk or a lane. A slow broker is not a dead one.
+//! This module must not send a request that waits for a disk or a lane. A slow broker is not a dead one.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};

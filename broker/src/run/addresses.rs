@@ -1,6 +1,7 @@
 //! The addresses that this broker binds and advertises.
 //!
-//! Must not: listen. Ports are bound early, so that a port in use is detected before anything else is opened.
+//! This module must not listen. Ports are bound early, so that a port in use is detected before anything else is
+//! opened.
 
 use std::time::Duration;
 

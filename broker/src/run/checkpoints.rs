@@ -1,6 +1,6 @@
 //! Periodic tasks: checkpoints, retention and delayed file deletion.
 //!
-//! Must not: wait for a disk on a network thread.
+//! This module must not wait for a disk on a network thread.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Notifies the lifecycle manager as soon as the set of full log directories changes.
 //!
-//! Must not: wait for a disk on a network thread.
+//! This module must not wait for a disk on a network thread.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 //!  ports bound ─► directories checked ─► cluster ID known ─► directories locked ─► session, metadata, lanes
 //!    ─► unfenced ─► listening ("ready") ─► shutdown requested ─► approved ─► logs closed ─► marked clean
 //! ```
-//! Must not: decide when a broker may serve or stop; [`broker_core::lifecycle`] does.
+//! This module must not decide when a broker may serve or stop. [`broker_core::lifecycle`] decides that.
 
 mod addresses;
 mod checkpoints;

@@ -1,6 +1,6 @@
 //! A running broker: serves until shutdown is requested, then shuts down cleanly.
 //!
-//! Must not: decide when a broker may serve or stop; [`broker_core::lifecycle`] does.
+//! This module must not decide when a broker may serve or stop. [`broker_core::lifecycle`] decides that.
 
 use std::sync::Arc;
 use std::time::Duration;

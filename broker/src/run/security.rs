@@ -1,7 +1,7 @@
 //! This broker's keys, certificates and SASL credentials. They are loaded first, so that a mistake fails fast, and
 //! reloaded when their files are replaced.
 //!
-//! Must not: authorize.
+//! This module must not authorize.
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! Starts each of the node's background components.
 //!
-//! Must not: know their start order.
+//! This module must not know their start order.
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;

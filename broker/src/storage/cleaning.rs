@@ -1,6 +1,6 @@
 //! The log cleaner's requests to a lane, and the list of uncleanable logs.
 //!
-//! Must not: know how the cleaner picks logs or what a lane does.
+//! This module must not know how the cleaner picks logs or what a lane does.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Closes a lane's logs. Sequential syncs would each pay the disk latency, whereas the file system batches concurrent
 //! ones.
 //!
-//! Must not: keep the files of all logs open at once.
+//! This module must not keep the files of all logs open at once.
 
 use parking_lot::Mutex;
 use partition_log::{LogFault, SyncJob, SyncReceipt};

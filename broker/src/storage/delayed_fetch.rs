@@ -1,6 +1,6 @@
 //! Fetches waiting on a partition. They are woken by events, never by polling (F-14).
 //!
-//! Must not: know what a fetch waits for. A woken fetch reads again.
+//! This module must not know what a fetch waits for. A woken fetch reads again.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};

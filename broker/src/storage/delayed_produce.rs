@@ -1,7 +1,7 @@
 //! The state of one in-flight Produce request: the lanes report, and the handler waits. Kafka has a class of the same
 //! name, `DelayedProduce`.
 //!
-//! Must not: know the protocol or the timeout.
+//! This module must not know the protocol or the timeout.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! A lane's events and replies, and the handle for sending them.
 //!
-//! Must not: know how a lane handles an event. A sender needs only this file.
+//! This module must not know how a lane handles an event. A sender needs only this file.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender};

@@ -1,6 +1,6 @@
 //! The data fetched from a leader for one partition, on its way to the lane, and the lane's reply.
 //!
-//! Must not: decide; `broker_core::replica_fetcher` does.
+//! This module must not make decisions. `broker_core::replica_fetcher` makes the decisions.
 
 use broker_core::offsets::{HighWatermark, LogStart};
 use broker_core::replica_fetcher::LogWriteOutcome;

@@ -14,7 +14,7 @@
 //!
 //! Imports only point downwards.
 //!
-//! Must not: know a request or a socket.
+//! This module must not know a request or a socket.
 
 pub mod cleaning;
 mod closing;

@@ -1,6 +1,6 @@
 //! The state of log moves between this broker's log directories.
 //!
-//! Must not: touch a disk.
+//! This module must not touch a disk.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -1,6 +1,6 @@
 //! The partitions as seen from outside their lanes: the read view, the role, and the lane handle.
 //!
-//! Must not: change a partition. Only its lane does.
+//! This module must not change a partition. Only its lane does.
 
 use std::collections::HashMap;
 use std::sync::Arc;

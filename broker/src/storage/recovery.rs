@@ -1,6 +1,6 @@
 //! Reports the progress of log recovery after an unclean shutdown: count, rate and time remaining.
 //!
-//! Must not: recover anything itself.
+//! This module must not recover anything itself.
 
 use std::sync::atomic::{AtomicI64, AtomicU64, AtomicUsize, Ordering};
 

@@ -1,6 +1,6 @@
 //! Converts topic settings from the config catalogue to a log config.
 //!
-//! Must not: know a key, except those that no topic can set.
+//! This module must not know a key, except those that no topic can set.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! The state that all lanes share: clocks, log directories, the partition registry and output channels.
 //!
-//! Must not: hold anything that a lane would have to wait for.
+//! This module must not hold anything that a lane would have to wait for.
 
 use std::collections::HashMap;
 use std::path::PathBuf;

@@ -4,7 +4,7 @@
 //! The runtime has more threads than lanes, but parked threads do not notice that the thread polling the sockets is
 //! blocked. The watchdog wakes one when a write takes long, and parks itself while there are no writes.
 //!
-//! Must not: add more than a few atomic additions to a write.
+//! This module must not add more than a few atomic additions to a write.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, OnceLock};

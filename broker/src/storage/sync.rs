@@ -1,6 +1,6 @@
 //! Threads that write back and sync logs, one per log directory, so that a slow disk only delays itself.
 //!
-//! Must not: touch a log's state; the lane is notified instead.
+//! This module must not touch a log's state. The lane is notified instead.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

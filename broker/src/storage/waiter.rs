@@ -1,7 +1,7 @@
 //! Requests that wait for a partition's replicas: Produce until they have the batch, and DeleteRecords until they have
 //! deleted.
 //!
-//! Must not: decide when a wait ends; [`broker_core::replica`] does.
+//! This module must not decide when a wait ends. [`broker_core::replica`] decides that.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Sends transaction markers from a coordinator to the partition leaders, and appends them there (T-28, T-29).
 //!
-//! Must not: report a marker as written before the whole ISR has it.
+//! This module must not report a marker as written before the whole ISR has it.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -7,7 +7,7 @@
 //! ```
 //! If both ends are this broker, nothing is sent over the network.
 //!
-//! Must not: decide or retry; clients and the coordinator do.
+//! This module must not make decisions or retry. Clients and the coordinator decide and retry.
 
 pub mod markers;
 pub mod peers;

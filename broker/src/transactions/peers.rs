@@ -4,7 +4,7 @@
 //! connections to each broker. Only when all are busy do calls queue, and they are then batched into the next request.
 //! Verifications wait for markers, so the two never share a connection.
 //!
-//! Must not: know what an error code means.
+//! This module must not know what an error code means.
 
 use std::collections::{HashMap, VecDeque};
 use std::io;

@@ -1,6 +1,6 @@
 //! Batches inter-broker transaction calls into Kafka requests.
 //!
-//! Must not: know a connection.
+//! This module must not know a connection.
 
 use std::collections::HashMap;
 use std::ops::RangeInclusive;

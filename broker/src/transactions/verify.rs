@@ -1,7 +1,7 @@
 //! Verifies that the coordinator knows a partition before a transaction first writes to it. Otherwise no marker would
 //! arrive, and the last stable offset would be blocked forever (T-20).
 //!
-//! Must not: append, or know which error codes a client's version supports.
+//! This module must not append, or know which error codes a client's version supports.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -5,7 +5,7 @@
 //! before that report, the controller does not know that it held the replica, and the partition keeps a leader that
 //! cannot serve. Here the controller chooses, so there is no such window and no report.
 //!
-//! Must not: access a disk. Disk usage is unknown here, and Kafka ignores it too.
+//! This module must not access a disk. Disk usage is unknown here, and Kafka ignores it too.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! The metadata history for operators: every batch with changes, retained far longer than the log keeps it.
 //!
-//! Must not: block the driver, or affect anything else. The history is written on its own thread and rarely synced.
-//! Lost parts show as gaps, and it is the first thing deleted when the disk fills.
+//! This module must not block the driver, or affect anything else. The history is written on its own thread and rarely
+//! synced. Lost parts show as gaps, and it is the first thing deleted when the disk fills.
 
 mod segment;
 #[cfg(test)]

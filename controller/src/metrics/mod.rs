@@ -1,7 +1,7 @@
 //! The controller's metrics, under Kafka's names, and its health probes.
 //!
-//! Must not: influence a decision, or block the driver. Values that derive from the published state are computed at
-//! scrape time.
+//! This module must not influence a decision, or block the driver. Values that derive from the published state are
+//! computed at scrape time.
 
 mod counters;
 mod gauges;

@@ -1,7 +1,7 @@
 //! Accepts connections from brokers and other controllers.
 //!
-//! Nodes send data as soon as they connect, and idle connections must not lock them out. Must not: decide which
-//! principals are nodes; [`net::NodeAuthenticator`] does.
+//! Nodes send data as soon as they connect, and idle connections must not lock them out. This module must not decide
+//! which principals are nodes. [`net::NodeAuthenticator`] decides that.
 
 use std::io;
 use std::net::SocketAddr;

@@ -1,6 +1,6 @@
 //! Counts and logs authorization failures of forwarded requests, on the controller that decided them.
 //!
-//! Must not: decide.
+//! This module must not decide.
 
 use controller_core::command::Reply;
 use controller_core::refusal::Refusal;

@@ -1,8 +1,8 @@
 //! `millrace`, the operator's command: runs a local cluster, manages topics, records, groups, transactions and
 //! configurations, and reports a cluster's health and performance.
 //!
-//! It talks to brokers like any Kafka client, and uses the controllers' own API only for the quorum. Must not: contain
-//! broker or controller logic, or change a cluster in a way that clients cannot.
+//! It talks to brokers like any Kafka client, and uses the controllers' own API only for the quorum. This module must
+//! not contain broker or controller logic, or change a cluster in a way that clients cannot.
 //!
 //! From the top layer down: [`run`] executes a command line; [`args`] parses it; [`commands`] has one module per
 //! command; [`reassignment`] moves replicas; [`cluster`] talks to the cluster; [`terminal`] writes the output;

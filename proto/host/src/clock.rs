@@ -1,6 +1,6 @@
 //! Time: a monotonic clock for durations and deadlines, and a wall clock for stored timestamps.
 //!
-//! Must not: mix the two. A deadline is never computed from the wall clock, which can be set back.
+//! This module must not mix the two. A deadline is never computed from the wall clock, which can be set back.
 
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};

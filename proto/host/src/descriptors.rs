@@ -1,7 +1,7 @@
 //! The file descriptor limit, and the reserve at its upper end.
 //!
 //! Clients control the number of sockets, but logs, replication, the quorum and probes need descriptors too. So the
-//! last quarter is not available to clients. Must not: open or close anything.
+//! last quarter is not available to clients. This module must not open or close anything.
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd as _};

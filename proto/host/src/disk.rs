@@ -1,7 +1,7 @@
 //! The disk abstraction: named files that are read and written by position.
 //!
 //! A write is not durable by itself. Data survives a power loss only after [`File::sync_data`], and a new name or a
-//! rename only after [`Disk::sync_dir`] of its directory. Must not: know what the files mean.
+//! rename only after [`Disk::sync_dir`] of its directory. This module must not know what the files mean.
 
 use std::any::Any;
 use std::fmt::Debug;

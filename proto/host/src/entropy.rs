@@ -1,6 +1,6 @@
 //! Randomness, from the operating system or from a seed.
 //!
-//! Must not: be used for secrets when seeded.
+//! This module must not be used for secrets when seeded.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -1,6 +1,6 @@
 //! Detects changes to files that are replaced while a process runs: keys, certificates and passwords.
 //!
-//! Must not: interpret their contents.
+//! This module must not interpret their contents.
 
 use std::fs::{File, Metadata};
 use std::io::{self, Read};

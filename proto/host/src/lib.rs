@@ -4,7 +4,7 @@
 //! [`Clock`] or an [`Entropy`], so that it runs both on a real machine ([`OsDisk`], [`OsClock`], [`OsEntropy`]) and in
 //! a simulation ([`SimDisk`], [`SimClock`], [`SeededEntropy`]).
 //!
-//! Must not: contain domain concepts (topic, partition, broker, record), policy decisions or async code.
+//! This module must not contain domain concepts (topic, partition, broker, record), policy decisions or async code.
 #![deny(clippy::unwrap_used)]
 
 mod bind;

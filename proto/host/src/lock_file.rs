@@ -1,6 +1,6 @@
 //! A file lock that is visible to every program that might use the same directory.
 //!
-//! Must not: wait for a lock.
+//! This module must not wait for a lock.
 
 use std::fs;
 use std::io;

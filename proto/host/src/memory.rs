@@ -1,6 +1,6 @@
 //! The memory limit of this process: the machine's memory, or a container's lower limit.
 //!
-//! Must not: decide what the memory is used for.
+//! This module must not decide what the memory is used for.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,6 @@
 //! The real file system.
 //!
-//! Must not: buffer, retry a failed sync, or hide an error.
+//! This module must not buffer, retry a failed sync, or hide an error.
 
 use std::fs;
 use std::io::{self, IoSlice};

@@ -1,6 +1,6 @@
 //! File ownership and permissions. A file with a secret is readable only by its owner, at all times.
 //!
-//! Must not: know what the secret is.
+//! This module must not know what the secret is.
 
 use std::fs;
 use std::io::{self, Write};

@@ -1,6 +1,6 @@
 //! Reads a process's startup inputs: the configuration file and the environment.
 //!
-//! Must not: interpret either.
+//! This module must not interpret either.
 
 use std::io::{self, Read};
 use std::path::Path;

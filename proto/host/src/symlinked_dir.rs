@@ -1,7 +1,7 @@
 //! Removal of a directory that was moved to another disk and replaced by a symbolic link, so that the space on that
 //! disk is freed.
 //!
-//! Must not: touch anything outside the link's target, or follow a link inside the target.
+//! This module must not touch anything outside the link's target, or follow a link inside the target.
 
 use std::fs;
 use std::io;

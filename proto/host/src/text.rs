@@ -1,6 +1,6 @@
 //! Decoding of text files as editors and shells save them: UTF-8 with or without a byte order mark, UTF-16 and Latin-1.
 //!
-//! Must not: interpret the text.
+//! This module must not interpret the text.
 
 use std::io;
 

@@ -1,6 +1,6 @@
 //! The `meta.properties` file, which names the cluster and the node that own a log or metadata directory.
 //!
-//! Must not: touch a disk, or decide whether a node may use the directory.
+//! This module must not touch a disk, or decide whether a node may use the directory.
 
 use crate::DirectoryId;
 use crate::properties::{parse_properties, render_property};

@@ -1,6 +1,6 @@
 //! Newtypes for IDs, offsets, epochs and terms, so that they cannot be mixed up.
 //!
-//! Must not: depend on the things that they identify.
+//! This module must not depend on the things that they identify.
 
 use std::fmt;
 use std::str::FromStr;

@@ -2,7 +2,7 @@
 //!
 //! A broker acts on a delta instead of comparing whole images.
 //!
-//! Must not: interpret the changes.
+//! This module must not interpret the changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The macro with which a pure crate declares its mutants.
 //!
-//! Must not: declare any itself. This crate's mutants are in `mutants`.
+//! This module must not declare any itself. This crate's mutants are in `mutants`.
 
 /// Declares a crate's `Mutant` enum, and the switch that selects one mutant for the whole process.
 ///

@@ -3,7 +3,7 @@
 //! The order is: features, brokers, each topic with its partitions and configuration, other configuration, ACLs,
 //! quotas, credentials, producer IDs.
 //!
-//! Must not: depend on the history of the image, so that equal images give equal snapshots.
+//! This module must not depend on the history of the image, so that equal images give equal snapshots.
 
 use std::collections::BTreeMap;
 

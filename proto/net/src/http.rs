@@ -1,6 +1,6 @@
 //! A minimal HTTP and HTTPS client that uses one connection per request.
 //!
-//! Must not: retry, or interpret a response.
+//! This module must not retry, or interpret a response.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Networking: listening and connecting on every address of a host name, plaintext or TLS streams, and gRPC on top of
 //! them.
 //!
-//! Must not: define messages, retry, or make authorization decisions.
+//! This module must not define messages, retry, or make authorization decisions.
 #![deny(clippy::unwrap_used)]
 
 mod channel;

@@ -1,6 +1,6 @@
 //! Fetches the JWKS and OAuth tokens from files, over HTTP and over HTTPS.
 //!
-//! Must not: retry, or interpret the fetched data.
+//! This module must not retry, or interpret the fetched data.
 
 use std::io;
 use std::path::PathBuf;

@@ -4,7 +4,7 @@
 //! So lookups run on their own threads, which block neither file I/O nor process exit. Only a few are in flight per
 //! name, and a waiter takes the first result, even from a lookup whose caller has timed out.
 //!
-//! Must not: cache results.
+//! This module must not cache results.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -4,7 +4,7 @@
 //! The client sends a mechanism name and then a token. The server responds to each token with a status byte and a
 //! payload.
 //!
-//! Must not: know any mechanism, or the protocol that follows.
+//! This module must not know any mechanism, or the protocol that follows.
 
 use std::fmt;
 use std::io;

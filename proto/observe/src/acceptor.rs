@@ -2,7 +2,7 @@
 //!
 //! Exhaustion is not fatal: accepting continues, with a rate-limited warning.
 //!
-//! Must not: read from a connection.
+//! This module must not read from a connection.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -3,7 +3,7 @@
 //! It responds in any node state, as long as the process runs its tasks, so that a liveness probe does not kill a node
 //! that is recovering its logs.
 //!
-//! Must not: interfere with the node's work. Connections, request sizes and timeouts are all small.
+//! This module must not interfere with the node's work. Connections, request sizes and timeouts are all small.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;

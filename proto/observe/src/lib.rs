@@ -6,7 +6,7 @@
 //!
 //! Counting is one atomic addition, without locks or allocation. All other work happens at scrape time.
 //!
-//! Must not: know what is counted, or decide whether a process is ready.
+//! This module must not know what is counted, or decide whether a process is ready.
 #![deny(clippy::unwrap_used)]
 
 mod acceptor;

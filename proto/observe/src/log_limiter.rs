@@ -1,6 +1,6 @@
 //! Rate limiting for log lines about repeating events, so that a client that keeps retrying cannot fill the disk.
 //!
-//! Must not: log. The caller writes the line, with the count that it gets from here.
+//! This module must not log. The caller writes the line, with the count that it gets from here.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -4,7 +4,7 @@
 //! up to a limit. Lost lines (the reader is stalled or gone, or its disk is full) are counted, and reported when
 //! writing resumes.
 //!
-//! Must not: interpret lines.
+//! This module must not interpret lines.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Write};

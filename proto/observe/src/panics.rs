@@ -1,6 +1,6 @@
 //! Panic logging.
 //!
-//! Must not: decide what happens to the process.
+//! This module must not decide what happens to the process.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 

@@ -3,7 +3,7 @@
 //! SIGTERM, SIGINT and SIGHUP request a graceful shutdown, except that SIGHUP stays ignored if it was ignored at
 //! startup, as under `nohup`. Signals that operators send out of habit, for a thread dump or log rotation, are ignored.
 //!
-//! Must not: stop anything itself.
+//! This module must not stop anything itself.
 
 use std::io;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The data against which clients are authenticated: passwords, SCRAM credentials and the JWKS.
 //!
-//! Must not: contain the messages of any mechanism.
+//! This module must not contain the messages of any mechanism.
 
 use std::sync::Arc;
 

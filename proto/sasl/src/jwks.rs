@@ -1,6 +1,6 @@
 //! A JSON Web Key Set (RFC 7517): the public keys of a token issuer.
 //!
-//! Must not: know where the keys come from.
+//! This module must not know where the keys come from.
 
 use std::fmt;
 

@@ -1,6 +1,6 @@
 //! Refreshes the JWKS in the background.
 //!
-//! Must not: validate tokens.
+//! This module must not validate tokens.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 //!
 //! `server` and `client` are the two sides, and `fetch` is the interface through which they get keys and tokens.
 //!
-//! Must not: use sockets, know any protocol's framing, or make authorization decisions.
+//! This module must not use sockets, know any protocol's framing, or make authorization decisions.
 #![deny(clippy::unwrap_used)]
 
 mod client;

@@ -1,6 +1,6 @@
 //! The OAUTHBEARER messages (RFC 7628), as Kafka implements them.
 //!
-//! Must not: validate tokens.
+//! This module must not validate tokens.
 
 use std::fmt::Write as _;
 

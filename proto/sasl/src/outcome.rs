@@ -1,6 +1,6 @@
 //! The server-side outcomes of a SASL exchange.
 //!
-//! Must not: contain authentication logic.
+//! This module must not contain authentication logic.
 
 use host::WallMs;
 use metadata::principal::Principal;

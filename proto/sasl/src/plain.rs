@@ -1,6 +1,6 @@
 //! The PLAIN message (RFC 4616): `authzid \0 user \0 password`.
 //!
-//! Must not: check passwords.
+//! This module must not check passwords.
 
 /// A parsed PLAIN message.
 #[derive(Clone, Copy, PartialEq, Eq)]

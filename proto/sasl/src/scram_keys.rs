@@ -1,6 +1,6 @@
 //! SCRAM key derivation (RFC 5802) with each mechanism's hash. As in Kafka, a password is used as raw bytes.
 //!
-//! Must not: contain SCRAM messages, or have its own source of randomness.
+//! This module must not contain SCRAM messages, or have its own source of randomness.
 
 use bytes::Bytes;
 use hmac::{Hmac, KeyInit as _, Mac as _};

@@ -1,6 +1,6 @@
 //! The server side of SASL.
 //!
-//! Must not: contain passwords or other credentials.
+//! This module must not contain passwords or other credentials.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The server side of one SASL exchange.
 //!
-//! Must not: be `async`. The connection handler responds to each token immediately.
+//! This module must not be `async`. The connection handler responds to each token immediately.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Fetches and caches OAuth tokens for a SASL client.
 //!
-//! Must not: validate tokens. Only the server has the keys.
+//! This module must not validate tokens. Only the server has the keys.
 
 use std::sync::Arc;
 

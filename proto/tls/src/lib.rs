@@ -4,7 +4,7 @@
 //! Other crates hold a [`Tls`]. Inside, `reload` detects replaced files, `source` reads them with `store`, `configs`
 //! builds the configurations, and `trust` verifies peer certificates in each handshake.
 //!
-//! Must not: use sockets, make authorization decisions, or implement cryptography.
+//! This module must not use sockets, make authorization decisions, or implement cryptography.
 #![deny(clippy::unwrap_used)]
 
 mod configs;

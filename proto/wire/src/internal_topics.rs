@@ -3,7 +3,7 @@
 //!
 //! A key starts with its kind, and a value with its version.
 //!
-//! Must not: interpret records.
+//! This module must not interpret records.
 
 use std::fmt;
 use std::ops::RangeInclusive;

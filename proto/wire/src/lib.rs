@@ -21,8 +21,8 @@
 //! Network input is never trusted: every length is checked against the remaining bytes before any allocation, and
 //! decoding never panics. This decoder is lenient wherever Kafka's is.
 //!
-//! Must not: contain request handling, metadata, sockets or clocks. Wire types do not go past the broker's handlers,
-//! and sentinels such as −1 exist only in this crate.
+//! This module must not contain request handling, metadata, sockets or clocks. Wire types do not go past the broker's
+//! handlers, and sentinels such as −1 exist only in this crate.
 #![deny(clippy::unwrap_used)]
 
 mod api;

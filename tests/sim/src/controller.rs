@@ -1,6 +1,6 @@
 //! A simulated controller process: the production driver, with the streams and calls that the real shell provides.
 //!
-//! Must not: decide anything about the cluster.
+//! This module must not decide anything about the cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! A digest of everything that happened in a run: two runs of a seed must have the same.
 //!
-//! FNV-1a over 64 bits: equal on every machine and in every build. Must not: be used against an adversary.
+//! FNV-1a over 64 bits: equal on every machine and in every build. This module must not be used against an adversary.
 
 /// The digest so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

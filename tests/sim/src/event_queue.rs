@@ -1,6 +1,6 @@
 //! An event queue in virtual time. Events due at the same time run in scheduling order.
 //!
-//! Must not: know what the entries mean.
+//! This module must not know what the entries mean.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

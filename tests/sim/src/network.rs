@@ -1,6 +1,6 @@
 //! Links between nodes: message delay and loss.
 //!
-//! Must not: know messages. A block is one-way; a full network partition takes two.
+//! This module must not know about messages. A block is one-way. A full network partition takes two blocks.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! The interface of a simulated process: it takes an input at a simulation time and returns outputs to execute.
 //!
-//! Must not: hold state of the world. Processes see only what reaches them.
+//! This module must not hold state of the world. Processes see only what reaches them.
 
 use std::time::Duration;
 

@@ -5,7 +5,8 @@
 //! before they count, so a crashed voter loses only its role. Like the real quorum, this one can reject a proposal and
 //! accept the next, let the lease expire, lose leadership, and restart in place.
 //!
-//! Must not: know what entries mean. The real quorum is tested elsewhere; this one is assumed correct.
+//! This module must not know what entries mean. The real quorum is tested elsewhere. The quorum in this module is
+//! assumed correct.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Randomness: one stream per concern, so that using more of one does not change the others.
 //!
-//! Must not: take entropy from anywhere but the seed.
+//! This module must not take entropy from anywhere but the seed.
 
 use std::time::Duration;
 

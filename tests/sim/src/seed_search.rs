@@ -1,6 +1,6 @@
 //! The seed search: runs many seeds on several threads, and collects statistics and every failure.
 //!
-//! Must not: check invariants. Each run checks its own.
+//! This module must not check invariants. Each run checks its own.
 
 use std::fmt;
 use std::ops::ControlFlow;

@@ -9,7 +9,7 @@
 //! acknowledged may be above this leader's high watermark. Until then it reports that it is loading, so a committed
 //! offset is never reported as unknown (BC-005).
 //!
-//! Must not: read a log, or know which clients wait for a response.
+//! This module must not read a log, or know which clients wait for a response.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,7 +1,8 @@
 //! The interface between the shell and both coordinator types. Each internal topic partition that this broker leads has
 //! a [`CoordinatorContext`], which the shell loads and then feeds with requests and write outcomes.
 //!
-//! The logic is in [`crate::group`] and [`crate::transaction`]. Must not: make their decisions, or read a log.
+//! The logic is in [`crate::group`] and [`crate::transaction`]. This module must not make their decisions, or read a
+//! log.
 
 mod any_shard;
 mod context;

@@ -4,8 +4,8 @@
 //!  consumer ── Fetch, rack b ──► leader, rack a ── "read at 2", no records ──► consumer ── Fetch ──► follower 2, rack b
 //!                                   └── the high watermark, as soon as it moves ─────────────────────►┘
 //! ```
-//! This module is unused unless a replica selector is configured. Must not: affect the high watermark or the ISR; the
-//! replica tracks follower progress for those itself.
+//! This module is unused unless a replica selector is configured. This module must not affect the high watermark or the
+//! ISR. The replica itself tracks follower progress for both.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Expiry of unused offsets and of empty groups (G-25, G-55).
 //!
 //! Every timestamp that expiry depends on is stored in a record, so a new coordinator continues where the old one
-//! stopped. Must not: expire an offset that a member may still use (BC-117).
+//! stopped. This module must not expire an offset that a member may still use (BC-117).
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -10,7 +10,7 @@
 //!                 └──► Reply                        │
 //!   WriteCompleted ─► complete in log order ◄───────┘  ─► replay(record), Reply
 //! ```
-//! Must not: know Kafka's requests, error codes or versions, use randomness, or read a clock.
+//! This module must not know Kafka's requests, error codes or versions, use randomness, or read a clock.
 
 mod admin;
 mod classic;

@@ -1,7 +1,7 @@
 //! Tombstones for offsets and groups. Any number may be needed at once, so they are split to fit the log's batch size
 //! limit.
 //!
-//! Must not: decide what to delete.
+//! This module must not decide what to delete.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Transactional offsets that wait for their marker (G-49, G-51).
 //!
 //! Of two offsets for one partition, the one whose record is later in the log wins, regardless of marker order, because
-//! compaction keeps that record (BC-116). Must not: know the committed offsets.
+//! compaction keeps that record (BC-116). This module must not know the committed offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,6 @@
 //! Types that the shards of all coordinators share: request and write IDs, write outcomes, and time.
 //!
-//! Must not: know groups or transactions.
+//! This module must not know groups or transactions.
 
 mod timers;
 

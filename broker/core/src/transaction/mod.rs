@@ -12,7 +12,7 @@
 //! next share one round of replication. A request that arrives while markers are being written waits for them, whereas
 //! Kafka makes the client back off and retry.
 //!
-//! Must not: know Kafka's requests, error codes or versions, use randomness, or read a clock.
+//! This module must not know Kafka's requests, error codes or versions, use randomness, or read a clock.
 
 mod marker_routing;
 mod pending_markers;

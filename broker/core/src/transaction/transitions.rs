@@ -1,7 +1,7 @@
 //! Computes the transition for a request from the newest record of its transactional ID (T-13 to T-19, T-24 to T-26,
 //! T-30).
 //!
-//! Must not: know whether that record is committed.
+//! This module must not know whether that record is committed.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! The first phase of a compaction pass: finds the newest offset of each key in the dirty part of the log (L-37).
 //!
-//! Must not: change anything, or use records from damaged batches or aborted transactions.
+//! This module must not change anything, or use records from damaged batches or aborted transactions.
 
 use std::ops::Range;
 

@@ -1,6 +1,6 @@
 //! The second phase of a compaction pass: decides whether to retain, rewrite or delete each batch (L-37 to L-41).
 //!
-//! Must not: touch a file.
+//! This module must not touch a file.
 
 use host::WallMs;
 use wire::batch::{Batch, BatchError, BatchHeader, BatchRewriter, FilteredBatch, Record};

@@ -7,8 +7,8 @@
 //!      └──── filter ─► output, a group of segments at a time ────┘
 //! ```
 //! The log's owner hands out a [`CleaningPass`] and continues. Any thread turns the pass into [`SegmentReplacement`]s.
-//! The owner applies them oldest first, so that a tombstone is removed only after the values before it. Must not:
-//! change the log itself, or sleep.
+//! The owner applies them oldest first, so that a tombstone is removed only after the values before it. This module
+//! must not change the log itself, or sleep.
 
 mod build_map;
 mod filter;

@@ -1,7 +1,7 @@
 //! The offset map: the newest offset of each key, in bounded memory (L-37).
 //!
 //! A key is identified by 96 bits of its SipHash, with a random secret for each pass, so that a client cannot craft
-//! colliding keys. Must not: use more memory than its limit, or than its keys need.
+//! colliding keys. This module must not use more memory than its limit, or than its keys need.
 
 use siphasher::sip128::SipHasher13;
 

@@ -1,7 +1,7 @@
 //! Writes the output segments of a compaction pass. They are named `*.cleaned` until the log's owner swaps them in
 //! (L-42).
 //!
-//! Must not: take the last free disk space from producers, or leave unused files behind.
+//! This module must not take the last free disk space from producers, or leave unused files behind.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Iterates over the batches of a segment and the records of a batch, with throttling.
 //!
-//! Must not: return a batch whose offsets are out of order, or leave a log file open for other users.
+//! This module must not return a batch whose offsets are out of order, or leave a log file open for other users.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;

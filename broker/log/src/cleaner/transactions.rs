@@ -1,6 +1,6 @@
 //! Tracks transactions during a compaction pass (L-39), like Kafka's `CleanedTransactionMetadata`.
 //!
-//! Must not: hold the aborted transactions of the whole log in memory at once.
+//! This module must not hold the aborted transactions of the whole log in memory at once.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

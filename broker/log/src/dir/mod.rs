@@ -1,6 +1,6 @@
 //! A log directory: its lock, its identity, its checkpoints, and the partitions in it.
 //!
-//! Must not: open logs itself, or decide what happens to a partition.
+//! This module must not open logs itself, or decide what happens to a partition.
 
 mod identity;
 

@@ -1,7 +1,7 @@
 //! Appending as the leader, which assigns offsets, and as a follower, which keeps them.
 //!
-//! All validation happens before the single write, and a failed write leaves the log unchanged. Must not: copy a
-//! payload, or sync.
+//! All validation happens before the single write, and a failed write leaves the log unchanged. This module must not
+//! copy a payload, or sync.
 
 use std::io::IoSlice;
 

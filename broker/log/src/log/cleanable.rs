@@ -1,6 +1,7 @@
 //! Decides when a log needs compaction, and up to which offset (L-35, L-36).
 //!
-//! Must not: read more than one header per segment, or read it twice. This check runs constantly for every log.
+//! This module must not read more than one header per segment, or read it twice. This check runs constantly for every
+//! log.
 
 use std::ops::Range;
 

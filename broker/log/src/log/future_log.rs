@@ -3,7 +3,7 @@
 //!
 //! Any thread copies the log's current contents chunk by chunk. Segments that are truncated or compacted meanwhile are
 //! copied again. The owner copies the remainder. Only then does the copy get its topic ID, so startup never mistakes a
-//! partial copy for a log (L-1). Must not: write to the source directory, which may be full.
+//! partial copy for a log (L-1). This module must not write to the source directory, which may be full.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

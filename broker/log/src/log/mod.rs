@@ -1,8 +1,8 @@
 //! The log of one partition as its single owner sees it: segments, offsets, and the snapshot for readers. Kafka's
 //! equivalent is `UnifiedLog`.
 //!
-//! Appending, truncation, retention, compaction, syncing and reading have their own modules. Must not: know the client,
-//! or wait for a disk beyond the single write of an append.
+//! Appending, truncation, retention, compaction, syncing and reading have their own modules. This module must not know
+//! the client, or wait for a disk beyond the single write of an append.
 
 mod active;
 mod append;

@@ -1,8 +1,8 @@
 //! Replaces old segments with compacted ones (L-42).
 //!
 //! Readers switch atomically to files that are already open. The files are then renamed in Kafka's order, shown in
-//! `recovery/swap.rs`, so that recovery finds either the old or the new log after a crash at any step. Must not: wait
-//! for the disk; the cleaner's thread removes the large old files.
+//! `recovery/swap.rs`, so that recovery finds either the old or the new log after a crash at any step. This module must
+//! not wait for the disk. The cleaner's thread removes the large old files.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Deletes old segments by log start offset, size and age (L-30 to L-33).
 //!
-//! Must not: delete uncommitted records, or part of a segment.
+//! This module must not delete uncommitted records, or part of a segment.
 
 use std::path::PathBuf;
 

@@ -5,7 +5,7 @@
 //! recovery point may have failed, as after an unclean shutdown, the log reads and verifies everything above the
 //! recovery point and rewrites it in place before anything relies on it.
 //!
-//! Must not: hold more than one chunk of a segment in memory.
+//! This module must not hold more than one chunk of a segment in memory.
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! The sidecar files of a log: writes producer snapshots, and rewrites all sidecar files when they may not be on disk.
 //!
-//! Must not: sync. Written files are recorded for the next sync job.
+//! This module must not sync. Written files are recorded for the next sync job.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -3,7 +3,7 @@
 //! The owner hands out a [`SyncJob`], a sync thread runs it, and the owner takes back the [`SyncReceipt`], which
 //! advances the recovery point. **After a failed sync the state of the disk is unknown**, and a retry would falsely
 //! report success. The log then needs a rewrite: all its syncs fail, and its recovery point does not move. See
-//! `rewrite_unsynced`. Must not: change a log's state from a job.
+//! `rewrite_unsynced`. This module must not change a log's state from a job.
 
 use std::fmt;
 use std::path::PathBuf;

@@ -1,7 +1,7 @@
 //! The state that the sync jobs of one log share: the files that still need a sync, and whether a sync has failed.
 //!
 //! Jobs run in any order, and a queued job may never run. So the files belong to the log and not to a job: each job syncs
-//! everything that was submitted before it runs. Must not: know offsets.
+//! everything that was submitted before it runs. This module must not know offsets.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -1,6 +1,6 @@
 //! Queries of a log's producers and transactions, and the issuing of verification guards.
 //!
-//! Must not: write. Records and markers use the normal append path.
+//! This module must not write. Records and markers use the normal append path.
 
 use host::WallMs;
 

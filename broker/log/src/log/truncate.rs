@@ -1,6 +1,6 @@
 //! Truncates a log: from the end when it diverges from its leader, and from the start when records are deleted.
 //!
-//! Must not: choose the offset; leaders, followers and retention do.
+//! This module must not choose the offset. Leaders, followers and retention choose the offset.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! Validates a produced batch in Kafka's order, and converts it to its stored form (R-30 to
 //!
 //!
-//! The result depends only on the bytes, the configuration and the time. Must not: read the log.
+//! The result depends only on the bytes, the configuration and the time. This module must not read the log.
 
 use bytes::Bytes;
 use host::WallMs;

@@ -1,7 +1,7 @@
 //! Reads a log without involving its owner.
 //!
 //! A [`ReadView`] shows an immutable snapshot that the owner replaces after each change. Readers on any thread never
-//! wait for the owner, and never see a partial change. Must not: change anything.
+//! wait for the owner, and never see a partial change. This module must not change anything.
 
 use std::io;
 use std::sync::{Arc, Mutex};

@@ -1,7 +1,7 @@
 //! Paced writeback: appended data goes to the disk chunk by chunk. Otherwise the kernel would write gigabytes in bursts
 //! that stall every writer.
 //!
-//! Must not: promise durability. Only a sync moves the recovery point.
+//! This module must not promise durability. Only a sync moves the recovery point.
 
 use std::sync::Arc;
 

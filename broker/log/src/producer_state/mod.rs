@@ -2,7 +2,7 @@
 //! `ProducerStateManager`.
 //!
 //! The state derives from one partition's batches alone, so replaying the same batches gives the same state on every
-//! replica. Must not: query a coordinator.
+//! replica. This module must not query a coordinator.
 
 mod rebuild;
 mod recent_batches;

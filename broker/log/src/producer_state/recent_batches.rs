@@ -1,8 +1,8 @@
 //! Reloads producers' recent batches from the log when a snapshot lacks them.
 //!
 //! Kafka and earlier versions of Millrace store only each producer's last batch. If all replicas are stopped at once
-//! for an upgrade to this version, a client may resend earlier batches too. Must not: read more than a small part of
-//! the log, because one startup opens thousands of logs.
+//! for an upgrade to this version, a client may resend earlier batches too. This module must not read more than a small
+//! part of the log, because one startup opens thousands of logs.
 
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@
 //! ```
 //! Kafka writes one entry per producer, for its last batch. Millrace writes one entry per recent batch, oldest first,
 //! because any of them may be resent after all replicas were stopped at once. A reader that keeps one entry per
-//! producer, such as Kafka, uses the last one. Must not: touch the disk.
+//! producer, such as Kafka, uses the last one. This module must not touch the disk.
 
 use std::collections::VecDeque;
 

@@ -5,8 +5,8 @@
 //!  guard ─► the coordinator confirms that the partition is in the transaction ─► append with that guard
 //!    └──────────── a marker in between invalidates the guard: the confirmation is stale ───┘
 //! ```
-//! Only a leader has verification guards, and they are valid only in the leader epoch that issued them. Must not: query
-//! a coordinator.
+//! Only a leader has verification guards, and they are valid only in the leader epoch that issued them. This module
+//! must not query a coordinator.
 
 use std::collections::BTreeMap;
 

@@ -2,7 +2,7 @@
 //!
 //! Synced data is trusted. Data above the recovery point is checked batch by batch, and the log is truncated at the
 //! first invalid batch. The remainder is rewritten and synced, because after a failed sync readable data may never have
-//! reached the disk. Must not: fail because of damage, or serve damaged data.
+//! reached the disk. This module must not fail because of damage, or serve damaged data.
 
 mod check;
 mod listing;

@@ -7,8 +7,8 @@
 //! rename the old segments      *         -> *.deleted
 //! rename the new segments      *.swap    -> *
 //! ```
-//! Startup resumes this sequence, and may itself be interrupted. Must not: accept an incomplete file while the segments
-//! that it replaces still exist.
+//! Startup resumes this sequence, and may itself be interrupted. This module must not accept an incomplete file while
+//! the segments that it replaces still exist.
 
 use std::path::{Path, PathBuf};
 

@@ -5,8 +5,8 @@
 //! .timeindex  timestamp i64 | relative offset i32          12 bytes
 //! ```
 //! The active segment keeps its entries in memory, and writes them when it is synced, rolled or closed. After a crash,
-//! entries above the recovery point are rebuilt anyway. The indexes of other segments are searched on disk. Must not:
-//! be needed for correctness; a reader scans from the position that an index gives.
+//! entries above the recovery point are rebuilt anyway. The indexes of other segments are searched on disk. This module
+//! must not be needed for correctness. A reader scans from the position that an index gives.
 
 use std::io;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! One log segment: a file of batches and its two indexes, shared by the owner and the readers.
 //!
 //! Only the owner appends. A reader's snapshot bounds what it may read, so it never sees a partly written batch. An
-//! inactive segment never changes. Truncation creates a new `Segment` for the same files. Must not: know the segments
-//! before or after it.
+//! inactive segment never changes. Truncation creates a new `Segment` for the same files. This module must not know the
+//! segments before or after it.
 
 mod age;
 mod index;

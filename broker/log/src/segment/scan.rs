@@ -1,6 +1,7 @@
 //! Iterates over the batches of a segment file, front to back.
 //!
-//! Must not: trust a length. A batch that extends past the file is corruption and never causes an allocation.
+//! This module must not trust a length. A batch that extends past the file is corruption and never causes an
+//! allocation.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -6,7 +6,7 @@
 //! Entries are in marker order. An entry that cannot be written yet stays in memory, because its marker is already in
 //! the log and the producer state has advanced.
 //!
-//! Must not: exist for segments without aborted transactions.
+//! This module must not exist for segments without aborted transactions.
 
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -8,7 +8,7 @@
 //! its line or has none. Correctness never depends on this file: if it is stale, torn or missing, startup only takes
 //! longer.
 //!
-//! Must not: trigger an fsync.
+//! This module must not trigger an fsync.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

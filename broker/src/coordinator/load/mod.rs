@@ -1,7 +1,7 @@
 //! Loads a partition of an internal topic after this broker becomes its leader.
 //!
-//! Must not: serve before everything that was read is committed. Records that the previous leader acknowledged may be
-//! above this broker's high watermark.
+//! This module must not serve before everything that was read is committed. Records that the previous leader
+//! acknowledged may be above this broker's high watermark.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! AlterReplicaLogDirs: moves this broker's replicas to other log directories. The response does not wait for the copy.
 //!
-//! Must not: access the disk on a network thread.
+//! This module must not access the disk on a network thread.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,6 +1,6 @@
 //! ApiVersions: the supported APIs and the cluster's finalized features.
 //!
-//! Must not: advertise an API without a handler.
+//! This module must not advertise an API without a handler.
 
 use std::ops::RangeInclusive;
 

@@ -1,6 +1,6 @@
 //! DescribeCluster: the brokers in this broker's metadata image (D-2, R5.46).
 //!
-//! Must not: query a controller.
+//! This module must not query a controller.
 
 use std::sync::Arc;
 

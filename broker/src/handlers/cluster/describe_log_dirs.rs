@@ -1,6 +1,6 @@
 //! DescribeLogDirs: this broker's log directories and the sizes of their logs (D-1).
 //!
-//! Must not: access the disk on a network thread.
+//! This module must not access the disk on a network thread.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,6 @@
 //! DescribeQuorum: the active controller's view of the voters and observers (R5.10, R5.11).
 //!
-//! Must not: use the status of a standby controller, which knows nothing about the others.
+//! This module must not use the status of a standby controller, which knows nothing about the others.
 
 use ids::Uuid;
 use metadata::config::split_host_port;

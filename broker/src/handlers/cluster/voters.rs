@@ -1,7 +1,7 @@
 //! AddRaftVoter, RemoveRaftVoter and UnregisterController: validated, then forwarded (R1.42, R5.12, R5.13).
 //!
-//! Must not: forward the controller address from the request. The controller reports its own address to the leader,
-//! which verifies it.
+//! This module must not forward the controller address from the request. The controller reports its own address to the
+//! leader, which verifies it.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! AlterConfigs: the legacy API, which replaces all overrides of a resource (R4.15).
 //!
-//! Must not: validate a key or value; the controller does.
+//! This module must not validate a key or value. The controller validates keys and values.
 
 use wire::ErrorCode;
 use wire::messages::alter_configs::{

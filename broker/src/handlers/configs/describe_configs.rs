@@ -1,7 +1,7 @@
 //! DescribeConfigs for topics, this broker, the cluster-wide broker default, groups and client metrics subscriptions,
 //! all from the config catalogue (D-8, R4.20 to R4.23).
 //!
-//! Must not: know individual keys.
+//! This module must not know individual keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 

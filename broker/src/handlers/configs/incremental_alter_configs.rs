@@ -1,6 +1,6 @@
 //! IncrementalAlterConfigs: changes only the listed keys (R4.10).
 //!
-//! Must not: validate a key or value; the controller does.
+//! This module must not validate a key or value. The controller validates keys and values.
 
 use wire::ErrorCode;
 use wire::messages::incremental_alter_configs::{

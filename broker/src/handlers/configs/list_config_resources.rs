@@ -1,6 +1,6 @@
 //! ListConfigResources: the configurable or configured resources in this broker's metadata image (R4.1).
 //!
-//! Must not: know individual keys.
+//! This module must not know individual keys.
 
 use metadata::record::ConfigResource as ImageResource;
 use metadata::security::Operation;

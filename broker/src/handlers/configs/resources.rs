@@ -1,6 +1,6 @@
 //! Config resources as requests name them, and the forwarding of config changes to the controller (R4.1, R4.2).
 //!
-//! Must not: validate a key or value that the controller can validate from the config catalogue.
+//! This module must not validate a key or value that the controller can validate from the config catalogue.
 
 use std::collections::{BTreeMap, BTreeSet};
 

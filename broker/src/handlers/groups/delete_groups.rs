@@ -1,6 +1,6 @@
 //! DeleteGroups (G-54): deletes only empty groups.
 //!
-//! Must not: delete a group that a member may rejoin.
+//! This module must not delete a group that a member may rejoin.
 
 use broker_core::group::{Refusal, Reply, Request};
 use metadata::security::Operation;

@@ -1,6 +1,6 @@
 //! DescribeGroups (G-58): classic groups. An unknown group is "Dead" in old versions and an error from version 6.
 //!
-//! Must not: parse member metadata.
+//! This module must not parse member metadata.
 
 use broker_core::group::{DescribedMember, GroupDescription, Reply, Request};
 use metadata::security::{Operation, ResourceType};

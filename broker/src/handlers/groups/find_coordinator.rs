@@ -1,7 +1,7 @@
 //! FindCoordinator: returns the leader of the partition that a group or transactional ID maps to. Share
 //! groups have no coordinator yet and get an error.
 //!
-//! Must not: return a node that would not respond.
+//! This module must not return a node that would not respond.
 
 use broker_core::coordinator::{self, CoordinatorType};
 use metadata::security::{Operation, ResourceType};

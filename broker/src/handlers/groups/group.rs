@@ -1,6 +1,6 @@
 //! Helpers for the group handlers: calling the coordinator and identifying the client.
 //!
-//! Must not: differ by API; API-specific logic belongs in the handler.
+//! This module must not differ by API. API-specific logic belongs in the handler.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! Heartbeat of a group member (G-22).
 //!
-//! Must not: decide which members are alive.
+//! This module must not decide which members are alive.
 
 use broker_core::group::{Generation, GroupHeartbeat, Reply, Request};
 use metadata::security::Operation;

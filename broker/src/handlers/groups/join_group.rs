@@ -1,6 +1,6 @@
 //! JoinGroup (G-6 to G-20). The response may wait for a whole rebalance.
 //!
-//! Must not: know the members of a group.
+//! This module must not know the members of a group.
 
 use broker_core::group::{
     JoinCapabilities, JoinGroup, JoinGroupError, JoinGroupResult, MemberId, Protocol, Reply, Request,

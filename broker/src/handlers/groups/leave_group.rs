@@ -1,6 +1,6 @@
 //! LeaveGroup (G-23): one member in old versions, a list from 3 on.
 //!
-//! Must not: know the members of a group.
+//! This module must not know the members of a group.
 
 use broker_core::group::{InstanceId, LeaveGroup, MemberId, Reply, Request};
 use metadata::security::Operation;

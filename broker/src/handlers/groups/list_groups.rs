@@ -1,6 +1,6 @@
 //! ListGroups (G-57): the groups that this broker coordinates. Tools query every broker.
 //!
-//! Must not: query other brokers.
+//! This module must not query other brokers.
 
 use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply};
 use broker_core::group::{self, GroupListing};

@@ -1,6 +1,6 @@
 //! OffsetCommit: rejects unknown partitions here (G-42) and passes the rest to the coordinator (G-43 to G-48).
 //!
-//! Must not: call the coordinator if no partition remains.
+//! This module must not call the coordinator if no partition remains.
 
 use std::collections::HashMap;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! OffsetDelete (G-53): rejects unknown partitions here and passes the rest to the coordinator.
 //!
-//! Must not: reveal whether a topic exists to a client that may not read it.
+//! This module must not reveal whether a topic exists to a client that may not read it.
 
 use std::collections::HashMap;
 

@@ -1,6 +1,6 @@
 //! OffsetFetch (G-50 to G-52): one group up to version 7, several from 8, and topic IDs from 10.
 //!
-//! Must not: return "no offset" while the coordinator is loading.
+//! This module must not return "no offset" while the coordinator is loading.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! SyncGroup (G-21). The response waits for the group leader's assignment.
 //!
-//! Must not: parse an assignment.
+//! This module must not parse an assignment.
 
 use broker_core::group::{Generation, Refusal, Reply, Request, SyncGroup};
 use metadata::security::Operation;

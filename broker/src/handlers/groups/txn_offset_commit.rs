@@ -1,6 +1,6 @@
 //! TxnOffsetCommit (T-22, G-49): an OffsetCommit whose partition of `__consumer_offsets` must be in the producer's transaction.
 //!
-//! Must not: have rules of its own for topics and partitions.
+//! This module must not have rules of its own for topics and partitions.
 
 use broker_core::coordinator::{self, CoordinatorType};
 use broker_core::group::{CommittedOffset, OffsetCommit, Refusal, Request, TxnCommit};

@@ -1,6 +1,6 @@
 //! DeleteRecords: advances the log start offset on the leader and every live replica (L-27).
 //!
-//! Must not: decide how far; the replica does.
+//! This module must not decide how far the log start offset advances. The replica decides that.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

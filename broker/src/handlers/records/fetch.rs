@@ -2,7 +2,7 @@
 //!
 //! Records are never copied: a response refers to slices of segment files.
 //!
-//! Must not: change a replica; its lane is notified of follower fetches.
+//! This module must not change a replica. The replica's lane is notified of follower fetches.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -1,6 +1,6 @@
 //! Fetch from follower, when `replica.selector.class` selects by rack (F-44 to F-46).
 //!
-//! Must not: select the replica; [`broker_core::fetch::ReplicaSelector`] does.
+//! This module must not select the replica. [`broker_core::fetch::ReplicaSelector`] selects the replica.
 
 use broker_core::fetch::FetchClient;
 use broker_core::leader_hint;

@@ -1,6 +1,6 @@
 //! Reads one partition of a fetch: runs the checks in Kafka's order, then takes a slice of the log (F-2 to F-9, F-22).
 //!
-//! Must not: wait, or touch the records.
+//! This module must not wait, or touch the records.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

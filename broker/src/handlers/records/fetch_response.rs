@@ -1,6 +1,6 @@
 //! Assembles a Fetch response from metadata fields and file slices.
 //!
-//! Must not: read from a log.
+//! This module must not read from a log.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! ListOffsets: the latest offset, the earliest offset, or an offset by timestamp (L-47 to L-50).
 //!
-//! Must not: read records on a network thread; timestamp lookups run on a blocking thread.
+//! This module must not read records on a network thread. Timestamp lookups run on a blocking thread.
 
 use std::collections::{BTreeMap, BTreeSet};
 

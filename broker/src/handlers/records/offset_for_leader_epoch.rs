@@ -1,6 +1,6 @@
 //! OffsetForLeaderEpoch: the end offset of a leader epoch in this log (L-51, L-53).
 //!
-//! Must not: respond for a log that this broker does not lead.
+//! This module must not respond for a log that this broker does not lead.
 
 use broker_core::fetch::{self, LeaderHint};
 use broker_core::replica::ServingState;

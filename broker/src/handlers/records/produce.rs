@@ -1,7 +1,7 @@
 //! Produce: runs the checks that need no log, in Kafka's order; the lanes do the rest. If
 //! the client sent to the wrong broker, the response names the leader (KIP-951).
 //!
-//! Must not: copy records, or parse more than the batch header.
+//! This module must not copy records, or parse more than the batch header.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

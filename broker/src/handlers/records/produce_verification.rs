@@ -1,7 +1,7 @@
 //! Transactional Produce: requires a single producer for the whole request and a verification guard for each
 //! batch.
 //!
-//! Must not: append.
+//! This module must not append.
 
 use broker_core::transaction::{ProducerIdAndEpoch, TransactionVersion};
 use ids::{PartitionId, ProducerId};

@@ -1,6 +1,6 @@
 //! SaslAuthenticate outside an exchange, without a preceding accepted SaslHandshake (S-5).
 //!
-//! Must not: authenticate a client.
+//! This module must not authenticate a client.
 
 use wire::ErrorCode;
 use wire::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse};

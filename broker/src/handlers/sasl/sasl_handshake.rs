@@ -1,6 +1,6 @@
 //! SaslHandshake where no exchange can start: the listener has no SASL, or the session never expires (S-5).
 //!
-//! Must not: authenticate a client.
+//! This module must not authenticate a client.
 
 use wire::ErrorCode;
 use wire::messages::{SaslHandshakeRequest, SaslHandshakeResponse};

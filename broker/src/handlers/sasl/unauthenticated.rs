@@ -1,6 +1,6 @@
 //! Error responses to requests sent before authentication, in a form that the client can show to its user.
 //!
-//! Must not: reveal anything about the cluster.
+//! This module must not reveal anything about the cluster.
 
 use wire::messages::metadata::MetadataResponseTopic;
 use wire::messages::{

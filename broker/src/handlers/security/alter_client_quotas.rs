@@ -1,6 +1,6 @@
 //! AlterClientQuotas: forwarded (R4.30 to R4.32).
 //!
-//! Must not: validate an entity or quota; the controller does.
+//! This module must not validate an entity or quota. The controller validates entities and quotas.
 
 use millrace_proto::v1;
 use wire::ErrorCode;

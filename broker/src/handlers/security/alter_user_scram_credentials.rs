@@ -1,7 +1,7 @@
 //! AlterUserScramCredentials: forwarded (R4.40, R4.41). The keys are derived here, so the salted password never leaves
 //! this broker.
 //!
-//! Must not: validate a credential; the controller does.
+//! This module must not validate a credential. The controller validates credentials.
 
 use std::collections::BTreeSet;
 

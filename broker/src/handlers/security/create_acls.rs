@@ -1,6 +1,6 @@
 //! CreateAcls: forwarded (R4.50, R4.51).
 //!
-//! Must not: validate an ACL; the controller does.
+//! This module must not validate an ACL. The controller validates ACLs.
 
 use millrace_proto::v1;
 use wire::ErrorCode;

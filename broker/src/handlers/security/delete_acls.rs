@@ -1,6 +1,6 @@
 //! DeleteAcls: forwarded (R4.50, R4.52).
 //!
-//! Must not: match ACLs; the controller does.
+//! This module must not match ACLs. The controller matches ACLs.
 
 use millrace_proto::v1;
 use wire::ErrorCode;

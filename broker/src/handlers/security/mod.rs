@@ -1,7 +1,7 @@
 //! Security APIs: ACLs, quotas and credentials. Changes are forwarded to the controller; queries use this broker's
 //! metadata image.
 //!
-//! Must not: decide on a change.
+//! This module must not decide on a change.
 
 pub mod alter_client_quotas;
 pub mod alter_user_scram_credentials;

@@ -1,6 +1,6 @@
 //! Asks the controller to auto-create topics that clients request and that do not exist (A-24, R2.60).
 //!
-//! Must not: make a client wait for the creation.
+//! This module must not make a client wait for the creation.
 
 use std::sync::Arc;
 use std::time::Duration;

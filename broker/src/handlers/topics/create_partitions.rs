@@ -1,6 +1,6 @@
 //! CreatePartitions: forwarded (R2.30, R2.31).
 //!
-//! Must not: decide on a topic; the controller does.
+//! This module must not decide on a topic. The controller makes that decision.
 
 use millrace_proto::v1;
 use wire::messages::create_partitions::{

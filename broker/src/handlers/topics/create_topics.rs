@@ -1,6 +1,6 @@
 //! CreateTopics: rejects what this broker can check locally and forwards the rest (R2.1 to R2.10).
 //!
-//! Must not: decide on a topic; the controller does.
+//! This module must not decide on a topic. The controller makes that decision.
 
 use std::collections::BTreeMap;
 

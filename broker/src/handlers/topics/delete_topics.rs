@@ -1,6 +1,6 @@
 //! DeleteTopics: rejects malformed entries and forwards the rest (R2.40 to R2.43).
 //!
-//! Must not: decide on a topic; the controller does.
+//! This module must not decide on a topic. The controller makes that decision.
 
 use std::collections::BTreeMap;
 

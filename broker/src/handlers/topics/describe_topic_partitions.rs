@@ -1,6 +1,6 @@
 //! DescribeTopicPartitions: partitions page by page, eligible leader replicas included (D-6, R3.39).
 //!
-//! Must not: create a topic.
+//! This module must not create a topic.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! ElectLeaders: forwarded (R3.70, R3.71).
 //!
-//! Must not: choose a leader; the controller does.
+//! This module must not choose a leader. The controller chooses leaders.
 
 use millrace_proto::v1;
 use wire::ErrorCode;

@@ -1,7 +1,7 @@
 //! ListPartitionReassignments: uses this broker's metadata image after it has caught up with the active controller
 //! (R3.65).
 //!
-//! Must not: use an older image. A tool would mistake a reassignment that just started for a finished one.
+//! This module must not use an older image. A tool would mistake a reassignment that just started for a finished one.
 
 use std::collections::{BTreeMap, BTreeSet};
 

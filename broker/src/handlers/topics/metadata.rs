@@ -1,6 +1,7 @@
 //! Metadata: the brokers and topics in this broker's metadata image.
 //!
-//! Must not: mix two images in one response, or create a topic itself; the controller does that.
+//! This module must not mix two images in one response. This module also must not create a topic. The controller
+//! creates topics.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! AddPartitionsToTxn: sent by a producer up to version 3 (T-17, T-18), and from version 4 by a partition leader for
 //! many producers (T-19).
 //!
-//! Must not: add some partitions if others are rejected.
+//! This module must not add some partitions if others are rejected.
 
 use broker_core::transaction::{AddMode, AddPartitions, TransactionVersion};
 use futures::future::join_all;

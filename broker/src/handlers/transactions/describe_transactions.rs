@@ -1,6 +1,6 @@
 //! DescribeTransactions (D-4).
 //!
-//! Must not: name a topic that the client may not describe.
+//! This module must not name a topic that the client may not describe.
 
 use broker_core::transaction::{Request, TxnResponse};
 use metadata::security::{Operation, ResourceType};

@@ -1,7 +1,7 @@
 //! InitProducerId: any broker assigns an ID to an idempotent producer (T-12); a transactional producer gets its ID from
 //! its coordinator (T-13 to T-16).
 //!
-//! Must not: assign an ID directly to a transactional producer.
+//! This module must not assign an ID directly to a transactional producer.
 
 use broker_core::transaction::{InitProducerId, ProducerIdAndEpoch, Request, TxnTimeout};
 use metadata::security::Operation;

@@ -1,6 +1,6 @@
 //! ListTransactions (D-5): the transactional IDs that this broker coordinates. Tools query every broker.
 //!
-//! Must not: return a partial list as complete. A tool would treat a missing ID's transaction as hanging.
+//! This module must not return a partial list as complete. A tool would treat a missing ID's transaction as hanging.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! Helpers for the transaction handlers: authorization and calling the coordinator.
 //!
-//! Must not: differ by API; API-specific logic belongs in the handler.
+//! This module must not differ by API. API-specific logic belongs in the handler.
 
 use broker_core::transaction::{ProducerIdAndEpoch, Request, TransactionalId, TxnResponse};
 use ids::ProducerId;

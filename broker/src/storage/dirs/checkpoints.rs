@@ -1,6 +1,6 @@
 //! The checkpoints and the clean shutdown marker in each log directory (L-23, L-24).
 //!
-//! Must not: decide the marker's contents; [`CleanShutdownMarker::for_shutdown`] does.
+//! This module must not decide the marker's contents. [`CleanShutdownMarker::for_shutdown`] decides the contents.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Reports partitions that are stored in more than one log directory (L-25), all in one error and with the facts that
 //! distinguish the copies.
 //!
-//! Must not: choose a copy. The broker cannot know who copied a log or why.
+//! This module must not choose a copy. The broker cannot know who copied a log or why.
 
 use std::collections::BTreeMap;
 use std::fmt;

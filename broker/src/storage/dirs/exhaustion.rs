@@ -1,6 +1,6 @@
 //! Queries and reports resource exhaustion in the log directories.
 //!
-//! Must not: count; [`super::exhaustion_state`] does.
+//! This module must not keep counts. [`super::exhaustion_state`] does the counting.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;

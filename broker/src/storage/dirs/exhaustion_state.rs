@@ -2,7 +2,8 @@
 //! sees when it starts, how many operations failed since, and when it ends. Logging is rate-limited, so that retrying
 //! clients cannot fill another disk with log lines.
 //!
-//! Must not: decide what an error means for a log; [`partition_log::LogFault`] and the log's owner do.
+//! This module must not decide what an error means for a log. [`partition_log::LogFault`] and the log's owner decide
+//! that.
 
 use std::time::Duration;
 

@@ -3,7 +3,7 @@
 //!
 //! Startup uses the original log if it exists. Otherwise a copy with a matching topic ID becomes the log.
 //!
-//! Must not: give a topic another topic's records.
+//! This module must not give a topic another topic's records.
 
 use std::path::PathBuf;
 

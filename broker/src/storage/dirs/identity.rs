@@ -1,6 +1,6 @@
 //! Checks that the log directories belong to this node and to a single cluster.
 //!
-//! Must not: change their contents.
+//! This module must not change their contents.
 
 use std::path::PathBuf;
 

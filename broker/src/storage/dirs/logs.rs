@@ -1,7 +1,7 @@
 //! The logs in the log directories: their locations, the topic that owns each name, and opening, creating, renaming and
 //! deleting them.
 //!
-//! Must not: hold a log. Each lane holds its own.
+//! This module must not hold a log. Each lane holds its own.
 
 use std::path::{Path, PathBuf};
 

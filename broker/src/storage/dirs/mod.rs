@@ -1,6 +1,6 @@
 //! This broker's log directories: opens them together and tracks which are offline. Kafka's equivalent is `LogManager`.
 //!
-//! Must not: know what a lane does with a log.
+//! This module must not know what a lane does with a log.
 
 mod assignment;
 mod checkpoint_offsets;

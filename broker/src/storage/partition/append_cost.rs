@@ -1,6 +1,6 @@
 //! Predicts the cost of an append, because a network thread may only run quick ones inline.
 //!
-//! Must not: change anything.
+//! This module must not change anything.
 
 use partition_log::StoredCompression;
 use wire::batch::Batch;

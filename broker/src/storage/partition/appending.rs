@@ -1,6 +1,6 @@
 //! A leader's appends, from producers and from this broker's coordinators, and their completion.
 //!
-//! Must not: decide who may append; [`broker_core::replica`] does.
+//! This module must not decide who may append. [`broker_core::replica`] decides that.
 
 use std::sync::Arc;
 

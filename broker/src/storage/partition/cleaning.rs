@@ -1,7 +1,7 @@
 //! A partition's side of compaction: the cleaner does the work, and the lane only starts a pass and installs its
 //! result.
 //!
-//! Must not: report a disk error. The cleaner reports each one once.
+//! This module must not report a disk error. The cleaner reports each one once.
 
 use ids::PartitionId;
 use partition_log::{

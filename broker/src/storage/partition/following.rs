@@ -1,6 +1,6 @@
 //! A follower's writes: applies fetched data to the log.
 //!
-//! Must not: decide what to do to the log; `broker_core::replica_fetcher` does.
+//! This module must not decide what to do to the log. `broker_core::replica_fetcher` decides that.
 
 use std::sync::atomic::Ordering;
 

@@ -3,7 +3,7 @@
 //!
 //! Each submodule handles one kind of event.
 //!
-//! Must not: decide what an event means, or be used outside its lane.
+//! This module must not decide what an event means, or be used outside its lane.
 
 mod append_cost;
 mod appending;

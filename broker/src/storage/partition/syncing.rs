@@ -1,6 +1,6 @@
 //! Syncing a log: what is durable, when the rest will be, and what the checkpoints may claim.
 //!
-//! Must not: send responses.
+//! This module must not send responses.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Serves committed metadata to followers: the newest image, the most recent batches, and each follower's position.
 //!
 //! A follower gets the batches after its position. It gets the whole image if those are no longer retained or its
-//! lineage differs. It never gets an older state than it has. Must not: know how a batch is transported.
+//! lineage differs. It never gets an older state than it has. This module must not know how a batch is transported.
 
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,7 @@
 //! Unclean elections: of the replicas that can lead, the one with the best log wins.
 //!
-//! Brokers report their log ends while a partition has no leader. Must not: wait for the reports; the driver does.
+//! Brokers report their log ends while a partition has no leader. This module must not wait for the reports. The driver
+//! waits for the reports.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

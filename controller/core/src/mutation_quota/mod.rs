@@ -8,7 +8,7 @@
 //! exceeds the window is rejected or throttled. This is a token bucket, represented by the time at which it is full
 //! again.
 //!
-//! Must not: know the brokers' quotas, or write records. A new active controller starts with no debts.
+//! This module must not know the brokers' quotas, or write records. A new active controller starts with no debts.
 
 mod accounts;
 

@@ -1,7 +1,7 @@
 //! Starts and cancels partition reassignments (R3.60, R3.61, R3.63, R3.64).
 //!
-//! Must not: complete a reassignment. [`crate::leaders::election`] does that in the change that brings the new replicas
-//! into the ISR.
+//! This module must not complete a reassignment. [`crate::leaders::election`] completes a reassignment in the change
+//! that brings the new replicas into the ISR.
 
 use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::{Image, Partition};

@@ -3,7 +3,7 @@
 //! The published crate of this name builds the tables for all sixteen precisions when the first histogram is created.
 //! That costs 27 MB in every controller, for numbers that only openraft's `runtime-stats` feature shows. This crate has
 //! only what openraft calls without that feature, and can be removed once the published crate builds only the table
-//! that is used. Must not: be used by any other crate.
+//! that is used. This module must not be used by any other crate.
 #![deny(clippy::unwrap_used)]
 
 use std::fmt;

@@ -1,7 +1,7 @@
 //! Client side of SASL authentication: builds the requests and interprets the responses. The owner of the connection
 //! sends them.
 //!
-//! Must not: hold a connection, or put a secret in a message.
+//! This module must not hold a connection, or put a secret in a message.
 
 use std::time::Duration;
 

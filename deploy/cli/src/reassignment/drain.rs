@@ -1,6 +1,6 @@
 //! Drains brokers: cordons them so that they get no new replicas, moves all replicas off, and unregisters them.
 //!
-//! Must not: change anything before it is known that the other brokers can hold all replicas.
+//! This module must not change anything before it is known that the other brokers can hold all replicas.
 
 use metadata::reassignment_keys::{ALL, CORDONED_LOG_DIRS};
 use wire::messages::UnregisterBrokerRequest;

@@ -1,7 +1,7 @@
 //! Manages Kafka's replication throttles during reassignments: one cluster-wide rate, and per topic the replicas being
 //! copied.
 //!
-//! Must not: touch a per-broker rate, or a topic that is throttled with `*`. Those belong to the operator.
+//! This module must not touch a per-broker rate, or a topic that is throttled with `*`. Those belong to the operator.
 
 use std::collections::{BTreeMap, BTreeSet};
 

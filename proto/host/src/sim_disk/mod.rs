@@ -5,7 +5,7 @@
 //! keep the disk); [`SimDisk::crash`] simulates a power loss. The disk is deterministic: the same calls and seeds give
 //! the same bytes.
 //!
-//! Must not: be more forgiving than a real disk.
+//! This module must not be more forgiving than a real disk.
 
 mod contents;
 mod names;

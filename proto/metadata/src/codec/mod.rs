@@ -3,7 +3,7 @@
 //! Each record is `{ type, version, bytes }`. An unknown type or version is an error that names it; such a record is
 //! never skipped.
 //!
-//! Must not: interpret records. [`crate::replay`] does that.
+//! This module must not interpret records. [`crate::replay`] interprets records.
 
 mod decode;
 mod encode;

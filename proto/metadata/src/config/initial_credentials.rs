@@ -1,7 +1,7 @@
 //! The parser for `initial.scram.credentials`, the users of a new cluster, in the notation of `kafka-storage format
 //! --add-scram`.
 //!
-//! Must not: include any part of the value in an error.
+//! This module must not include any part of the value in an error.
 
 use std::fmt;
 

@@ -1,6 +1,6 @@
 //! The parser for `max.connections.per.ip.overrides`, the connection limits of individual addresses.
 //!
-//! Must not: resolve host names.
+//! This module must not resolve host names.
 
 use core::net::IpAddr;
 use std::collections::BTreeMap;

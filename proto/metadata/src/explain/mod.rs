@@ -1,7 +1,7 @@
 //! Explains the state of a resource and suggests the least costly remedy, from an image and an [`EventIndex`] of its
 //! history. Without a history, explanations lack only times and reasons.
 //!
-//! Must not: guess. An explanation states only what the metadata shows.
+//! This module must not guess. An explanation states only what the metadata shows.
 
 mod broker;
 mod cluster;

@@ -1,6 +1,6 @@
 //! A human-readable view of the metadata: a tree of paths and values, the changes of each batch, and their authors.
 //!
-//! Must not: show a secret, or know where the history is stored.
+//! This module must not show a secret, or know where the history is stored.
 
 mod blame;
 mod path;

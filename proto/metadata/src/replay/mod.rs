@@ -3,7 +3,7 @@
 //! A record that contradicts the image is an error and leaves the image unchanged. Replay never skips a record and
 //! never guesses (R0.9).
 //!
-//! Must not: make decisions.
+//! This module must not make decisions.
 
 mod brokers;
 mod changed_keys;

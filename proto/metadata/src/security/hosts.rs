@@ -1,6 +1,6 @@
 //! Matching of ACL hosts.
 //!
-//! Must not: resolve host names, because an ACL must mean the same on every node.
+//! This module must not resolve host names, because an ACL must mean the same on every node.
 
 use core::net::IpAddr;
 

@@ -3,7 +3,7 @@
 //! Reading order: [`types`] (Kafka's enums and codes), [`acl`] (one ACL), [`acls`] (the indexed set), [`authorizer`]
 //! (decisions), [`quota`] and [`scram`].
 //!
-//! Must not: know about connections.
+//! This module must not know about connections.
 
 pub mod acl;
 pub mod acls;

@@ -1,6 +1,6 @@
 //! Validation of JSON Web Tokens (RFC 7519) against the issuer's keys.
 //!
-//! Must not: read a clock, or fetch anything.
+//! This module must not read a clock, or fetch anything.
 
 use host::WallMs;
 use jsonwebtoken::{AlgorithmFamily, Header, Validation};

@@ -1,6 +1,6 @@
 //! SCRAM (RFC 5802) as Kafka implements it: without channel binding, and with extensions after the nonce.
 //!
-//! Must not: know where credentials come from, or what a rejected client is sent.
+//! This module must not know where credentials come from, or what a rejected client is sent.
 
 mod client;
 mod messages;

@@ -1,6 +1,6 @@
 //! A cache of salted passwords, so that the thousands of hash iterations run once per salt and not per connection.
 //!
-//! Must not: contain SCRAM messages.
+//! This module must not contain SCRAM messages.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

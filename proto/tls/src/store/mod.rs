@@ -1,6 +1,6 @@
 //! Key stores and trust stores, in every format that Kafka reads.
 //!
-//! Must not: decide which peers to trust.
+//! This module must not decide which peers to trust.
 
 mod entries;
 mod jks;

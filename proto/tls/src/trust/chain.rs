@@ -1,7 +1,7 @@
 //! Verification of leaf certificates that Java accepts but rustls does not: version 1 certificates, which `openssl x509
 //! -req` creates without extensions, and certificates with CA:TRUE. The library still verifies the signatures.
 //!
-//! Must not: bypass any check. Anything that is not understood is rejected.
+//! This module must not bypass any check. Anything that is not understood is rejected.
 
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::{verify_tls12_signature, verify_tls13_signature_with_raw_key};

@@ -1,7 +1,7 @@
 //! Certificate verification that follows Java, so that stores that work with Kafka work here. The library verifies
 //! signatures and chains.
 //!
-//! Must not: derive principals, or make authorization decisions.
+//! This module must not derive principals, or make authorization decisions.
 
 mod chain;
 mod client;

@@ -2,7 +2,7 @@
 //!
 //! Offsets, sequences and the producer are preserved.
 //!
-//! Must not: decide which records to retain.
+//! This module must not decide which records to retain.
 
 use super::header::{Attributes, BatchHeader, HEADER_SIZE, TimestampType};
 use super::record::Record;

@@ -1,7 +1,7 @@
 //! Reads the records of a batch during decompression, so that memory use depends on the codec's block size and not on
 //! the batch.
 //!
-//! Must not: check more than [`super::RecordIter`] does for the same bytes.
+//! This module must not check more than [`super::RecordIter`] checks for the same bytes.
 
 use super::error::BatchError;
 use super::record::{Cursor, Record, record};

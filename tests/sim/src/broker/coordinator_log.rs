@@ -1,6 +1,6 @@
 //! The log of a coordinator partition: builds batches from writes, and replays them on load.
 //!
-//! Must not: append, or decide.
+//! This module must not append, or decide.
 
 use broker_core::coordinator::{self, CoordinatorType, Record, Settings, Shard, WriteEntry};
 use broker_core::offsets::{LogEnd, LogOffsets, LogStart};

@@ -1,6 +1,7 @@
 //! A broker's log directories, each on its own disk: where each log is stored, and which directories are online.
 //!
-//! Must not: decide what a failed directory means; [`broker_core::lifecycle`] and [`broker_core::replica`] do.
+//! This module must not decide what a failed directory means. [`broker_core::lifecycle`] and [`broker_core::replica`]
+//! decide that.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,6 @@
 //! A simulated broker process: the production state machines and log, with the glue that the real shell provides.
 //!
-//! Must not: decide anything. `broker-core` interprets events, and `partition-log` interprets bytes.
+//! This module must not decide anything. `broker-core` interprets events, and `partition-log` interprets bytes.
 
 mod cleaner;
 mod coordinator_log;

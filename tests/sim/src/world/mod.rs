@@ -1,6 +1,6 @@
 //! The world of a run: every process, link and disk, and the single order in which events happen.
 //!
-//! Must not: know what processes decide. It delivers, injects faults, heals, and reports to the checkers.
+//! This module must not know what processes decide. It delivers, injects faults, heals, and reports to the checkers.
 
 mod benign_faults;
 mod bit_rot;

@@ -1,6 +1,6 @@
 //! ACLs as command-line arguments: principals, operations, resources and hosts.
 //!
-//! Must not: query a cluster.
+//! This module must not query a cluster.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

@@ -1,6 +1,6 @@
 //! Resource patterns on the command line: `orders` for one name, `orders-*` for a prefix, `*` for all.
 //!
-//! Must not: check whether the resource exists.
+//! This module must not check whether the resource exists.
 
 use std::fmt;
 

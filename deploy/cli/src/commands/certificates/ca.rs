@@ -1,6 +1,6 @@
 //! A certificate authority (CA): its key, its own certificate and the certificates that it issues.
 //!
-//! Must not: know where files are stored.
+//! This module must not know where files are stored.
 
 use std::time::Duration;
 

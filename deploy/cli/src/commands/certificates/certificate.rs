@@ -1,6 +1,6 @@
 //! Parses the fields of a certificate: subject, issuer, host names and validity.
 //!
-//! Must not: decide whether the certificate is acceptable.
+//! This module must not decide whether the certificate is acceptable.
 
 use std::net::IpAddr;
 

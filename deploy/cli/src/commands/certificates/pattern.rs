@@ -1,7 +1,7 @@
 //! Parses node arguments, each of which can describe several nodes:
 //! `broker-{1..3}=broker-{0..2}.brokers.shop.svc,kafka.example`.
 //!
-//! Must not: know which nodes already exist.
+//! This module must not know which nodes already exist.
 
 use super::san::SubjectAltName;
 use super::subject::Subject;

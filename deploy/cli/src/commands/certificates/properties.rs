@@ -1,6 +1,6 @@
 //! Renders the TLS settings of a node or client, with Kafka's configuration keys, for the files of one folder.
 //!
-//! Must not: include a secret, so that the settings can be copied anywhere.
+//! This module must not include a secret, so that the settings can be copied anywhere.
 
 use std::fmt::Write as _;
 use std::path::Path;

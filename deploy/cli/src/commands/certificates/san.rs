@@ -1,6 +1,6 @@
 //! Subject alternative names: the host names and addresses in a node's certificate.
 //!
-//! Must not: resolve them.
+//! This module must not resolve them.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};

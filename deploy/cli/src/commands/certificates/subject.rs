@@ -1,6 +1,6 @@
 //! The subject of a certificate: a node or a client. One name serves as its folder, common name and principal.
 //!
-//! Must not: know where files are stored or how certificates are encoded.
+//! This module must not know where files are stored or how certificates are encoded.
 
 use std::fmt;
 use std::str::FromStr;

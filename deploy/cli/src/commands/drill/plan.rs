@@ -1,6 +1,6 @@
 //! The faults, targets and goals of each drill.
 //!
-//! Must not: touch the cluster.
+//! This module must not touch the cluster.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,7 +1,8 @@
 //! A minimal Kubernetes API client that uses the pod's service account. Four verbs on five kinds do not justify a
 //! client library that is larger than the broker.
 //!
-//! Must not: print request or response bodies, except the reason for a rejection, because they contain Secrets.
+//! This module must not print request or response bodies, except the reason for a rejection, because they contain
+//! Secrets.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,6 +1,7 @@
 //! `kubernetes locate`: writes the node settings that only Kubernetes knows, and only once the pod is scheduled.
 //!
-//! Must not: give up. Kubernetes backs off longer after each container exit, and a load balancer can take minutes.
+//! This module must not give up. Kubernetes backs off longer after each container exit, and a load balancer can take
+//! minutes.
 
 use std::path::PathBuf;
 use std::time::Duration;

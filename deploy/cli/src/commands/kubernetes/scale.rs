@@ -2,7 +2,7 @@
 //! returns. It runs in its own container, so that the process that serves clients has no Kubernetes access. The node's
 //! preStop hook, `kubernetes leave`, waits for it.
 //!
-//! Must not: delay a pod that stops for another reason. Scaling to zero stops a cluster and drains nothing.
+//! This module must not delay a pod that stops for another reason. Scaling to zero stops a cluster and drains nothing.
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;

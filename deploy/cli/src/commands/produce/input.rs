@@ -1,6 +1,6 @@
 //! Splits the input into lines as an editor would show them.
 //!
-//! Must not: change the contents of a line, or wait for input beyond the next line.
+//! This module must not change the contents of a line, or wait for input beyond the next line.
 
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 

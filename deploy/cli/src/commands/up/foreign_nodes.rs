@@ -1,6 +1,6 @@
 //! Finds running nodes of the cluster that this command did not start: started manually, or left by a killed command.
 //!
-//! Must not: stop them.
+//! This module must not stop them.
 
 use std::os::fd::OwnedFd;
 

@@ -1,6 +1,6 @@
 //! The password user of a secure cluster, and its initial credentials in the controllers' configuration.
 //!
-//! Must not: read or write a file.
+//! This module must not read or write a file.
 
 use host::Entropy;
 use metadata::config::Secret;

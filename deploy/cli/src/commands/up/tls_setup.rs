@@ -1,7 +1,7 @@
 //! The certificates of a local cluster: created at the first secure start and renewed at later starts. No node is
 //! running then, so no gradual rotation is needed.
 //!
-//! Must not: touch anything for a cluster that was never secure.
+//! This module must not touch anything for a cluster that was never secure.
 
 use std::time::Duration;
 

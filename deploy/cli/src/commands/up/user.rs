@@ -1,7 +1,7 @@
 //! The password user of a secure cluster, for trying out ACLs. The password is generated at the first secure start, and
 //! is stored only in the user's client configuration and the controllers' configuration.
 //!
-//! Must not: let a password reach a command line or a terminal.
+//! This module must not let a password reach a command line or a terminal.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;

@@ -1,7 +1,7 @@
 //! The benchmark floor server: reads requests from a socket, writes their bytes to files and sends a short response.
 //!
-//! It uses one thread per connection, with one read, one write per batch and one send. Must not: parse or check
-//! anything but the frame length, or allocate per request.
+//! It uses one thread per connection, with one read, one write per batch and one send. This module must not parse or
+//! check anything but the frame length, or allocate per request.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
