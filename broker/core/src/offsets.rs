@@ -43,7 +43,7 @@ impl LogOffsets {
     pub fn recovered(start: LogStart, end: LogEnd, checkpointed: HighWatermark) -> Self {
         assert!(
             start.0 <= end.0,
-            "the log end offset is never below the log start offset"
+            "the log end offset must not be below the log start offset"
         );
         Self {
             start,

@@ -92,7 +92,10 @@ impl LazyFile {
 
     /// Prevents further opens, because another file is about to take this name. Existing handles stay valid.
     pub(crate) fn retire(&self) {
-        let mut open = self.open.lock().expect("no thread panics while it opens a file");
+        let mut open = self
+            .open
+            .lock()
+            .expect("a thread must not panic while it opens a file");
         *open = None;
         self.is_retired.store(true, Ordering::Relaxed);
     }
@@ -118,7 +121,10 @@ impl LazyFile {
 
     /// Returns the cached handle, or opens one without caching it. Use it to scan all files of a log.
     pub(crate) fn get_uncached(&self) -> Result<Arc<dyn File>, LogFault> {
-        let open = self.open.lock().expect("no thread panics while it opens a file");
+        let open = self
+            .open
+            .lock()
+            .expect("a thread must not panic while it opens a file");
         open.clone().map_or_else(|| self.open_file(OpenMode::Read), Ok)
     }
 
@@ -132,7 +138,10 @@ impl LazyFile {
     }
 
     fn get_with(&self, mode: OpenMode) -> Result<Arc<dyn File>, LogFault> {
-        let mut open = self.open.lock().expect("no thread panics while it opens a file");
+        let mut open = self
+            .open
+            .lock()
+            .expect("a thread must not panic while it opens a file");
         if let Some(file) = &*open {
             return Ok(file.clone());
         }
@@ -150,13 +159,16 @@ impl LazyFile {
     pub(crate) fn is_open(&self) -> bool {
         self.open
             .lock()
-            .expect("no thread panics while it opens a file")
+            .expect("a thread must not panic while it opens a file")
             .is_some()
     }
 
     /// Drops the cached handle. The file closes when its last user drops it.
     pub(crate) fn release(&self) {
-        *self.open.lock().expect("no thread panics while it opens a file") = None;
+        *self
+            .open
+            .lock()
+            .expect("a thread must not panic while it opens a file") = None;
     }
 
     /// Removes the file if it exists.

@@ -344,7 +344,8 @@ impl Connection {
                             .responses
                             .iter()
                             .position(|(response_id, _)| *response_id == id);
-                        let index = index.expect("a response is sent once, after its request has completed");
+                        let index = index
+                            .expect("a response must be sent only once, after its request has completed");
                         self.send_queue.push(self.responses.swap_remove(index));
                     }
                     Effect::Close => return Ok(ConnectionState::Closed),
@@ -373,7 +374,7 @@ impl Connection {
             }
             SessionDecision::Reauthenticate => {
                 let request = self.queued.pop_front().and_then(|next| next.request);
-                let request = request.expect("the queued request is a SaslHandshake");
+                let request = request.expect("the queued request must be a SaslHandshake");
                 let mut peer = UnauthenticatedPeer {
                     socket: &mut self.socket,
                     frame_reader: &mut self.frame_reader,
@@ -455,8 +456,8 @@ impl Connection {
         let queued = self
             .queued
             .pop_front()
-            .expect("a request is queued before it starts");
-        assert!(queued.id == id, "requests start in the order of arrival");
+            .expect("a request must be queued before it starts");
+        assert!(queued.id == id, "requests must start in the order of arrival");
         let Some((header, body)) = queued.request else {
             return Some(Event::Completed(id, RequestOutcome::Close));
         };

@@ -310,7 +310,7 @@ impl<'a> SaslExchange<'a> {
         token: &[u8],
     ) -> Result<(Response, Option<ClientSession>), AuthFailure> {
         let exchange = self.exchange.as_mut();
-        let exchange = exchange.expect("the handshake selects a mechanism before a token is evaluated");
+        let exchange = exchange.expect("the handshake must select a mechanism before a token is evaluated");
         let (mechanism, clock) = (exchange.mechanism(), &unauthenticated.node.clock);
         match exchange.evaluate_response(token, clock.wall()) {
             sasl::SaslStep::Challenge(challenge) => {

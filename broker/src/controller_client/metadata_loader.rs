@@ -59,7 +59,7 @@ impl MetadataStream {
         session: UnboundedSender<LifecycleInput>,
     ) -> MetadataStream {
         let (sender, incoming) = unbounded_channel();
-        let lane_count = NonZeroUsize::new(lanes.len()).expect("there is at least one lane");
+        let lane_count = NonZeroUsize::new(lanes.len()).expect("the broker must have at least one lane");
         MetadataStream {
             node,
             loader,

@@ -131,5 +131,5 @@ fn append(builder: &mut BatchBuilder, wall_ms: i64, records: &EncodedRecords) {
 }
 
 fn build_batch(builder: BatchBuilder) -> Batch {
-    Batch::parse(&builder.build()).expect("a newly built batch is valid")
+    Batch::parse(&builder.build()).expect("a newly built batch must be valid")
 }

@@ -228,7 +228,7 @@ impl SubPool {
         let size = self.clamp_size(size);
         let guard = WaiterGuard::new(&self.waiters);
         let permit = self.free.acquire_many(size).await;
-        permit.expect("the semaphore is never closed").forget();
+        permit.expect("the semaphore must never be closed").forget();
         drop(guard);
         Reservation {
             size: size as usize,

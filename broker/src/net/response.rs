@@ -71,7 +71,7 @@ impl Response {
 
     /// Wraps a raw SASL token with a length prefix, as old clients expect.
     pub fn raw_token(bytes: &[u8]) -> Response {
-        let size = u32::try_from(bytes.len()).expect("a token is no longer than a frame");
+        let size = u32::try_from(bytes.len()).expect("a token must not be longer than a frame");
         let framed = [&size.to_be_bytes(), bytes].concat();
         Response {
             parts: vec![ResponsePart::Bytes(framed.into())],
@@ -94,8 +94,10 @@ impl Response {
             .map(|part| match part {
                 WirePart::Bytes(bytes) => ResponsePart::Bytes(bytes),
                 WirePart::Slot { id, size } => {
-                    let slice = slices.get(id as usize).expect("every slot was made from a slice");
-                    assert_eq!(slice.size, size, "a slot is as long as its slice");
+                    let slice = slices
+                        .get(id as usize)
+                        .expect("every slot must have been made from a slice");
+                    assert_eq!(slice.size, size, "a slot must be as long as its slice");
                     ResponsePart::File(slice.clone())
                 }
             })

@@ -104,7 +104,7 @@ pub fn metadata_loader(
     incarnation: IncarnationId,
     lifecycle_tx: &UnboundedSender<LifecycleInput>,
 ) {
-    let count = NonZeroUsize::new(lanes.len()).expect("there is at least one lane");
+    let count = NonZeroUsize::new(lanes.len()).expect("the broker must have at least one lane");
     let idle = node.config.millis("metadata.max.idle.interval.ms");
     // Without no-op records an idle controller looks dead, so rely on the stream's keep-alive.
     let idle = if idle.is_zero() {

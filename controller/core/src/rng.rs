@@ -15,8 +15,9 @@ impl SeededRng {
     pub fn from_seed(seed: u128) -> Self {
         let bytes = seed.to_le_bytes();
         let (low, high) = bytes.split_at(8);
-        let half =
-            |bytes: &[u8]| u64::from_le_bytes(bytes.try_into().expect("each half of the seed is 8 bytes"));
+        let half = |bytes: &[u8]| {
+            u64::from_le_bytes(bytes.try_into().expect("each half of the seed must be 8 bytes"))
+        };
         Self {
             low: half(low),
             high: half(high),
@@ -38,9 +39,9 @@ impl SeededRng {
     /// Returns a number below `end`, which must not be zero.
     pub fn below(&mut self, end: usize) -> usize {
         assert!(end > 0, "the upper bound must be positive");
-        let end = u128::try_from(end).expect("usize fits in u128");
+        let end = u128::try_from(end).expect("a usize must fit in a u128");
         let scaled = (u128::from(self.next_u64()) * end) >> 64;
-        usize::try_from(scaled).expect("the result is below a usize bound")
+        usize::try_from(scaled).expect("the result must be below a usize bound")
     }
 
     /// Shuffles the items uniformly.

@@ -54,7 +54,7 @@ pub fn position(id: Option<LogId>) -> u64 {
 
 /// Converts a controller ID to an openraft node ID.
 pub fn raft_id(id: ControllerId) -> u64 {
-    u64::try_from(id.0).expect("node.id is never negative")
+    u64::try_from(id.0).expect("node.id must not be negative")
 }
 
 /// Converts an openraft node ID to its form in gRPC messages.
@@ -162,7 +162,7 @@ pub fn decode_entry(bytes: &Bytes) -> io::Result<Entry> {
 }
 
 fn put_membership(out: &mut BytesMut, membership: &Membership<u64, Peer>) {
-    let count = |n: usize| u32::try_from(n).expect("a quorum has far fewer than 2^32 members");
+    let count = |n: usize| u32::try_from(n).expect("a quorum must have fewer than 2^32 members");
     out.put_u32(count(membership.get_joint_config().len()));
     for voters in membership.get_joint_config() {
         out.put_u32(count(voters.len()));

@@ -29,7 +29,7 @@ pub struct OsEntropy;
 
 impl Entropy for OsEntropy {
     fn fill(&self, buf: &mut [u8]) {
-        getrandom::fill(buf).expect("the operating system always has randomness once it has booted");
+        getrandom::fill(buf).expect("the operating system must provide randomness once it has booted");
     }
 }
 

@@ -23,7 +23,7 @@ macro_rules! number {
             /// Returns the next value. Overflow is a bug, because none of these counters can be exhausted in practice.
             #[must_use]
             pub fn next(self) -> Self {
-                Self(self.0.checked_add(1).expect("counters of this width are never exhausted"))
+                Self(self.0.checked_add(1).expect("a counter of this width should never be exhausted"))
             }
         }
     };

@@ -39,7 +39,8 @@ impl MetadataBatch {
     /// Returns the offset after the last record.
     #[must_use]
     pub fn end_offset(&self) -> MetadataOffset {
-        let count = i64::try_from(self.records.len()).expect("a batch is far smaller than i64::MAX records");
+        let count =
+            i64::try_from(self.records.len()).expect("a batch must have far fewer than i64::MAX records");
         MetadataOffset(self.base_offset.0 + count)
     }
 }

@@ -71,6 +71,6 @@ fn with_level(image: &Image, feature: &str, level: i16) -> Image {
     let records = feature_update_records(image, feature, level, 1);
     after
         .replay_all(&records)
-        .expect("a level that this release supports can be replayed");
+        .expect("a level that this release supports must replay without error");
     after
 }

@@ -247,8 +247,10 @@ async fn write_response(
 }
 
 fn encode_frame(payload: &[u8]) -> Vec<u8> {
-    let length =
-        u32::try_from(payload.len()).expect("a token is bounded by the size of a received message or a file");
+    let length = u32::try_from(payload.len()).expect(
+        "the token length must fit in a u32, because a token is bounded by the size of a received \
+         message or a file",
+    );
     [&length.to_be_bytes()[..], payload].concat()
 }
 

@@ -172,7 +172,7 @@ impl LatencyHistogramVec {
         let desc = Desc::new(name.to_owned(), help.to_owned(), labels, Default::default());
         LatencyHistogramVec {
             inner: Arc::new(Inner {
-                desc: desc.expect("the metric name is valid"),
+                desc: desc.expect("the metric name must be valid"),
                 label: label.to_owned(),
                 clock,
                 members: Mutex::default(),

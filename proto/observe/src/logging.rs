@@ -6,7 +6,7 @@ use tracing_subscriber::filter::Targets;
 /// empty or invalid.
 pub fn log_filter(default: &str) -> Targets {
     let configured = std::env::var("RUST_LOG").unwrap_or_default();
-    let default = || parse_filter(default).expect("the default log filter is valid");
+    let default = || parse_filter(default).expect("the default log filter must be valid");
     parse_filter(&configured).unwrap_or_else(default)
 }
 

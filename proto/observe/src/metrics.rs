@@ -116,14 +116,14 @@ impl Metrics {
     }
 
     fn registered<C: Collector + Clone + 'static>(&self, metric: prometheus::Result<C>) -> C {
-        let metric = metric.expect("the metric name is valid");
+        let metric = metric.expect("the metric name must be valid");
         self.register(metric.clone());
         metric
     }
 
     fn register(&self, collector: impl Collector + 'static) {
         let registered = self.registry.register(Box::new(collector));
-        registered.expect("each metric name is registered once");
+        registered.expect("each metric name must be registered only once");
     }
 
     /// Encodes all metrics in Prometheus text format, version 0.0.4.

@@ -109,7 +109,7 @@ pub fn decode_value<V: RecordPart>(value: Bytes) -> Result<V, DecodeError> {
 pub fn encode_value<V: RecordPart>(value: &V, version: i16) -> Result<Bytes, EncodeError> {
     assert!(
         V::VERSIONS.contains(&version),
-        "the version is one that this value supports"
+        "the version must be one that this value supports"
     );
     encode(version, version, value)
 }

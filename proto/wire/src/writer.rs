@@ -330,7 +330,7 @@ impl Writer {
         write(self);
         assert!(
             inserts == self.inserts.len(),
-            "no schema has records inside a tagged field"
+            "a schema must not have records inside a tagged field"
         );
         let size = self.bytes.len() - start;
         let mut prefix = Vec::with_capacity(5);

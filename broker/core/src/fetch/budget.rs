@@ -81,7 +81,7 @@ impl FetchBudget {
     pub fn consume(&mut self, bytes: u64) {
         assert!(
             self.bytes_read == 0 || bytes <= self.remaining,
-            "only the first partition with records may exceed the budget"
+            "a partition must not exceed the budget unless it is the first with records"
         );
         self.remaining = self.remaining.saturating_sub(bytes);
         self.bytes_read += bytes;

@@ -208,11 +208,11 @@ impl FetchSessionCache {
         );
         assert!(
             self.entries.len() <= self.slots,
-            "the cache never has more sessions than slots"
+            "the cache must not have more sessions than slots"
         );
         assert!(
             self.partition_count() <= self.partitions_max,
-            "the cache never exceeds its partition limit"
+            "the cache must not exceed its partition limit"
         );
         FetchContext::Full {
             session: id,

@@ -239,7 +239,7 @@ impl FetchSession {
             let position = self.push_back(key.clone());
             self.partitions
                 .get_mut(key)
-                .expect("the partition was found above")
+                .expect("the partition must exist, because it was found above")
                 .position = position;
         }
         let included = moved || records == RecordsPresent::Yes || hint != ResponseHint::None;

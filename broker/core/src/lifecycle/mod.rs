@@ -276,7 +276,7 @@ impl BrokerLifecycle {
         effects.push(Effect::Heartbeat(BrokerHeartbeat {
             epoch: self
                 .epoch()
-                .expect("every state that sends heartbeats has a broker epoch"),
+                .expect("every state that sends heartbeats must have a broker epoch"),
             applied_end: self.applied,
             desired_state,
             offline_directories: self.offline_directories.clone(),

@@ -162,7 +162,7 @@ impl ControllerSession {
     pub fn on_request_sent(&mut self, now: Moment, offline: usize) {
         assert!(
             self.stream == StreamState::Idle,
-            "only one request is in flight at a time"
+            "the session must have at most one request in flight at a time"
         );
         self.stream = StreamState::AwaitingResponse { at: now, offline };
         self.urgent = false;

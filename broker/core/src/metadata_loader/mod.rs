@@ -321,7 +321,7 @@ impl MetadataLoader {
         let before = std::mem::replace(&mut self.published, Arc::clone(&self.image));
         assert!(
             before.next_offset <= self.published.next_offset,
-            "the published offset never decreases"
+            "the published offset must not decrease"
         );
         vec![Effect::Publish {
             before,
@@ -332,16 +332,19 @@ impl MetadataLoader {
     fn on_lane_applied(&mut self, lane: usize, next_offset: MetadataOffset) -> Vec<Effect> {
         assert!(
             next_offset <= self.published.next_offset,
-            "a lane applies only published images"
+            "a lane must apply only published images"
         );
-        assert!(self.lanes[lane] <= next_offset, "a lane applies images in order");
+        assert!(
+            self.lanes[lane] <= next_offset,
+            "a lane must apply images in order"
+        );
         self.lanes[lane] = next_offset;
         let reported = if mutants::is_selected(Mutant::AppliedReportedEarly) {
             self.lanes.iter().max()
         } else {
             self.lanes.iter().min()
         };
-        let applied = *reported.expect("there is at least one lane");
+        let applied = *reported.expect("the broker must have at least one lane");
         if applied <= self.applied {
             return Vec::new();
         }

@@ -202,10 +202,12 @@ impl Pipeline {
                 }
             }
             Event::Completed(id, outcome) => {
-                let pending = self.find(id).expect("only a started request can complete");
+                let pending = self
+                    .find(id)
+                    .expect("a request must be started before it completes");
                 assert!(
                     matches!(pending.stage, RequestStage::Started | RequestStage::Appended),
-                    "a request completes once, after it was started"
+                    "a request must complete only once, after it was started"
                 );
                 pending.stage = RequestStage::Completed(outcome);
             }
@@ -213,10 +215,10 @@ impl Pipeline {
                 let first = self
                     .pending
                     .pop_front()
-                    .expect("only a pending request has a response to send");
+                    .expect("a request must be pending when its response is sent");
                 assert!(
                     first.id == id && first.stage == RequestStage::Sending,
-                    "responses are sent in request order"
+                    "responses must be sent in request order"
                 );
             }
         }
@@ -243,7 +245,10 @@ impl Pipeline {
             let id = self.pending[first].id;
             match outcome {
                 RequestOutcome::Respond => {
-                    assert!(self.last_sent < Some(id), "responses are sent in request order");
+                    assert!(
+                        self.last_sent < Some(id),
+                        "responses must be sent in request order"
+                    );
                     self.last_sent = Some(id);
                     self.pending[first].stage = RequestStage::Sending;
                     effects.push(Effect::Send(id));

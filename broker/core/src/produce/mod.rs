@@ -76,7 +76,7 @@ impl Waiters {
     /// Adds a waiter for the high watermark to reach `required`, the offset after the last produced record.
     pub fn add(&mut self, waiter: WaiterId, required: Offset) {
         let before = self.offsets.insert(waiter, required);
-        assert!(before.is_none(), "a waiter is added only once");
+        assert!(before.is_none(), "a waiter must be added only once");
         self.by_offset.insert((required, waiter));
     }
 
@@ -199,7 +199,7 @@ impl PendingProduce {
     pub fn into_outcomes(self) -> BTreeMap<PartitionId, WaitOutcome> {
         assert!(
             self.waiting.is_empty(),
-            "a produce request completes for all its partitions at once"
+            "a produce request must complete for all its partitions at once"
         );
         self.outcomes
     }

@@ -99,7 +99,7 @@ impl LeaderState {
     fn await_low_watermark(&mut self, waiter: WaiterId, start: LogStart) -> Vec<Effect> {
         assert!(
             start <= self.log.start,
-            "the leader moves its own log start offset first"
+            "the leader must move its own log start offset first"
         );
         self.delete_records_waiters.add(waiter, start.0);
         self.complete_delete_records()

@@ -131,10 +131,13 @@ impl Isr {
 
     /// Starts adding `joining`. Returns the ISR to propose.
     pub(super) fn expand(&mut self, joining: Vec<BrokerId>) -> Vec<BrokerId> {
-        assert!(self.is_committed(), "only one ISR change is pending at a time");
+        assert!(
+            self.is_committed(),
+            "a partition must have at most one ISR change pending at a time"
+        );
         assert!(
             joining.iter().all(|broker| !self.confirmed.contains(broker)),
-            "only replicas outside the ISR can join it"
+            "a replica that joins the ISR must not already be in the ISR"
         );
         let proposed_isr = self.confirmed.iter().chain(&joining).copied().collect();
         self.pending = PendingIsrChange::Expanding(joining, ChangeStatus::InFlight);
@@ -143,7 +146,10 @@ impl Isr {
 
     /// Starts removing `leaving`. Returns the ISR to propose.
     pub(super) fn shrink(&mut self, leaving: Vec<BrokerId>) -> Vec<BrokerId> {
-        assert!(self.is_committed(), "only one ISR change is pending at a time");
+        assert!(
+            self.is_committed(),
+            "a partition must have at most one ISR change pending at a time"
+        );
         let proposed_isr = self
             .confirmed
             .iter()

@@ -164,7 +164,7 @@ impl Replica {
     pub fn apply_assignment(&mut self, new: ReplicaAssignment, at: Moment) -> Vec<Effect> {
         assert!(
             new.partition == self.partition,
-            "the assignment belongs to this partition"
+            "the assignment must belong to this partition"
         );
         match &mut self.role {
             Role::Offline(current) => {
@@ -211,7 +211,7 @@ impl Replica {
             Role::Offline(_) => Vec::new(),
             Role::Leader(leader_state) => leader_state.on_appended(end, at),
             Role::Follower(follower_state) => {
-                assert!(follower_state.log.end <= end, "an append never shortens a log");
+                assert!(follower_state.log.end <= end, "an append must not shorten a log");
                 follower_state.log.end = end;
                 Vec::new()
             }
@@ -224,11 +224,14 @@ impl Replica {
         let Role::Follower(follower_state) = &mut self.role else {
             assert!(
                 !matches!(self.role, Role::Leader(_)),
-                "a leader never truncates its log"
+                "a leader must not truncate its log"
             );
             return;
         };
-        assert!(end <= follower_state.log.end, "truncation never lengthens a log");
+        assert!(
+            end <= follower_state.log.end,
+            "truncation must not lengthen a log"
+        );
         let log = &mut follower_state.log;
         *log = LogOffsets {
             start: LogStart(log.start.0.min(end.0)),
@@ -242,7 +245,7 @@ impl Replica {
         let Role::Follower(follower_state) = &mut self.role else {
             assert!(
                 !matches!(self.role, Role::Leader(_)),
-                "a leader never fully truncates its log"
+                "a leader must not fully truncate its log"
             );
             return;
         };
@@ -263,7 +266,7 @@ impl Replica {
         };
         assert!(
             start.0 <= log.high_watermark.0,
-            "the log start offset never exceeds the high watermark"
+            "the log start offset must not exceed the high watermark"
         );
         log.start = log.start.max(start);
         match &mut self.role {

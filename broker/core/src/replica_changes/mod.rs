@@ -188,8 +188,10 @@ pub fn stray_reason(image: &Image, topic: &str, index: PartitionIndex, me: Broke
 #[must_use]
 pub fn lane_for(partition: PartitionId, lanes: NonZeroUsize) -> usize {
     let folded = partition.topic.0.0 ^ (partition.topic.0.0 >> 64);
-    let low = u64::try_from(folded & u128::from(u64::MAX)).expect("the value is masked to 64 bits");
-    let index = u64::try_from(partition.index.0).expect("partition indexes are never negative");
-    let lanes = u64::try_from(lanes.get()).expect("the lane count fits in a u64");
-    usize::try_from(low.wrapping_add(index) % lanes).expect("the remainder is below the lane count")
+    let low = u64::try_from(folded & u128::from(u64::MAX))
+        .expect("the value must fit in a u64, because it is masked to 64 bits");
+    let index = u64::try_from(partition.index.0).expect("a partition index must not be negative");
+    let lanes = u64::try_from(lanes.get()).expect("the lane count must fit in a u64");
+    usize::try_from(low.wrapping_add(index) % lanes)
+        .expect("the remainder must fit in a usize, because it is below the lane count")
 }

@@ -162,6 +162,6 @@ pub fn truncation_offset(
     if mutants::is_selected(Mutant::TruncateOneTooFew) {
         return LogEnd(Offset(point.0 + 1).min(log_end.0));
     }
-    assert!(point <= log_end.0, "truncation never lengthens a log");
+    assert!(point <= log_end.0, "truncation must not lengthen a log");
     LogEnd(point)
 }

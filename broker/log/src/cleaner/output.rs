@@ -99,7 +99,9 @@ impl SegmentWriter {
 
     /// Returns the segment that is being written.
     pub(super) fn segment(&self) -> &Segment {
-        self.new.last().expect("the writer starts with a segment")
+        self.new
+            .last()
+            .expect("the writer must have a segment, because it starts with one")
     }
 
     fn start_segment(&mut self, plan: &CleaningPlan, base: Offset) -> Result<(), LogFault> {
@@ -125,7 +127,10 @@ impl SegmentWriter {
             self.is_changed = true;
             self.start_segment(plan, Offset(header.base_offset))?;
         }
-        let segment = self.new.last().expect("the writer starts with a segment");
+        let segment = self
+            .new
+            .last()
+            .expect("the writer must have a segment, because it starts with one");
         let interval = plan.config.index_interval_bytes;
         segment.index_batch(header, segment.size(), &mut self.bytes_since_index, interval)?;
         self.buffer.extend_from_slice(&header.to_bytes());
@@ -157,7 +162,10 @@ impl SegmentWriter {
     }
 
     fn flush(&mut self, plan: &CleaningPlan, throttler: &mut Throttler<'_>) -> Result<(), CleaningError> {
-        let segment = self.new.last().expect("the writer starts with a segment");
+        let segment = self
+            .new
+            .last()
+            .expect("the writer must have a segment, because it starts with one");
         let (file, path, end) = (segment.log.get()?, segment.log.path(), u64::from(segment.size()));
         let free = plan.host.disk.free_bytes(&plan.dir);
         let needed = self.buffer.len() as u64 + self.size_bytes.min(RESERVED_DISK_BYTES);
@@ -190,7 +198,7 @@ impl SegmentWriter {
         let last = &self
             .old
             .last()
-            .expect("the output has at least one source segment")
+            .expect("the output must have at least one source segment")
             .segment
             .log;
         let modified = last

@@ -146,7 +146,7 @@ impl Log {
             log_append_time: is_log_append_time.then_some(append.now),
             log_start: self.bounds.log_start,
             outcome: AppendOutcome::Written,
-            size_bytes: u32::try_from(header.size()).expect("a batch fits into its segment"),
+            size_bytes: u32::try_from(header.size()).expect("a batch must fit into its segment"),
             sync: self.sync_action(rolled),
         })
     }

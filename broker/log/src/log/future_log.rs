@@ -112,7 +112,7 @@ impl FutureLog {
         let copied = self
             .segments
             .get_mut(&segment.base)
-            .expect("the segment was inserted above");
+            .expect("the segment must exist, because it was inserted above");
         (copied.size, copied.is_complete) = (to, to == end && !is_last);
         Ok(CopyProgress {
             has_caught_up: to == end && is_last,
@@ -250,7 +250,7 @@ impl Log {
         rename: impl FnOnce() -> Result<(), LogFault>,
     ) -> Result<(), LogFault> {
         let renaming = self.rename_lock.clone();
-        let _renaming = renaming.lock().expect("no thread panics while it renames");
+        let _renaming = renaming.lock().expect("a thread must not panic while it renames");
         let renamed = rename();
         if renamed.is_ok() {
             for segment in &mut self.segments {

@@ -328,11 +328,11 @@ impl Log {
     pub fn publish(&mut self, high_watermark: Offset, last_stable: Offset) {
         assert!(
             high_watermark <= self.bounds.log_end,
-            "the high watermark never exceeds the log end offset"
+            "the high watermark must not exceed the log end offset"
         );
         assert!(
             last_stable <= high_watermark,
-            "the last stable offset never exceeds the high watermark"
+            "the last stable offset must not exceed the high watermark"
         );
         self.bounds.high_watermark = high_watermark;
         self.bounds.last_stable = last_stable;
@@ -380,7 +380,7 @@ impl Log {
     }
 
     fn active_segment(&self) -> &Arc<Segment> {
-        self.segments.last().expect("a log always has a segment")
+        self.segments.last().expect("a log must always have a segment")
     }
 
     /// Expires idle producers (T-9), and returns their number.

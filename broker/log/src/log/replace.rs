@@ -60,7 +60,7 @@ impl Log {
         let is_present = |(current, old): (&Arc<Segment>, &SourceSegment)| Arc::ptr_eq(current, &old.segment);
         assert!(
             self.segments[indexes.clone()].iter().zip(&*old).all(is_present),
-            "source segments stay in the log until they are replaced"
+            "source segments must stay in the log until they are replaced"
         );
         // The segments are durable. A leftover roll marker would make compaction gaps look like lost records.
         for source in &*old {

@@ -133,7 +133,7 @@ impl Log {
         if is_current && self.recovery_point < receipt.upto {
             assert!(
                 receipt.upto <= self.bounds.log_end,
-                "the recovery point never exceeds the log end offset"
+                "the recovery point must not exceed the log end offset"
             );
             roll_markers::remove_synced(
                 &*self.host.disk,

@@ -165,12 +165,14 @@ impl SyncState {
     }
 
     fn run_lock(&self) -> MutexGuard<'_, ()> {
-        self.run_lock.lock().expect("no thread panics while it syncs")
+        self.run_lock
+            .lock()
+            .expect("a thread must not panic while it syncs")
     }
 
     fn pending(&self) -> MutexGuard<'_, Pending> {
         self.pending
             .lock()
-            .expect("no thread panics while it holds the list")
+            .expect("a thread must not panic while it holds the list")
     }
 }

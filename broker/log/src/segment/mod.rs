@@ -202,13 +202,13 @@ impl Segment {
     pub(crate) fn indexes(&self) -> RwLockReadGuard<'_, SegmentIndexes> {
         self.indexes
             .read()
-            .expect("no thread panics while it holds an index")
+            .expect("a thread must not panic while it holds an index")
     }
 
     pub(crate) fn indexes_mut(&self) -> RwLockWriteGuard<'_, SegmentIndexes> {
         self.indexes
             .write()
-            .expect("no thread panics while it holds an index")
+            .expect("a thread must not panic while it holds an index")
     }
 
     pub(crate) fn relative(&self, offset: Offset) -> u32 {
@@ -259,7 +259,7 @@ impl Segment {
         let mut max_time = self
             .max_timestamp
             .lock()
-            .expect("no thread panics while it holds the max timestamp");
+            .expect("a thread must not panic while it holds the max timestamp");
         if let Some(max_time) = *max_time {
             return Ok(max_time);
         }
@@ -282,7 +282,7 @@ impl Segment {
         *self
             .max_timestamp
             .lock()
-            .expect("no thread panics while it holds the max timestamp") = Some(found);
+            .expect("a thread must not panic while it holds the max timestamp") = Some(found);
     }
 
     /// Loads everything that [`Segment::index_batch`] needs, so that it cannot fail with an I/O error.
@@ -319,7 +319,7 @@ impl Segment {
             };
             self.set_max_timestamp(max_time);
         }
-        let size = u32::try_from(header.size()).expect("a batch fits into its segment");
+        let size = u32::try_from(header.size()).expect("a batch must fit into its segment");
         let mut indexes = self.indexes_mut();
         if interval < *bytes_since_index {
             indexes.offsets.push(OffsetEntry {
@@ -382,7 +382,7 @@ impl Segment {
         let max_time = *self
             .max_timestamp
             .lock()
-            .expect("no thread panics while it holds the max timestamp");
+            .expect("a thread must not panic while it holds the max timestamp");
         let mut indexes = self.indexes_mut();
         if let Some(max_time) = max_time {
             self.maybe_append_time_entry(&mut indexes, max_time)?;
@@ -454,8 +454,8 @@ impl BatchLocation {
     pub(crate) fn from_header(found: &LocatedHeader) -> BatchLocation {
         BatchLocation {
             base: Offset(found.header.base_offset),
-            position: u32::try_from(found.position).expect("a segment has less than 4 GiB"),
-            size: u32::try_from(found.header.size()).expect("a batch fits into its segment"),
+            position: u32::try_from(found.position).expect("a segment must be smaller than 4 GiB"),
+            size: u32::try_from(found.header.size()).expect("a batch must fit into its segment"),
         }
     }
 }

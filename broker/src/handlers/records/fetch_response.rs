@@ -133,7 +133,7 @@ fn topic_response(key: &TopicKey) -> FetchableTopicResponse {
 fn partition_data(index: i32, read: PartitionRead, slices: &mut Vec<FileSlice>) -> PartitionData {
     let records = match read.slice {
         Some(slice) => {
-            let id = u32::try_from(slices.len()).expect("a request has fewer partitions than 2^32");
+            let id = u32::try_from(slices.len()).expect("a request must have fewer than 2^32 partitions");
             let size = slice.size_bytes as usize;
             slices.push(FileSlice {
                 file: slice.file,

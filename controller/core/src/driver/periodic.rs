@@ -32,7 +32,10 @@ impl Driver {
             ..Decision::new(Reply::Done)
         };
         self.propose(now, &decision, &Self::provenance(now), None, effects)
-            .expect("internal records are few and always replay, so they fit in one batch");
+            .expect(
+                "internal records must fit in one batch and replay without error, because they are few and \
+             always replayable",
+            );
     }
 
     pub(super) fn propose_no_op(&mut self, now: Now, effects: &mut Vec<Effect>) {

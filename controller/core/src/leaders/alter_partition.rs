@@ -33,7 +33,7 @@ pub fn alter(
             let topic = after
                 .topics
                 .get(&proposal.partition.topic)
-                .expect("the topic exists, because the partition was validated");
+                .expect("the topic must exist, because the partition was validated");
             let config = config.for_topic(topic);
             let isr: Vec<BrokerId> = proposal.isr.iter().map(|member| member.broker).collect();
             let is_disk_full = |id: &&BrokerId| {
@@ -96,7 +96,9 @@ fn describe_changes(image: &Image, records: &[Record]) -> &'static str {
 
 /// Returns the new partition state (R3.53), or an error that stops the sender if the change moved leadership (R3.54).
 fn leader_and_isr(after: &Image, sender: BrokerId, id: PartitionId) -> Result<LeaderAndIsr, Refusal> {
-    let partition = after.partition(id).expect("the partition was validated earlier");
+    let partition = after
+        .partition(id)
+        .expect("the partition must exist, because it was validated earlier");
     match partition.leader {
         Some(leader) if leader != sender => Err(Refusal::NewLeaderElected {
             partition: id,

@@ -97,7 +97,9 @@ fn add_partitions(
         .ok_or_else(|| Refusal::UnknownTopic {
             name: requested.name.clone(),
         })?;
-    let current = i32::try_from(topic.partitions.len()).expect("partition indexes are contiguous i32 values");
+    let current = i32::try_from(topic.partitions.len()).expect(
+        "the partition count must fit in an i32, because partition indexes are contiguous i32 values",
+    );
     let additional = usize::try_from(i64::from(requested.count) - i64::from(current))
         .ok()
         .filter(|additional| *additional > 0)

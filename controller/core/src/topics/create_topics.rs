@@ -156,7 +156,8 @@ fn create_one(
 }
 
 fn count_as_i32(length: usize) -> i32 {
-    i32::try_from(length).expect("the count is bounded by the partition limit per request")
+    i32::try_from(length)
+        .expect("the count must fit in an i32, because it is bounded by the partition limit per request")
 }
 
 /// Returns a random ID whose text form a shell cannot mistake for an option (R2.6).
@@ -192,7 +193,7 @@ fn automatic_assignment(
             reason: "it must be at least 1".to_owned(),
         });
     };
-    let factor = usize::try_from(factor).expect("the replication factor is positive");
+    let factor = usize::try_from(factor).expect("the replication factor must be positive");
     place(context.image, requested, factor, rng)
 }
 

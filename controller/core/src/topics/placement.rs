@@ -204,7 +204,7 @@ impl RackList {
         (0..count)
             .map(|step| (self.first + step) % count)
             .find_map(|at| self.racks[at].unfenced.take().map(|leader| (at, leader)))
-            .expect("at least one rack has an unfenced broker")
+            .expect("at least one rack must have an unfenced broker")
     }
 
     fn reshuffle(&mut self, rng: &mut SeededRng) {

@@ -194,7 +194,10 @@ impl SledBackend {
                 first = None;
             }
             first.get_or_insert(*index);
-            open.put_u32(u32::try_from(entry.len()).expect("an entry is limited to a few MiB"));
+            open.put_u32(
+                u32::try_from(entry.len())
+                    .expect("the entry length must fit in a u32, because an entry is limited to a few MiB"),
+            );
             open.put_u32(crc32c::crc32c(entry));
             open.put_slice(entry);
         }

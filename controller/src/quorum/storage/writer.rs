@@ -122,7 +122,10 @@ impl StoreWriter {
     }
 
     fn send(&self, job: Job) {
-        let jobs = self.jobs.as_ref().expect("the sender lives until drop");
+        let jobs = self
+            .jobs
+            .as_ref()
+            .expect("the sender must live until the writer is dropped");
         if let Err(unsent) = jobs.send(job)
             && let Some(done) = unsent.0.done
         {

@@ -78,7 +78,7 @@ impl MetadataHistory {
         let best = opened
             .into_iter()
             .min_by_key(|it| it.as_ref().map_or(i64::MAX, MetadataHistory::start_offset));
-        let history = best.expect("at least one controller has the highest committed offset")?;
+        let history = best.expect("at least one controller must have the highest committed offset")?;
         Ok(MetadataHistory {
             until: end.map(MetadataOffset),
             ..history

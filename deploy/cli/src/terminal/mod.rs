@@ -69,8 +69,8 @@ pub fn eprint(line: &str) {
 
 /// Prints a value as one JSON document.
 pub fn print_json(value: &impl Serialize) {
-    let text =
-        serde_json::to_string_pretty(value).expect("the output contains only strings, numbers and lists");
+    let text = serde_json::to_string_pretty(value)
+        .expect("the output must serialize to JSON, because it contains only strings, numbers and lists");
     print(&text);
 }
 

@@ -216,7 +216,7 @@ impl SimDisk {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state
             .lock()
-            .expect("no caller panics while it holds the disk")
+            .expect("a caller must not panic while it holds the disk")
     }
 }
 
@@ -240,7 +240,7 @@ impl State {
             Some(NameEntry::File(inode)) => Ok(self
                 .files
                 .get_mut(inode)
-                .expect("a file name always refers to an existing inode")),
+                .expect("a file name must refer to an existing inode")),
             Some(NameEntry::Directory) => Err(io::ErrorKind::IsADirectory.into()),
             None => Err(io::ErrorKind::NotFound.into()),
         }
@@ -351,7 +351,7 @@ impl SimFile {
         state
             .files
             .get_mut(&self.inode)
-            .expect("an open handle keeps its inode")
+            .expect("an open handle must keep its inode")
     }
 
     fn write(&self, bytes: &[u8], at: u64) -> io::Result<()> {
@@ -441,7 +441,7 @@ impl File for SimFile {
             let mut seen = self
                 .seen_errors
                 .lock()
-                .expect("no caller panics while it holds the error counter");
+                .expect("a caller must not panic while it holds the error counter");
             let contents = self.contents(state);
             if fault == Some(SyncFault::Fails) {
                 contents.fail_writeback();
@@ -504,7 +504,7 @@ impl Disk for SimDisk {
         let contents = state
             .files
             .get_mut(&inode)
-            .expect("the inode was just found or created");
+            .expect("the inode must exist, because it was just found or created");
         contents.handles += 1;
         let seen_errors = Mutex::new(contents.seen_errors());
         drop(state);

@@ -227,7 +227,7 @@ fn load_tables() -> Catalogue {
         else {
             panic!("invalid row in the built-in states.tsv: {row:?}")
         };
-        let scope = parse_scope(scope).expect("states.tsv names only known scopes");
+        let scope = parse_scope(scope).expect("states.tsv must name only known scopes");
         let state = match state {
             "served" => KeyState::Supported,
             "protection" => KeyState::Rejected,

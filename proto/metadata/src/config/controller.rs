@@ -148,9 +148,10 @@ impl ControllerSettings {
             idle_interval: nonzero(config.millis("metadata.max.idle.interval.ms")),
             rebalance_interval: config.boolean("auto.leader.rebalance.enable").then(|| {
                 let seconds = config.integer("leader.imbalance.check.interval.seconds");
-                Duration::from_secs(
-                    u64::try_from(seconds).expect("the catalogue allows only positive values"),
-                )
+                Duration::from_secs(u64::try_from(seconds).expect(
+                    "the number of seconds must be positive, because the catalogue allows only positive \
+                     values",
+                ))
             }),
             mutation_window: mutation_window(config),
             snapshots: SnapshotSettings::from_config(config),
@@ -180,7 +181,8 @@ impl SnapshotSettings {
     fn from_config(config: &NodeConfig) -> Self {
         let bytes = config.integer("metadata.log.max.record.bytes.between.snapshots");
         Self {
-            bytes_between: u64::try_from(bytes).expect("the catalogue rejects negative values"),
+            bytes_between: u64::try_from(bytes)
+                .expect("the byte count must not be negative, because the catalogue rejects negative values"),
             age_max: nonzero(config.millis("metadata.log.max.snapshot.interval.ms")),
         }
     }
@@ -283,7 +285,11 @@ fn initial_levels(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<(St
 }
 
 fn mutation_window(config: &NodeConfig) -> Duration {
-    let read = |key| u64::try_from(config.integer(key)).expect("the catalogue allows only positive values");
+    let read = |key| {
+        u64::try_from(config.integer(key)).expect(
+            "the number of seconds must be positive, because the catalogue allows only positive values",
+        )
+    };
     let windows = read("controller.quota.window.num");
     Duration::from_secs(windows.saturating_mul(read("controller.quota.window.size.seconds")))
 }

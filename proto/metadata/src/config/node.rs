@@ -284,7 +284,7 @@ impl NodeConfig {
 
     /// As in Kafka, `node.id` and `broker.id` set each other, so that DescribeConfigs shows both.
     fn set_node_id(&mut self, id: i64) {
-        self.node_id = NodeId(i32::try_from(id).expect("the key is a 32-bit integer"));
+        self.node_id = NodeId(i32::try_from(id).expect("the key's value must be a 32-bit integer"));
         let known = ["node.id", "broker.id"]
             .iter()
             .find_map(|key| self.provided.get(key))

@@ -105,7 +105,7 @@ pub(super) fn parse_token_endpoint(
 fn value(scope: &SaslScope<'_>, key: &str) -> Value {
     let default = || {
         let key = catalogue().find(Scope::Node, key);
-        key.expect("the key is in the catalogue").default_value()
+        key.expect("the key must be in the catalogue").default_value()
     };
     (scope.lookup)(key).map_or_else(default, |(_, value)| value)
 }

@@ -152,7 +152,7 @@ impl TlsConfigReader<'_> {
     fn value(&self, key: &str) -> Value {
         let default = || {
             let key = catalogue().find(Scope::Node, key);
-            key.expect("the key is in the catalogue").default_value()
+            key.expect("the key must be in the catalogue").default_value()
         };
         (self.lookup)(key).unwrap_or_else(default)
     }

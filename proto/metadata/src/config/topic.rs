@@ -94,8 +94,10 @@ fn check_at_most(
     let value = |name| {
         let key = catalogue()
             .find(Scope::Topic, name)
-            .expect("the key is in the catalogue");
-        topic_value(key, layers).integer().expect("the key is an integer")
+            .expect("the key must be in the catalogue");
+        topic_value(key, layers)
+            .integer()
+            .expect("the key's value must be an integer")
     };
     let (min_value, max_value) = (value(min_key), value(max_key));
     if min_value <= max_value {

@@ -203,7 +203,8 @@ impl TopicConfigReader<'_> {
     }
 
     fn compression(&self) -> Compression {
-        let level = |name| i32::try_from(self.integer(name)).expect("the key is a 32-bit integer");
+        let level =
+            |name| i32::try_from(self.integer(name)).expect("the key's value must be a 32-bit integer");
         match self.text("compression.type").as_str() {
             "uncompressed" => Compression::Uncompressed,
             "gzip" => Compression::Gzip {

@@ -61,7 +61,8 @@ impl Image {
             .topics
             .get_mut(&topic)
             .ok_or(ReplayErrorKind::UnknownTopic(topic))?;
-        let count = i32::try_from(topic.partitions.len()).expect("indexes are i32 and dense");
+        let count = i32::try_from(topic.partitions.len())
+            .expect("the partition count must fit in an i32, because indexes are i32 and dense");
         if index != PartitionIndex(count) {
             return Err(ReplayErrorKind::PartitionOutOfOrder {
                 expected: PartitionIndex(count),
@@ -94,7 +95,7 @@ impl Image {
         let topic = self
             .topics
             .get_mut(&id.topic)
-            .expect("the partition was found in its topic");
+            .expect("the topic must exist, because the partition was found in it");
         let after = Arc::new(after);
         let before = Arc::make_mut(topic)
             .partitions

@@ -173,8 +173,10 @@ impl BatchBuilder {
             Codec::None => self.body,
             codec => codec::compress(codec, self.level, &self.body),
         };
-        let length = i32::try_from(HEADER_SIZE - 12 + body.len())
-            .expect("a batch is collected under a limit far below 2 GiB");
+        let length = i32::try_from(HEADER_SIZE - 12 + body.len()).expect(
+            "the batch length must fit in an i32, because a batch is collected under a limit far below \
+             2 GiB",
+        );
         let header = BatchHeader {
             base_offset: self.base_offset,
             length,

@@ -49,7 +49,7 @@ impl BatchRewriter {
     pub fn with_delete_horizon(mut self, horizon_ms: i64) -> BatchRewriter {
         assert!(
             self.header.record_count == 0,
-            "the delete horizon is set before any record is retained"
+            "the delete horizon must be set before any record is retained"
         );
         self.shift_ms = horizon_ms.wrapping_sub(self.header.base_timestamp);
         self.header.base_timestamp = horizon_ms;

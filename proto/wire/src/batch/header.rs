@@ -228,7 +228,7 @@ impl BatchHeader {
     /// If the batch has 2 GiB or more.
     pub fn update_length_and_checksum(&mut self, records: &[u8]) {
         let length = i32::try_from(HEADER_SIZE - LENGTH_END + records.len());
-        self.length = length.expect("a stored batch is smaller than 2 GiB");
+        self.length = length.expect("a stored batch must be smaller than 2 GiB");
         self.crc = crc32c::crc32c_append(crc32c::crc32c(&self.to_bytes()[CRC_START..]), records);
     }
 
@@ -249,7 +249,10 @@ impl BatchHeader {
 /// # Panics
 /// If `batch` is shorter than a header.
 pub fn checksum(batch: &[u8]) -> u32 {
-    assert!(HEADER_SIZE <= batch.len(), "a batch begins with its header");
+    assert!(
+        HEADER_SIZE <= batch.len(),
+        "a batch must begin with a complete header"
+    );
     crc32c::crc32c(&batch[CRC_START..])
 }
 
@@ -267,7 +270,10 @@ pub fn update_checksum(batch: &mut [u8]) {
 /// # Panics
 /// If the slice is shorter than a header.
 pub fn set_base_offset(header: &mut [u8], base_offset: i64) {
-    assert!(HEADER_SIZE <= header.len(), "a batch begins with its header");
+    assert!(
+        HEADER_SIZE <= header.len(),
+        "a batch must begin with a complete header"
+    );
     header[0..8].copy_from_slice(&base_offset.to_be_bytes());
 }
 
@@ -276,6 +282,9 @@ pub fn set_base_offset(header: &mut [u8], base_offset: i64) {
 /// # Panics
 /// If the slice is shorter than a header.
 pub fn set_leader_epoch(header: &mut [u8], epoch: i32) {
-    assert!(HEADER_SIZE <= header.len(), "a batch begins with its header");
+    assert!(
+        HEADER_SIZE <= header.len(),
+        "a batch must begin with a complete header"
+    );
     header[12..16].copy_from_slice(&epoch.to_be_bytes());
 }

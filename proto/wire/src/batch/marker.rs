@@ -65,7 +65,7 @@ impl EndTxnMarker {
             Some(&value),
             &[],
         );
-        Batch::parse(&builder.build()).expect("a batch that was just built is valid")
+        Batch::parse(&builder.build()).expect("a batch that was just built must be valid")
     }
 }
 

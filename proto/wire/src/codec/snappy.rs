@@ -137,7 +137,7 @@ pub(super) fn each_block(plain: &[u8], mut put: impl FnMut(&[u8])) {
     for block in plain.chunks(BLOCK_SIZE) {
         let block = encoder
             .compress_vec(block)
-            .expect("a block of 32 KiB is within snappy's limits");
+            .expect("a block of 32 KiB must be within snappy's limits");
         put(&(block.len() as u32).to_be_bytes());
         put(&block);
     }

@@ -182,5 +182,6 @@ pub(super) fn encoder<W: Write>(level: Option<i32>, out: W) -> Encoder<'static, 
 
 pub(super) fn compress(level: Option<i32>, plain: &[u8]) -> Vec<u8> {
     let level = level.unwrap_or(DEFAULT_COMPRESSION_LEVEL);
-    bulk::compress(plain, level).expect("the output buffer is sized for the worst case")
+    bulk::compress(plain, level)
+        .expect("zstd compression must succeed, because the output buffer is sized for the worst case")
 }

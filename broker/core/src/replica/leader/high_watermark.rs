@@ -32,11 +32,11 @@ impl LeaderState {
         );
         assert!(
             candidate <= self.log.end.0,
-            "the high watermark never exceeds the log end offset"
+            "the high watermark must not exceed the log end offset"
         );
         assert!(
             self.is_replicated_to_isr(candidate),
-            "the high watermark never passes an ISR member"
+            "the high watermark must not pass an ISR member"
         );
         self.log.high_watermark = HighWatermark(candidate);
         let outcome = self.replicated_outcome();

@@ -152,7 +152,7 @@ impl LeaderState {
     }
 
     pub(super) fn on_appended(&mut self, end: LogEnd, at: Moment) -> Vec<Effect> {
-        assert!(self.log.end <= end, "an append never shortens a log");
+        assert!(self.log.end <= end, "an append must not shorten a log");
         self.log.end = end;
         self.advance_high_watermark(at)
     }
@@ -367,7 +367,7 @@ impl LeaderState {
     pub(super) fn await_replication(&mut self, waiter: WaiterId, required: Offset) -> Vec<Effect> {
         assert!(
             required <= self.log.end.0,
-            "a waiter waits only for appended offsets"
+            "a waiter must wait only for appended offsets"
         );
         let waits = !mutants::is_selected(Mutant::AcknowledgedBeforeReplicated);
         if required <= self.log.high_watermark.0 || !waits {

@@ -37,7 +37,7 @@ impl BatchTemplate {
     pub fn new(record_size: usize, batch_size: usize) -> Self {
         assert!(
             VALUE_BYTES_MIN <= record_size,
-            "the value is large enough for the stamp"
+            "the value must be large enough for the stamp"
         );
         let mut value = random_letters(record_size);
         value[..STAMP_MAGIC.len()].copy_from_slice(&STAMP_MAGIC);
@@ -58,7 +58,7 @@ impl BatchTemplate {
         let stamp_at = bytes
             .windows(STAMP_MAGIC.len())
             .position(|part| part == STAMP_MAGIC);
-        let stamp_at = stamp_at.expect("the first value starts with the stamp magic") + STAMP_MAGIC.len();
+        let stamp_at = stamp_at.expect("the first value must start with the stamp magic") + STAMP_MAGIC.len();
         Self {
             bytes,
             sizes,
@@ -87,8 +87,8 @@ impl BatchTemplate {
         let size = self.sizes[count];
         let mut bytes = self.bytes[..size].to_vec();
         let mut put = |at: usize, field: &[u8]| bytes[at..at + field.len()].copy_from_slice(field);
-        let count = i32::try_from(count).expect("the record count fits in an i32");
-        let length = i32::try_from(size - 12).expect("the batch length fits in an i32");
+        let count = i32::try_from(count).expect("the record count must fit in an i32");
+        let length = i32::try_from(size - 12).expect("the batch length must fit in an i32");
         put(8, &length.to_be_bytes());
         put(23, &(count - 1).to_be_bytes());
         put(27, &time_ms.to_be_bytes());

@@ -13,7 +13,9 @@ pub struct LatencyHistogram(Histogram<u64>);
 impl LatencyHistogram {
     /// Creates an empty histogram.
     pub fn new() -> Self {
-        Self(Histogram::new_with_bounds(1_000, LATENCY_MAX_NS, 3).expect("the histogram bounds are valid"))
+        Self(
+            Histogram::new_with_bounds(1_000, LATENCY_MAX_NS, 3).expect("the histogram bounds must be valid"),
+        )
     }
 
     /// Records a latency in ns, capped at the maximum.
@@ -23,7 +25,9 @@ impl LatencyHistogram {
 
     /// Adds the values of another histogram.
     pub fn merge(&mut self, other: &Self) {
-        self.0.add(&other.0).expect("all histograms have the same bounds");
+        self.0
+            .add(&other.0)
+            .expect("all histograms must have the same bounds");
     }
 
     /// Returns the standard quantiles, or `None` if the histogram is empty.

@@ -148,7 +148,7 @@ impl LoadWriter<'_> {
                 let producer = self.target.producer.map(|(id, epoch)| {
                     let base_sequence = sequences[index];
                     let after = (i64::from(base_sequence) + *count as i64) % (1 << 31);
-                    sequences[index] = i32::try_from(after).expect("a value modulo 2³¹ fits in an i32");
+                    sequences[index] = i32::try_from(after).expect("a value modulo 2³¹ must fit in an i32");
                     ProducerState {
                         id,
                         epoch,

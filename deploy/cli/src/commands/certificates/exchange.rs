@@ -99,7 +99,7 @@ pub fn run(args: &ExchangeArgs, style: Style) -> Result<(), CliError> {
                 pki.issue_by_next_ca(&issued, now, args.valid)?;
                 output.record_created(
                     pki.find(&issued.subject)
-                        .expect("the certificate was just issued"),
+                        .expect("the certificate must exist, because it was just issued"),
                 );
             }
         }

@@ -24,7 +24,7 @@ pub fn run(args: &RenewArgs, style: Style) -> Result<(), CliError> {
         pki.issue(&issued.subject, &issued.certificate.sans, now, args.valid)?;
         output.record_created(
             pki.find(&issued.subject)
-                .expect("the certificate was just issued"),
+                .expect("the certificate must exist, because it was just issued"),
         );
     }
     output.record_synced(&pki.sync_derived_files()?);

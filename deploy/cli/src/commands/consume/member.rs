@@ -139,7 +139,7 @@ impl GroupMember {
             let client = self
                 .coordinator
                 .as_mut()
-                .expect("the coordinator was just connected");
+                .expect("the coordinator client must exist, because the coordinator was just connected");
             client.set_request_timeout(match R::KEY {
                 ApiKey::JoinGroup | ApiKey::SyncGroup => JOIN_TIMEOUT,
                 _ => REQUEST_TIMEOUT,

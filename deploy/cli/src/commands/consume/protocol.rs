@@ -94,12 +94,13 @@ pub fn range_assign(
 }
 
 fn put_length(out: &mut Vec<u8>, length: usize) {
-    let length = i32::try_from(length).expect("the length fits in an i32");
+    let length = i32::try_from(length).expect("the length must fit in an i32");
     out.extend(length.to_be_bytes());
 }
 
 fn put_string(out: &mut Vec<u8>, text: &str) {
-    let length = i16::try_from(text.len()).expect("a topic name has at most 249 characters");
+    let length = i16::try_from(text.len())
+        .expect("the length must fit in an i16, because a topic name has at most 249 characters");
     out.extend(length.to_be_bytes());
     out.extend(text.as_bytes());
 }

@@ -307,7 +307,7 @@ impl Fetcher {
     fn partition_mut(&mut self, partition: i32) -> &mut PartitionPosition {
         self.partitions
             .get_mut(&partition)
-            .expect("only assigned partitions are fetched")
+            .expect("a fetched partition must be assigned to this reader")
     }
 
     fn reset_positions(&mut self, ranges: OffsetResults<PartitionOffsets>) -> Result<(), CliError> {

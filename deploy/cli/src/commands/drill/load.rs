@@ -39,7 +39,7 @@ pub async fn write(
     producer: (i64, i16),
     records: u32,
 ) -> Result<Infallible, CliError> {
-    let index = i32::try_from(partition).expect("the partition index fits in an i32");
+    let index = i32::try_from(partition).expect("the partition index must fit in an i32");
     let mut leaders = ctx.leaders.subscribe();
     let mut ticker = interval(BATCH_INTERVAL);
     ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -91,7 +91,7 @@ async fn try_produce(
 }
 
 fn build_batch((id, epoch): (i64, i16), first: i64, records: u32, wall_ms: i64) -> Bytes {
-    let base_sequence = i32::try_from(first % (1 << 31)).expect("a value modulo 2³¹ fits in an i32");
+    let base_sequence = i32::try_from(first % (1 << 31)).expect("a value modulo 2³¹ must fit in an i32");
     let mut builder = BatchBuilder::new(Codec::None).producer(ProducerState {
         id,
         epoch,

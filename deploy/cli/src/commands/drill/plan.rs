@@ -231,7 +231,7 @@ impl fmt::Display for Drill {
         f.write_str(
             self.kind
                 .to_possible_value()
-                .expect("no drill kind is hidden")
+                .expect("a drill kind must not be hidden")
                 .get_name(),
         )?;
         if self.after_failover {

@@ -235,7 +235,7 @@ async fn connect(ctx: &DrillContext) -> Result<Client, CliError> {
 
 /// Adds a partition to the topic: a change that needs an active controller and is visible on every broker.
 async fn add_partition(ctx: &DrillContext, partitions: usize) -> Result<(), CliError> {
-    let count = i32::try_from(partitions).expect("the partition count fits in an i32");
+    let count = i32::try_from(partitions).expect("the partition count must fit in an i32");
     let topics = vec![CreatePartitionsTopic {
         name: ctx.topic.clone(),
         count,

@@ -124,8 +124,10 @@ impl InClusterClient {
                 .parse()
                 .map_err(|_| format!("KUBERNETES_SERVICE_PORT is not a valid port: {port:?}"))?,
             namespace: read_account_file("namespace")?,
-            tls: Tls::open(&settings.expect("the properties above enable TLS"))
-                .map_err(|error| error.to_string())?,
+            tls: Tls::open(
+                &settings.expect("the TLS settings must exist, because the properties above enable TLS"),
+            )
+            .map_err(|error| error.to_string())?,
         })
     }
 

@@ -224,7 +224,7 @@ impl Accumulator {
 /// Sequence numbers wrap from 2³¹−1 to 0.
 fn increment_sequence(base: i32, records: usize) -> i32 {
     let next = (i64::from(base) + records as i64) % (1 << 31);
-    i32::try_from(next).expect("a value modulo 2³¹ fits in an i32")
+    i32::try_from(next).expect("a value modulo 2³¹ must fit in an i32")
 }
 
 #[cfg(test)]

@@ -63,7 +63,7 @@ pub async fn run(brokers: &mut BrokerFanOut, args: &AbortArgs, style: Style) -> 
         (args.start_offset.map(TxnSelector::StartOffset)).or(args.producer_id.map(TxnSelector::Producer));
     let ((topic, partition), selector) = at
         .zip(selector)
-        .expect("clap requires an id, or a topic, partition and selector");
+        .expect("clap must require an id, or a topic, partition and selector");
     let txn = abort_hanging::find(brokers, &TopicPartition::new(topic, partition), selector).await?;
     if args.execute {
         abort_hanging::write_marker(brokers, &txn).await?;

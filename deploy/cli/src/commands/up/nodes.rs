@@ -142,7 +142,11 @@ impl Supervisor {
     /// Waits for the next node to exit. Never returns if no node is left.
     pub async fn next_exit(&mut self) -> NodeExit {
         loop {
-            let (name, status) = self.exit_rx.recv().await.expect("the supervisor holds a sender");
+            let (name, status) = self
+                .exit_rx
+                .recv()
+                .await
+                .expect("the exit channel must stay open, because the supervisor holds a sender");
             if let Some(node) = self.running.remove(&name) {
                 return NodeExit {
                     name,

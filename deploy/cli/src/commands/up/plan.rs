@@ -472,7 +472,7 @@ pub fn test_plan(dir: &std::path::Path, secure: bool) -> ClusterPlan {
         secure,
         sets: vec![],
     };
-    ClusterPlan::new(&args, dir.to_owned(), "c".to_owned()).expect("the test plan is valid")
+    ClusterPlan::new(&args, dir.to_owned(), "c".to_owned()).expect("the test plan must be valid")
 }
 
 #[cfg(test)]

@@ -233,7 +233,7 @@ impl BenchEnv {
     /// # Errors
     /// Fails if the process cannot be spawned.
     pub fn restart_broker(&self, cluster: &mut RunningCluster) -> Result<(), CliError> {
-        let node = cluster.plan.nodes.last().expect("a cluster has a broker");
+        let node = cluster.plan.nodes.last().expect("a cluster must have a broker");
         cluster.children.push(self.spawn(cluster.system, node)?);
         Ok(())
     }
@@ -297,7 +297,7 @@ impl RunningCluster {
     /// # Errors
     /// Fails if the broker does not exit.
     pub async fn stop_last_broker(&mut self, signal: Signal) -> Result<(), CliError> {
-        let mut child = self.children.pop().expect("a cluster has a broker");
+        let mut child = self.children.pop().expect("a cluster must have a broker");
         let pid = child.id().and_then(|pid| Pid::from_raw(pid.try_into().ok()?));
         // The signal fails if the broker has already exited.
         let _ = pid.map(|pid| kill_process(pid, signal));

@@ -98,7 +98,7 @@ async fn spawn_sink(dir: &Path, numbers: [usize; 3]) -> Result<(Child, Address),
     let child = exit_with_parent(&mut sink).spawn();
     let mut child =
         child.map_err(|error| CliError::io("cannot start the benchmark floor process", &error))?;
-    let out = child.stdout.take().expect("stdout is piped");
+    let out = child.stdout.take().expect("the child's stdout must be piped");
     let line = BufReader::new(out).lines().next_line().await.ok().flatten();
     let line =
         line.ok_or_else(|| CliError::Failed("the benchmark floor process did not start".to_owned()))?;

@@ -153,7 +153,10 @@ impl Processes {
 
     /// Resumes or restarts a node.
     pub async fn restore(&mut self, fault: FaultKind, node: DrillNode) -> Result<(), CliError> {
-        let running = self.0.get_mut(&node).expect("only discovered nodes are faulted");
+        let running = self
+            .0
+            .get_mut(&node)
+            .expect("a faulted node must have been discovered");
         let restored = match fault {
             FaultKind::Pause => running.signal(Signal::CONT),
             FaultKind::Kill | FaultKind::Term => running.restart().await,
