@@ -1,7 +1,7 @@
 //! Monitors free space on the metadata log disk, so that a full disk only rejects commands that grow the metadata.
 //!
 //! Topic deletion, configuration changes and leader elections still work on a full disk: the store preallocates space
-//! for them, and a [`DiskReserve`] is kept as a last resort. Must not touch the disk from an async task.
+//! for them, and a [`DiskReserve`] is kept as a last resort. This module must not touch the disk from an async task.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,8 +1,8 @@
 //! The task that owns the driver of `controller-core`. It passes events to the driver and applies its effects, both in
 //! order.
 //!
-//! Must not decide anything, and must not wait for anything but the next event: proposals are queued, and their
-//! outcomes return as events.
+//! This module must not decide anything, and must not wait for anything but the next event: proposals are queued, and
+//! their outcomes return as events.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! Detects two processes with the same controller ID. The second must exit and log why.
 //!
 //! Peers reach a controller at its address in `controller.quorum.voters`. A process that listens on that address is the
-//! only one with its ID; any other must probe the address. Must not rely on the directory alone: there is none at the
-//! first start.
+//! only one with its ID; any other must probe the address. This module must not rely on the directory alone: there is
+//! none at the first start.
 
 use std::fmt;
 use std::net::SocketAddr;

@@ -1,6 +1,6 @@
 //! The driver's input queue: commands, stamped with their arrival time, and closed session streams.
 //!
-//! Must not decide, and must not hold a command back: the queue preserves arrival order.
+//! This module must not decide, and must not hold a command back: the queue preserves arrival order.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

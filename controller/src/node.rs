@@ -1,6 +1,7 @@
 //! The controller's lifecycle: opens its resources, starts its tasks, and shuts down gracefully.
 //!
-//! Nothing on disk changes until all startup checks have passed. Must not read a configuration file: `main` does that.
+//! Nothing on disk changes until all startup checks have passed. This module must not read a configuration file: `main`
+//! does that.
 
 use std::fmt;
 use std::io;

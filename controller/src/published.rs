@@ -1,6 +1,6 @@
 //! The committed state for readers and followers: [`controller_core::feed`] behind a lock, with a change notification.
 //!
-//! Must not wait, or decide what a follower gets: callers wait on [`PublishedMetadata::updates`].
+//! This module must not wait, or decide what a follower gets: callers wait on [`PublishedMetadata::updates`].
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -2,8 +2,8 @@
 //! F-16).
 //!
 //! This is a token bucket that holds at most one second of bytes. A fetch that finds any tokens may take its full size,
-//! and the next fetch waits until that debt is paid. Must not count or throttle in-sync replicas, because producers
-//! wait for them.
+//! and the next fetch waits until that debt is paid. This module must not count or throttle in-sync replicas, because
+//! producers wait for them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

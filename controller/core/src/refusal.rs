@@ -1,7 +1,7 @@
 //! The reasons for rejecting an invalid or stale command. They are part of the contract: one variant per kind, with the
 //! current and the requested values. The messages are for humans.
 //!
-//! Must not use Kafka's error codes: the broker chooses those.
+//! This module must not use Kafka's error codes: the broker chooses those.
 
 use ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, PartitionEpoch, PartitionId,

@@ -3,7 +3,7 @@
 //! Start with `raft_node`, this controller's part in the quorum. The folders are [`storage`], `transport`, `membership`
 //! and `election`. `status` reports the state of the quorum, and `readiness` whether it can rely on this controller.
 //!
-//! Must not expose Raft indexes or library types. Must not interpret a batch.
+//! This module must not expose Raft indexes or library types. Must not interpret a batch.
 
 mod election;
 mod membership;

@@ -1,7 +1,7 @@
 //! Reports whether the quorum can rely on this member, so that any other member may fail or lose its disk.
 //!
-//! Must not use the role that openraft reports. A member on a new disk first replays old memberships, in which its ID
-//! was a voter with another directory.
+//! This module must not use the role that openraft reports. A member on a new disk first replays old memberships, in
+//! which its ID was a voter with another directory.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! A member's view of the quorum and of its own role.
 //!
-//! Only facts from openraft's metrics. Must not decide which controller is active: the driver does.
+//! Only facts from openraft's metrics. This module must not decide which controller is active: the driver does.
 
 use std::time::Duration;
 

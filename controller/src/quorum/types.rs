@@ -1,7 +1,7 @@
 //! The type parameters for openraft, and the stable encoding of log entries and votes.
 //!
-//! The on-disk format is encoded by hand here, so that a new version of openraft cannot change it. Must not interpret a
-//! proposal.
+//! The on-disk format is encoded by hand here, so that a new version of openraft cannot change it. This module must not
+//! interpret a proposal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

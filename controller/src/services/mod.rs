@@ -1,6 +1,6 @@
 //! The gRPC services for brokers, tools and the CLI.
 //!
-//! Protobuf types end here: requests become commands, and replies become messages. Must not decide.
+//! Protobuf types end here: requests become commands, and replies become messages. This module must not decide.
 
 mod acceptor;
 mod admin;

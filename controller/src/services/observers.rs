@@ -1,7 +1,7 @@
 //! Tracks the brokers that follow the metadata, for the status (R5.11).
 //!
-//! A broker's position comes from its stream on this controller, or from its session heartbeats. Must not base any
-//! decision on this data.
+//! A broker's position comes from its stream on this controller, or from its session heartbeats. This module must not
+//! base any decision on this data.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

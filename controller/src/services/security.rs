@@ -1,4 +1,4 @@
-//! Converts ACL, quota and credential requests to commands, and their replies to messages. Must not decide.
+//! Converts ACL, quota and credential requests to commands, and their replies to messages. This module must not decide.
 
 use controller_core::command::{
     AclDeletion, AlterClientQuotas, AlterUserScramCredentials, Command, CreateAcls, DeleteAcls,

@@ -3,7 +3,8 @@
 //! then replicates everything again as a new incarnation.
 //!
 //! Any single file may be empty or missing, so any trace shows that the directory was in a quorum: `meta.properties`
-//! has a cluster ID only once the floor file exists, and the floor holds the last vote. Must not delete anything.
+//! has a cluster ID only once the floor file exists, and the floor holds the last vote. This module must not delete
+//! anything.
 
 use std::fmt;
 use std::io;

@@ -1,5 +1,5 @@
 //! Fetch validation: which clients may read at this replica, up to which offset, and whether their logs diverge. Works
-//! on offsets only. Must not touch records.
+//! on offsets only. This module must not touch records.
 
 mod budget;
 mod delayed_fetch;

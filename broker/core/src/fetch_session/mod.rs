@@ -1,7 +1,7 @@
 //! Incremental fetch sessions (KIP-227). A session caches a client's earlier requests and responses, so that later ones
 //! carry only changes (F-18 to F-21).
 //!
-//! Holds only names and numbers. Must not read logs or know the wire format.
+//! Holds only names and numbers. This module must not read logs or know the wire format.
 
 mod cache;
 #[cfg(test)]

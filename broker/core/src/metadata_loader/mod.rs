@@ -6,7 +6,7 @@
 //!
 //! Invariants: an image is published only between batches, only once it contains everything that was committed at
 //! startup, and never with a lower offset than the previous one. An offset counts as applied only when every lane has
-//! acknowledged it. Must not decide what a change means.
+//! acknowledged it. This module must not decide what a change means.
 
 mod effect;
 mod event;

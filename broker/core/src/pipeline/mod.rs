@@ -3,7 +3,7 @@
 //! no later request starts until its own response is sent. A setting restores Kafka's behaviour of one request at a
 //! time.
 //!
-//! Must not know the contents of requests, or hold their bytes.
+//! This module must not know the contents of requests, or hold their bytes.
 
 #[cfg(test)]
 mod tests;

@@ -1,5 +1,5 @@
 //! The produce path: when an append is allowed, and how long a response waits for the in-sync replicas. Events release
-//! waiters; nothing polls. Must not know records.
+//! waiters; nothing polls. This module must not know records.
 
 #[cfg(test)]
 mod tests;

@@ -3,7 +3,7 @@
 //! This is a token bucket measured in time: usage costs the time that the quota needs to provide it, and elapsed time
 //! pays that off. Kafka instead sums the usage of the last eleven seconds. There, a client that uses everything at once
 //! gets nothing for that long, and a request larger than the total never gets through. Here the rate matches the quota
-//! from the first seconds on, for any request size. Must not know what is measured, or for which client.
+//! from the first seconds on, for any request size. This module must not know what is measured, or for which client.
 
 #[cfg(test)]
 mod tests;

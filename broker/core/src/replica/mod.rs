@@ -8,8 +8,8 @@
 //!      └────────────────────────────────┴──────────────────────────┘
 //! ```
 //!
-//! Each call handles one event and returns the effects to execute, in order. Must not read a log, send messages, or
-//! read a clock.
+//! Each call handles one event and returns the effects to execute, in order. This module must not read a log, send
+//! messages, or read a clock.
 
 mod assignment;
 mod delete_records;

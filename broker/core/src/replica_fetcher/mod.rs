@@ -10,7 +10,8 @@
 //! ```
 //!
 //! Invariants: records are appended only at the log end offset, and only for the offset and leader epoch that were
-//! requested (F-25, F-26). A log is truncated only where the leader's epochs require it (F-23). Must not hold records.
+//! requested (F-25, F-26). A log is truncated only where the leader's epochs require it (F-23). This module must not
+//! hold records.
 
 mod messages;
 mod partition_state;

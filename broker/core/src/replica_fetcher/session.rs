@@ -1,7 +1,7 @@
 //! The follower's side of an incremental fetch session (KIP-227, F-18 to F-21), like Kafka's `FetchSessionHandler`.
 //!
 //! Without a session, each record of a busy partition would cause thousands of idle partitions to be listed, read and
-//! returned. A session belongs to one connection and ends with it. Must not know the wire format.
+//! returned. A session belongs to one connection and ends with it. This module must not know the wire format.
 
 use std::collections::BTreeMap;
 

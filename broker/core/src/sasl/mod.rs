@@ -5,7 +5,7 @@
 //!                                         ▲                      │ a later SaslHandshake, if sessions expire
 //!                                         └──────────────────────┘
 //! ```
-//! Must not know API keys, error codes, the contents of tokens, or passwords.
+//! This module must not know API keys, error codes, the contents of tokens, or passwords.
 
 mod session;
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The lifetime of a SASL session, and when a client may re-authenticate on the same connection (S-4).
 //!
-//! Must not know the principal.
+//! This module must not know the principal.
 
 use std::time::Duration;
 

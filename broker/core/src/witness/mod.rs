@@ -2,8 +2,8 @@
 //!
 //! Replica fetches cannot serve as probes: they long-poll, wait for the leader's disk, and go only to leaders.
 //! Invariants: a neighbour that has never responded is not reported, because its address may be wrong. Time in which
-//! this broker was paused does not count against a neighbour. Must not decide what follows from a suspicion; the
-//! controller does.
+//! this broker was paused does not count against a neighbour. This module must not decide what follows from a
+//! suspicion; the controller does.
 
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
 //! Broker heartbeats: the state transitions that a broker requests (R1.20–R1.29).
 //!
-//! The contact time is recorded before this code runs. Must not fence unresponsive brokers: [`crate::liveness`] detects
-//! those.
+//! The contact time is recorded before this code runs. This module must not fence unresponsive brokers:
+//! [`crate::liveness`] detects those.
 
 use metadata::image::{Broker, Image};
 use metadata::record::Record;

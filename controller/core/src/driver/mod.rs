@@ -9,8 +9,8 @@
 //! ```
 //!
 //! Two images share structure: `decided` includes every proposal, and `committed` only what the log has committed. A
-//! batch is never proposed twice; only the caller can have a command decided again, by retrying. Must not touch a
-//! clock, a socket or the quorum: the driver receives events and returns effects.
+//! batch is never proposed twice; only the caller can have a command decided again, by retrying. This module must not
+//! touch a clock, a socket or the quorum: the driver receives events and returns effects.
 
 mod commit;
 pub mod event;

@@ -1,6 +1,6 @@
 //! Computes one change to a partition's ISR, ELR and leader (R3.10–R3.17, R3.30–R3.32, R3.62).
 //!
-//! Every partition change is computed here, whatever its cause. Must not know why a broker joins or leaves.
+//! Every partition change is computed here, whatever its cause. This module must not know why a broker joins or leaves.
 
 use ids::{BrokerId, DirectoryId, PartitionId};
 use metadata::image::{Image, Partition};

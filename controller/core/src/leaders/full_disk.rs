@@ -1,8 +1,8 @@
 //! Removes replicas on full disks from the ISRs that do not need them, and keeps them out until space is free.
 //! Otherwise `acks=all` producers would wait for them.
 //!
-//! If too few other replicas are in the ISR, nothing changes, because a full disk still serves reads. Must not store in
-//! the metadata which disks are full; [`crate::liveness`] tracks that.
+//! If too few other replicas are in the ISR, nothing changes, because a full disk still serves reads. This module must
+//! not store in the metadata which disks are full; [`crate::liveness`] tracks that.
 
 use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, Partition};

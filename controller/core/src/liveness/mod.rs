@@ -1,7 +1,7 @@
 //! Broker liveness: the active controller's soft state. It is never stored in the log, and a failover resets it.
 //!
-//! Must not write records: an expired session becomes an ordinary command. This module reports which brokers are alive;
-//! [`crate::brokers`] decides their state.
+//! This module must not write records: an expired session becomes an ordinary command. This module reports which
+//! brokers are alive; [`crate::brokers`] decides their state.
 
 mod disconnect_grace;
 mod log_reports;

@@ -9,7 +9,7 @@
 //!               Vacant ◄───────── replaced by another directory ───────┘
 //! ```
 //!
-//! Must not know openraft, or how controllers are probed.
+//! This module must not know openraft, or how controllers are probed.
 
 pub mod members;
 pub mod reconcile;

@@ -1,7 +1,7 @@
 //! Startup check for a data directory restored from an older copy: the controller compares its log with its peers'
 //! before it trusts it. A restored directory looks intact, and only the peers know what was committed since.
 //!
-//! Must not know how peers are probed, or read a clock.
+//! This module must not know how peers are probed, or read a clock.
 
 use std::collections::BTreeMap;
 

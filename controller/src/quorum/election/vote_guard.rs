@@ -1,7 +1,7 @@
 //! Guards a member's vote: tracks its rollback check, and detects when a peer proves that its directory was restored
 //! from an older copy.
 //!
-//! Must not probe peers, and must not grant a vote in place of openraft: it only withholds votes.
+//! This module must not probe peers, and must not grant a vote in place of openraft: it only withholds votes.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;

@@ -2,7 +2,7 @@
 //! all have reported that they are uninitialized. The configured controllers are `controller.quorum.voters` or, if that
 //! is not set, the bootstrap servers.
 //!
-//! Must not bootstrap twice: a controller that knows of a peer with a log never bootstraps.
+//! This module must not bootstrap twice: a controller that knows of a peer with a log never bootstraps.
 
 use std::collections::BTreeMap;
 use std::io;

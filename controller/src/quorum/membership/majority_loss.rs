@@ -1,8 +1,8 @@
 //! Recovers a quorum after most controllers have lost their data. At an operator's request, the quorum continues with
 //! the best remaining log, and every controller becomes a voter on its current disk.
 //!
-//! Must not run automatically: data that only the lost disks had is discarded, and those disks may still come back.
-//! Must not run while any controller is unresponsive or a majority remains: that would create two histories.
+//! This module must not run automatically: data that only the lost disks had is discarded, and those disks may still
+//! come back. Must not run while any controller is unresponsive or a majority remains: that would create two histories.
 
 use std::collections::BTreeMap;
 

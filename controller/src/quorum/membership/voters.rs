@@ -1,8 +1,8 @@
 //! The shell for [`controller_core::voters`]: probes the controllers, writes one membership change at a time, and waits
 //! for operators' requests to complete.
 //!
-//! Must not decide which controllers vote. Must not write a change on top of another membership than the one it was
-//! decided on.
+//! This module must not decide which controllers vote. Must not write a change on top of another membership than the
+//! one it was decided on.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! The store without openraft, for crash tests that append, purge, inspect and get killed.
 //!
-//! Must not be used by a running controller: it is not part of a quorum.
+//! This module must not be used by a running controller: it is not part of a quorum.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -1,8 +1,8 @@
 //! The store floor: a small synced file with the last vote and a lower bound on the synced entries. A store that is
 //! below its floor has lost acknowledged data. No checksum can detect that if the tail was lost cleanly.
 //!
-//! Two slots are written alternately, so that one survives a torn write. Must not be raised before the store is synced,
-//! and must be lowered before the store is truncated.
+//! Two slots are written alternately, so that one survives a torn write. This module must not be raised before the
+//! store is synced, and must be lowered before the store is truncated.
 
 use std::io;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! The interface of the quorum's durable store: ordered, atomic batches that are synced on request. Reads are served
 //! from memory, so [`LogBackend::load`] is the only read path.
 //!
-//! Must not interpret an entry.
+//! This module must not interpret an entry.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,7 +1,7 @@
 //! The log store for openraft. It reads from memory and writes through the [`StoreWriter`].
 //!
-//! Opening it verifies the store. Must not start on a log that has a gap, is below its floor, or is behind its
-//! snapshot.
+//! Opening it verifies the store. This module must not start on a log that has a gap, is below its floor, or is behind
+//! its snapshot.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};

@@ -1,6 +1,6 @@
 //! Space reserved on the metadata log disk. If another process fills the disk, a startup or a store rebuild can use it.
 //!
-//! Must not be relied on: the process that fills the disk may take the released space.
+//! This module must not be relied on: the process that fills the disk may take the released space.
 
 use std::io;
 use std::path::{Path, PathBuf};

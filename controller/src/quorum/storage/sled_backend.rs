@@ -10,7 +10,7 @@
 //! Log keys are `l`, the first index and the part (big-endian `u64`, `u32`). The concatenated parts of one first index
 //! are a sequence of frames, `[length u32][crc32c u32][entry]`. The key of a small value is `m` and its name.
 //!
-//! Must not be called from an async task: every call may block on the disk.
+//! This module must not be called from an async task: every call may block on the disk.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -8,7 +8,7 @@
 //!  raft.last  raft          the old store is being deleted
 //! ```
 //!
-//! Must not know the contents of the store.
+//! This module must not know the contents of the store.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -1,8 +1,8 @@
 //! Keeps the log size proportional to the metadata size: takes snapshots when they are due, and purges the entries that
 //! they cover.
 //!
-//! Must not request a purge while a snapshot is in progress, or the reverse: openraft expects its own purge point to be
-//! beyond any earlier request.
+//! This module must not request a purge while a snapshot is in progress, or the reverse: openraft expects its own purge
+//! point to be beyond any earlier request.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

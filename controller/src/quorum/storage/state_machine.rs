@@ -1,7 +1,7 @@
 //! The state machine for openraft. It passes every committed entry to the driver, in order, and manages the snapshots.
 //! It holds no metadata of its own.
 //!
-//! Must not interpret a batch, and must not acknowledge an entry before it is in the driver's queue.
+//! This module must not interpret a batch, and must not acknowledge an entry before it is in the driver's queue.
 
 use std::io;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 //! address is probed, and used once the controller has responded there. So a quorum can reconnect even if every address
 //! in its log is obsolete (BC-051).
 //!
-//! Must not send requests.
+//! This module must not send requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,8 @@
 //! Sends openraft's messages to other controllers over gRPC.
 //!
 //! Replication, heartbeats and snapshots have a connection each, so that a large message never delays a small one.
-//! Names are resolved at every dial, and a resolution failure counts as unreachable. Must not retry: openraft does.
+//! Names are resolved at every dial, and a resolution failure counts as unreachable. This module must not retry:
+//! openraft does.
 
 use std::collections::HashMap;
 use std::future::Future;

@@ -1,7 +1,7 @@
 //! Peer discovery. A controller without a leader probes all peers, which also tells them its address. A stable quorum
 //! sends no probes.
 //!
-//! Must not change the membership.
+//! This module must not change the membership.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! This node's identity, the senders that it accepts, and its peers' addresses.
 //!
 //! Every message between controllers names the cluster and the target incarnation. A message for any other is rejected
-//! before openraft sees it. Must not decode payloads.
+//! before openraft sees it. This module must not decode payloads.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error as _;

@@ -1,7 +1,7 @@
 //! Probes other controllers outside of Raft: whether they lead, whether they are uninitialized, and what they know
 //! about the sender.
 //!
-//! Must not decide what a reply means for the membership.
+//! This module must not decide what a reply means for the membership.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Handles requests from other controllers: the server side of `transport::client`.
 //!
-//! Every message's envelope is checked first. Must not decide anything: openraft does.
+//! Every message's envelope is checked first. This module must not decide anything: openraft does.
 
 use std::io;
 use std::path::PathBuf;

@@ -1,6 +1,6 @@
 //! Requests that describe, create and delete ACLs.
 //!
-//! Must not evaluate ACLs.
+//! This module must not evaluate ACLs.
 
 use metadata::security::{Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType};
 use wire::ErrorCode;

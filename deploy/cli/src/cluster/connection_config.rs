@@ -1,6 +1,6 @@
 //! The settings for connecting to brokers: addresses, and the TLS and SASL settings from `--command-config`.
 //!
-//! Must not send requests to a broker.
+//! This module must not send requests to a broker.
 
 use std::io::{Error, ErrorKind};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! `kubernetes secrets`: maintains the first user, a CA, and a certificate per role that is renewed before it expires.
 //!
-//! All state is in the Secrets, so the process may exit at any time. Must not replace a password or a CA, because the
-//! cluster and its clients still use the old ones.
+//! All state is in the Secrets, so the process may exit at any time. This module must not replace a password or a CA,
+//! because the cluster and its clients still use the old ones.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
