@@ -12,9 +12,9 @@ import org.apache.kafka.common.network.ConnectionMode;
 import org.apache.kafka.common.security.ssl.SslFactory;
 
 /**
- * Both ends of a connection as Apache Kafka makes them of a configuration each, with no network between them.
+ * Runs a TLS handshake in memory between a server and a client that Apache Kafka builds from one configuration each.
  *
- * Takes the file of the server, the file of the client, and the host that the client dials; prints whom each sees.
+ * Arguments: the server's file, the client's file, and the host that the client connects to. Prints each side's peer.
  */
 class Handshake {
     public static void main(String[] words) throws Exception {
@@ -51,7 +51,7 @@ class Handshake {
         return engine.getHandshakeStatus() != HandshakeStatus.NOT_HANDSHAKING;
     }
 
-    /** Reads what has come, then says what there is to say. */
+    /** Reads the bytes received from the peer, then writes any pending output. */
     private static void turn(SSLEngine engine, ByteBuffer in, ByteBuffer out) throws Exception {
         ByteBuffer clear = ByteBuffer.allocate(1 << 17);
         in.flip();

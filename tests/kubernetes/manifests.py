@@ -1,14 +1,14 @@
 """manifests.py json|schemas, with YAML on standard input.
 
-json: prints its documents as one list. schemas: holds them against the oldest Kubernetes that the chart takes and whose schemas
-are at hand, and the three newest; unknown fields are faults.
+json: prints the documents as one list. schemas: validates them against the oldest Kubernetes version that the chart supports and
+that has schemas available, and against the three newest versions. Unknown fields are errors.
 """
 import json
 import sys
 
 import yaml
 
-# Kinds of other projects, which Kubernetes' schemas do not have.
+# Kinds defined by other projects, which the Kubernetes schemas do not include.
 FOREIGN = ("cert-manager.io/", "monitoring.coreos.com/")
 
 

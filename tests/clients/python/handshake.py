@@ -1,4 +1,4 @@
-"""One handshake of TLS: says who signed the certificate of the other end, or fails with why there is no connection."""
+"""Performs one TLS handshake. Prints the issuer of the peer's certificate, or fails with the connection error."""
 
 import argparse
 import socket
@@ -13,7 +13,7 @@ def main():
     parser.add_argument("--keystore", help="PEM: the own key and certificate")
     asked = parser.parse_args()
     context = ssl.create_default_context(cafile=asked.truststore)
-    # Here the other end has judged the own certificate before the handshake ends; in TLS 1.3 it does so later.
+    # In this TLS version the peer verifies the client certificate before the handshake ends; in TLS 1.3 it does so later.
     context.maximum_version = ssl.TLSVersion.TLSv1_2
     if asked.keystore:
         context.load_cert_chain(asked.keystore)

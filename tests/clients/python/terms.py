@@ -1,10 +1,10 @@
-"""What a client program is asked to do, and what it must find: the same command line for every client."""
+"""The command line and the expected results that all client programs share."""
 
 import argparse
 
 
 def terms():
-    """Where the cluster is, what to write there, the files of TLS, if it is spoken, and what to log in with, if anything."""
+    """Parses the cluster address, what to produce, and the optional TLS files and SASL credentials."""
     parser = argparse.ArgumentParser()
     parser.add_argument("bootstrap", help="HOST:PORT, separated by commas")
     parser.add_argument("topic", help="a topic that does not exist yet")
@@ -19,7 +19,7 @@ def terms():
 
 
 def login(asked):
-    """The settings of a login that both libraries share, without a token."""
+    """Returns the SASL settings that both libraries share, without a token."""
     if not asked.mechanism:
         return {}
     settings = {"sasl_mechanism": asked.mechanism, "security_protocol": "SASL_SSL" if asked.truststore else "SASL_PLAINTEXT"}
@@ -29,12 +29,12 @@ def login(asked):
 
 
 def values(count):
-    """The records that are written."""
+    """Returns the records to produce."""
     return [f"value {number}".encode() for number in range(count)]
 
 
 def compare(wrote, read):
-    """Says that all came back, each once; ends with an error where they did not."""
+    """Reports that every record was consumed exactly once, or exits with an error."""
     if sorted(wrote) != sorted(read):
         raise SystemExit(f"{len(wrote)} records written, {len(read)} read, {len(set(wrote) - set(read))} missing")
     print(f"{len(read)} records equal")

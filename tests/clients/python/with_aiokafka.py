@@ -13,7 +13,7 @@ PATIENCE_S = 60
 
 
 class Token(AbstractTokenProvider):
-    """Gives always the same token."""
+    """Token provider that always returns the same token."""
 
     def __init__(self, token):
         self._token = token

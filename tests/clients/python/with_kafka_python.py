@@ -9,12 +9,12 @@ from kafka.net.sasl.oauth import AbstractTokenProvider
 from terms import compare, login, terms, values
 
 PATIENCE_S = 60
-# It takes a refused login for a broken connection, and tries again for so long.
+# kafka-python treats failed authentication as a broken connection, and retries for this long.
 BOOTSTRAP_MS = 10_000
 
 
 class Token(AbstractTokenProvider):
-    """Gives always the same token."""
+    """Token provider that always returns the same token."""
 
     def __init__(self, token):
         self._token = token

@@ -1,9 +1,9 @@
-"""Every API at every version that a broker advertises, with a body of defaults and one that must fail or fill: each answer has to
+"""Sends every advertised API at every version, with a default body and with one that must fail or fill the response. Each response must
 decode exactly, and encode back to the same bytes.
 
     versions.py HOST:PORT
 
-Unlike `selftest.py` it asks nothing that is not advertised, so it also fits a broker that serves few APIs.
+Unlike `selftest.py`, this script sends only advertised requests, so it also works with a broker that supports few APIs.
 """
 import sys
 import kwire as k
@@ -11,7 +11,7 @@ import selftest
 
 
 def learn(c):
-    """What the bodies need to know: a topic's id and a broker's id."""
+    """Returns the values that the request bodies need: a topic id and a broker id."""
     made = c.send("CreateTopics", 7, {"topics": [{"name": "kwire", "numPartitions": 3, "replicationFactor": 1}], "timeoutMs": 9000})
     assert made["topics"][0]["errorCode"] in (0, 36), made
     for _ in range(100):

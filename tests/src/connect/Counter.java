@@ -4,7 +4,7 @@ import org.apache.kafka.connect.connector.Task;
 import org.apache.kafka.connect.data.Schema;
 import org.apache.kafka.connect.source.*;
 
-/** A source that counts up to `upto`, and goes on where the worker's offsets say that it was. */
+/** A source connector that counts up to `upto`, and resumes from the offsets that the worker has stored. */
 public class Counter extends SourceConnector {
     private Map<String, String> config;
 

@@ -1,4 +1,4 @@
-"""What tools rely on without asking for it: the order in an answer, where a page ends, a text that is null and not empty."""
+"""Details that tools implicitly rely on: the order within a response, page boundaries, and null versus empty strings."""
 from itertools import product
 
 import kwire
@@ -7,7 +7,7 @@ from probe import case
 
 
 def filled(c, what, partitions=1):
-    """A topic on the broker that is asked, with a record in its first partition."""
+    """Creates a topic on the broker under test, with one record in its first partition."""
     name = c.topic(what, assignments=[[c.own()]] * partitions)
     data = [{"name": name, "partitionData": [{"index": 0, "records": kwire.batch([b"a"])}]}]
     c.client().send("Produce", 9, {"acks": -1, "timeoutMs": 15000, "topicData": data})
@@ -15,7 +15,7 @@ def filled(c, what, partitions=1):
 
 
 def session(c, version, epoch=0):
-    """Fetches from offset 0, again and again in one session; gives topic, partition and code in the order of the answer."""
+    """Fetches repeatedly from offset 0 in one session. Returns topic, partition and error code in response order."""
     k, state, key = c.client(), {"sessionId": 0, "sessionEpoch": epoch}, "topicId" if version >= 13 else "topic"
 
     def fetch(*wanted):
@@ -71,7 +71,7 @@ def _(c):
 
 
 def texts(answer):
-    """Each code in an answer with its text, the outer ones first."""
+    """Returns each error code in a response with its message, outermost first."""
     if isinstance(answer, dict):
         own = [[answer.get("errorCode"), answer["errorMessage"]]] if "errorMessage" in answer else []
         return own + texts(list(answer.values()))

@@ -12,7 +12,7 @@ public class Copier {
             try {
                 copy(arguments[0]);
             } catch (KafkaException failure) {
-                // New clients fence the old ones, and go on from what is committed.
+                // New clients fence the old ones, and resume from the committed offsets.
                 System.out.println("begins anew: " + failure.getClass().getSimpleName());
                 failure.printStackTrace();
             }

@@ -3,7 +3,7 @@ import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.*;
 import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
 
-/** Counts `numbers` by their last digit into `counts`: through a repartition topic, and a store with a changelog. */
+/** Counts `numbers` by their last digit into `counts`, using a repartition topic and a state store with a changelog. */
 public class Count {
     public static void main(String[] arguments) {
         var builder = new StreamsBuilder();
@@ -17,7 +17,7 @@ public class Count {
         settings.putAll(Map.of("bootstrap.servers", arguments[0], "state.dir", arguments[1], "application.id", "count",
             "processing.guarantee", "exactly_once_v2", "group.instance.id", "only",
             "default.key.serde", Serdes.StringSerde.class, "default.value.serde", Serdes.StringSerde.class,
-            // Without a cache every step of a count is written, so that one too many or too few shows.
+            // With the cache disabled every update of a count is written, so a duplicate or missing update is visible.
             "statestore.cache.max.bytes", 0, "replication.factor", 3));
         var streams = new KafkaStreams(builder.build(), settings);
         streams.setUncaughtExceptionHandler(failure -> {

@@ -8,14 +8,14 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.*;
 
 /**
- * Measures two clusters by turns, with clients at their defaults and the topic `speed`.
- * Arguments: both addresses, seconds to warm each up, seconds of each measurement, rounds.
- * Prints `figure CLUSTER WHAT VALUE`: transactions a second for so many records in each, and every latency in milliseconds.
+ * Benchmarks two clusters alternately, with default client settings and the topic `speed`.
+ * Arguments: both addresses, warm-up seconds per cluster, seconds per measurement, number of rounds.
+ * Prints `figure CLUSTER WHAT VALUE`: transactions per second for each transaction size, and every latency in milliseconds.
  */
 public class Speed {
     static final int PARTITIONS = 3, WARMERS = 8;
     static final long SECOND = 1_000_000_000L;
-    /** Between two transactions whose latency counts: slow enough that none waits for the one before. */
+    /** Interval between transactions whose latency is measured: long enough that none waits for the previous one. */
     static final long PACE = SECOND / 20;
 
     public static void main(String[] arguments) throws Exception {
@@ -35,7 +35,7 @@ public class Speed {
         }
     }
 
-    /** Several producers at once, so that compilers on both sides see enough calls. */
+    /** Runs several producers concurrently, so that the JIT compilers of client and broker see enough calls. */
     static void warm(String bootstrap, long time) throws Exception {
         var pool = Executors.newCachedThreadPool(task -> { var thread = new Thread(task); thread.setDaemon(true); return thread; });
         var warmers = new ArrayList<Callable<Object>>();
@@ -54,7 +54,7 @@ public class Speed {
         Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "transactional.id", id);
         var producer = new KafkaProducer<>(settings, new StringSerializer(), new ByteArraySerializer());
         producer.initTransactions();
-        // It connects to every leader before anything is timed.
+        // The producer connects to every leader before timing starts.
         transact(producer, null, 0, PARTITIONS);
         return producer;
     }
@@ -72,7 +72,7 @@ public class Speed {
         return (double) count * SECOND / (System.nanoTime() - began);
     }
 
-    /** From the beginning of a transaction with one record for each partition, until a reader has each of them. */
+    /** Measures from the start of a transaction with one record per partition until a consumer has received all its records. */
     static List<Double> latencies(String bootstrap, Producer<String, byte[]> producer, long time) throws Exception {
         Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "isolation.level", "read_committed");
         try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new ByteArrayDeserializer())) {
