@@ -27,8 +27,13 @@ impl NodeArgs {
     /// Runs a node with its configuration, and prints the reason if it exits abnormally.
     pub fn run(&self, program: &str, run: impl FnOnce(NodeConfig) -> ExitReason) -> ExitCode {
         let exit = self.load_config().map_or_else(ExitReason::StartupFailed, run);
-        let (code, lines) = exit.into_exit_status(program);
         let log = observe::stderr();
+        if exit == ExitReason::Restart {
+            log.drain();
+            let error = host::restart_process();
+            log.write_line(format!("{program}: {error}\n").as_bytes());
+        }
+        let (code, lines) = exit.into_exit_status(program);
         lines
             .iter()
             .for_each(|line| log.write_line(format!("{line}\n").as_bytes()));

@@ -37,7 +37,9 @@ pub use lock_file::is_same_file;
 pub use memory::memory_limit;
 pub use os_disk::OsDisk;
 pub use private_file::{replace_private_file, set_owner};
-pub use process::{ProcessUsage, disable_huge_pages, ignores_signal, lower_thread_priority, process_usage};
+pub use process::{
+    ProcessUsage, disable_huge_pages, ignores_signal, lower_thread_priority, process_usage, restart_process,
+};
 pub use processes::{LaunchSpec, Process, listening_sockets};
 pub use settings::{MAX_CONFIG_FILE_BYTES, env_var, env_vars, read_config_file};
 pub use sim_disk::{DiskOp, SimDisk, SyncFault};

@@ -2,6 +2,8 @@
 
 use std::fs;
 use std::io;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
 use std::time::Duration;
 
 /// A snapshot of this process's resource usage.
@@ -44,6 +46,20 @@ fn disk_bytes(io: &str) -> Option<(u64, u64)> {
             .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
     };
     number("read_bytes:").zip(number("write_bytes:"))
+}
+
+/// Replaces this process with a new run of the same program and arguments. The process ID stays the same, so a service
+/// manager notices nothing. Returns only on failure.
+#[must_use]
+pub fn restart_process() -> io::Error {
+    let mut args = std::env::args_os();
+    match std::env::current_exe() {
+        Ok(program) => Command::new(program)
+            .arg0(args.next().unwrap_or_default())
+            .args(args)
+            .exec(),
+        Err(error) => error,
+    }
 }
 
 /// Lowers the calling thread's priority, so that it gets about a tenth of a contended CPU. A failure is ignored.
