@@ -26,6 +26,7 @@ pub mod principal;
 pub mod reassignment_keys;
 pub mod record;
 pub mod replay;
+pub mod rollback;
 pub mod security;
 pub mod snapshot;
 pub mod what_if;
