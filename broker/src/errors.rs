@@ -52,7 +52,9 @@ pub fn code_for_refusal(refusal: &Refusal) -> ErrorCode {
         RefusalKind::DuplicateBrokerRegistration => ErrorCode::DUPLICATE_BROKER_REGISTRATION,
         RefusalKind::InvalidRegistration => ErrorCode::INVALID_REGISTRATION,
         RefusalKind::UnsupportedVersion => ErrorCode::UNSUPPORTED_VERSION,
-        RefusalKind::StaleBrokerEpoch => ErrorCode::STALE_BROKER_EPOCH,
+        RefusalKind::StaleBrokerEpoch | RefusalKind::RolledBack | RefusalKind::RejoinRequired => {
+            ErrorCode::STALE_BROKER_EPOCH
+        }
         RefusalKind::BrokerNotRegistered => ErrorCode::BROKER_ID_NOT_REGISTERED,
         RefusalKind::UnknownTopic | RefusalKind::UnknownPartition => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
         RefusalKind::UnknownTopicId => ErrorCode::UNKNOWN_TOPIC_ID,

@@ -202,6 +202,7 @@ impl DriverTask {
                 let CommandOrigin {
                     provenance,
                     requester,
+                    lineage,
                 } = *origin;
                 let id = CommandId(self.next_command);
                 self.next_command += 1;
@@ -212,6 +213,7 @@ impl DriverTask {
                     stream,
                     provenance,
                     requester,
+                    lineage,
                     command,
                 })
                 .await;
@@ -299,6 +301,7 @@ impl DriverTask {
                 tracing::info!(%term, "no longer the active controller");
                 self.active.send_replace(None);
             }
+            Effect::RaiseTerm(term) => self.quorum.raise_term(term).await,
             Effect::BrokerFenced(expired) => {
                 self.metrics.record_fencing(expired.cause);
                 let (silent_ms, cause, evidence) = (

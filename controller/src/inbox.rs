@@ -12,6 +12,7 @@ use controller_core::requester::Requester;
 use host::Clock;
 use ids::{MetadataOffset, Moment, Term};
 use metadata::batch::Provenance;
+use metadata::rollback::BrokerLineage;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::disk_space::DiskSpace;
@@ -26,6 +27,8 @@ pub struct CommandOrigin {
     pub provenance: Provenance,
     /// The client to authorize; `None` if a node acts on its own behalf.
     pub requester: Option<Requester>,
+    /// The metadata history that the sending broker has followed.
+    pub lineage: Option<BrokerLineage>,
 }
 
 /// The result of a command.

@@ -353,6 +353,7 @@ impl Components<'_> {
             progress_interval: settings::progress_interval(self.settings),
             tls_configs: self.security.tls_configs.clone(),
             denials: self.monitoring.metrics.denials.clone(),
+            inventories: Default::default(),
             observers: Mutex::default(),
             diverged_brokers: Mutex::default(),
         });
@@ -511,6 +512,7 @@ async fn serve(acceptor: ControllerAcceptor, context: Arc<ServiceContext>, mut s
     };
     let served = Server::builder()
         .http2_keepalive_interval(Some(Duration::from_secs(5)))
+        .add_service(services::rollback(context.clone()))
         .add_service(quorum::server(context.quorum.clone()))
         .add_service(services::metadata(context.clone()))
         .add_service(services::session(context.clone()))

@@ -42,7 +42,63 @@ pub struct FeatureRange {
     #[prost(int32, tag = "3")]
     pub max: i32,
 }
-/// A broker's lineage: the metadata history that its logs belong to, and how far it has followed it. Sent only by brokers with logs.
+/// The metadata history that a broker's logs belong to, and the highest counters that the broker has seen in any history.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Lineage {
+    #[prost(message, optional, tag = "1")]
+    pub followed: ::core::option::Option<Followed>,
+    /// The most recent terms, oldest first.
+    #[prost(message, repeated, tag = "2")]
+    pub terms: ::prost::alloc::vec::Vec<TermStart>,
+    #[prost(int64, tag = "3")]
+    pub seen_offset: i64,
+    #[prost(uint64, tag = "4")]
+    pub seen_term: u64,
+    #[prost(int64, tag = "5")]
+    pub seen_producer_id: i64,
+    #[prost(int32, tag = "6")]
+    pub seen_leader_epoch: i32,
+    #[prost(int32, tag = "7")]
+    pub seen_partition_epoch: i32,
+    /// The broker has no logs, or an operator has deleted its lineage file.
+    #[prost(bool, tag = "8")]
+    pub is_discarded: bool,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TermStart {
+    #[prost(uint64, tag = "1")]
+    pub term: u64,
+    #[prost(int64, tag = "2")]
+    pub offset: i64,
+    /// Differs between two histories that count the same term.
+    #[prost(int64, tag = "3")]
+    pub id: i64,
+}
+/// A partition directory on a broker's disk.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StoredLog {
+    #[prost(string, tag = "1")]
+    pub topic: ::prost::alloc::string::String,
+    /// The topic ID and the directory ID are base64url.
+    #[prost(string, tag = "2")]
+    pub topic_id: ::prost::alloc::string::String,
+    #[prost(int32, tag = "3")]
+    pub partition: i32,
+    #[prost(string, tag = "4")]
+    pub directory: ::prost::alloc::string::String,
+    #[prost(bool, tag = "5")]
+    pub is_stray: bool,
+    /// The leader epoch of the last record, and its start offset. Absent if the log is empty.
+    #[prost(int32, optional, tag = "6")]
+    pub last_epoch: ::core::option::Option<i32>,
+    #[prost(int64, tag = "7")]
+    pub last_epoch_start: i64,
+    #[prost(int64, tag = "8")]
+    pub log_end: i64,
+    #[prost(int64, tag = "9")]
+    pub high_watermark: i64,
+}
+/// How far a broker has followed a metadata history. Earlier releases know only this part of a lineage.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Followed {
     /// The bootstrap ID from `Hello`. Absent if no controller has sent one.
@@ -112,6 +168,10 @@ pub enum RefusalKind {
     DuplicateVoter = 43,
     VoterNotFound = 44,
     ControllerNotRegistered = 45,
+    /// The broker has followed metadata that the controllers no longer have.
+    RolledBack = 46,
+    /// The broker must register again, with a report of its logs.
+    RejoinRequired = 47,
 }
 impl RefusalKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -166,6 +226,8 @@ impl RefusalKind {
             Self::DuplicateVoter => "DUPLICATE_VOTER",
             Self::VoterNotFound => "VOTER_NOT_FOUND",
             Self::ControllerNotRegistered => "CONTROLLER_NOT_REGISTERED",
+            Self::RolledBack => "ROLLED_BACK",
+            Self::RejoinRequired => "REJOIN_REQUIRED",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -217,11 +279,13 @@ impl RefusalKind {
             "DUPLICATE_VOTER" => Some(Self::DuplicateVoter),
             "VOTER_NOT_FOUND" => Some(Self::VoterNotFound),
             "CONTROLLER_NOT_REGISTERED" => Some(Self::ControllerNotRegistered),
+            "ROLLED_BACK" => Some(Self::RolledBack),
+            "REJOIN_REQUIRED" => Some(Self::RejoinRequired),
             _ => None,
         }
     }
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FollowRequest {
     /// Empty if the caller does not know the cluster ID yet and will adopt the server's.
     #[prost(string, tag = "1")]
@@ -242,6 +306,9 @@ pub struct FollowRequest {
     /// and further snapshots may be sent, also in place of missing batches.
     #[prost(bool, tag = "6")]
     pub history: bool,
+    /// Replaces `followed`.
+    #[prost(message, optional, tag = "40")]
+    pub lineage: ::core::option::Option<Lineage>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FollowEvent {
@@ -792,14 +859,14 @@ pub mod broker_says {
         Goodbye(super::Goodbye),
     }
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ControllerSays {
     #[prost(oneof = "controller_says::Says", tags = "1, 2, 3, 4")]
     pub says: ::core::option::Option<controller_says::Says>,
 }
 /// Nested message and enum types in `ControllerSays`.
 pub mod controller_says {
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Says {
         #[prost(message, tag = "1")]
         Registered(super::Registered),
@@ -841,6 +908,17 @@ pub struct Register {
     /// The broker's lineage. Its logs do not belong to a cluster whose history is shorter or different.
     #[prost(message, optional, tag = "10")]
     pub followed: ::core::option::Option<Followed>,
+    /// Replaces `followed`.
+    #[prost(message, optional, tag = "40")]
+    pub lineage: ::core::option::Option<Lineage>,
+    /// Sent after REJOIN_REQUIRED.
+    #[prost(message, optional, tag = "41")]
+    pub rejoin: ::core::option::Option<StoredLogs>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct StoredLogs {
+    #[prost(message, repeated, tag = "1")]
+    pub logs: ::prost::alloc::vec::Vec<StoredLog>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct BrokerEndpoint {
@@ -854,10 +932,30 @@ pub struct BrokerEndpoint {
     #[prost(int32, tag = "4")]
     pub security: i32,
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Registered {
     #[prost(int64, tag = "1")]
     pub epoch: i64,
+    /// The response to `Register.rejoin`.
+    #[prost(message, optional, tag = "40")]
+    pub rejoined: ::core::option::Option<Rejoined>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Rejoined {
+    /// As in `Hello`.
+    #[prost(string, tag = "1")]
+    pub founding: ::prost::alloc::string::String,
+    /// The logs that the broker must rename and keep before it serves.
+    #[prost(message, repeated, tag = "2")]
+    pub set_aside: ::prost::alloc::vec::Vec<RejectedLog>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RejectedLog {
+    /// Base64url.
+    #[prost(string, tag = "1")]
+    pub topic_id: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub partition: i32,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Heartbeat {
@@ -886,6 +984,8 @@ pub struct Heartbeat {
     /// The broker's witness reports on the brokers that it monitors.
     #[prost(message, repeated, tag = "10")]
     pub testimony: ::prost::alloc::vec::Vec<Testimony>,
+    #[prost(message, optional, tag = "40")]
+    pub lineage: ::core::option::Option<Lineage>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Testimony {
@@ -932,6 +1032,9 @@ pub struct HeartbeatReply {
     pub is_fenced: bool,
     #[prost(bool, tag = "3")]
     pub should_shut_down: bool,
+    /// An operator is collecting inventories; see `Rollback.Offer`.
+    #[prost(bool, tag = "40")]
+    pub wants_inventory: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Goodbye {}
@@ -1382,6 +1485,8 @@ pub struct AlterPartitionRequest {
     pub broker_epoch: i64,
     #[prost(message, repeated, tag = "3")]
     pub partitions: ::prost::alloc::vec::Vec<PartitionProposal>,
+    #[prost(message, optional, tag = "40")]
+    pub lineage: ::core::option::Option<Lineage>,
 }
 /// An ISR change proposed by the partition's leader (R3.50).
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1435,12 +1540,14 @@ pub struct PartitionOutcome {
     #[prost(int32, tag = "8")]
     pub partition_epoch: i32,
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AllocateProducerIdsRequest {
     #[prost(int32, tag = "1")]
     pub broker: i32,
     #[prost(int64, tag = "2")]
     pub broker_epoch: i64,
+    #[prost(message, optional, tag = "40")]
+    pub lineage: ::core::option::Option<Lineage>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AllocateProducerIdsReply {
@@ -1460,6 +1567,8 @@ pub struct AssignDirectoriesRequest {
     pub broker_epoch: i64,
     #[prost(message, repeated, tag = "3")]
     pub replicas: ::prost::alloc::vec::Vec<ReplicaDirectory>,
+    #[prost(message, optional, tag = "40")]
+    pub lineage: ::core::option::Option<Lineage>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReplicaDirectory {
@@ -4327,6 +4436,504 @@ pub mod quorum_server {
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "millrace.v1.Quorum";
     impl<T> tonic::server::NamedService for QuorumServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct OfferRequest {
+    #[prost(string, tag = "1")]
+    pub cluster_id: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub broker: i32,
+    /// Sent only after a reply has asked for it.
+    #[prost(message, optional, tag = "3")]
+    pub inventory: ::core::option::Option<Inventory>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct OfferReply {
+    #[prost(bool, tag = "1")]
+    pub wants_inventory: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CollectRequest {
+    #[prost(string, tag = "1")]
+    pub cluster_id: ::prost::alloc::string::String,
+    /// The call returns early once these brokers have responded.
+    #[prost(int32, repeated, tag = "2")]
+    pub expected: ::prost::alloc::vec::Vec<i32>,
+    #[prost(uint32, tag = "3")]
+    pub timeout_ms: u32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CollectReply {
+    #[prost(message, repeated, tag = "1")]
+    pub inventories: ::prost::alloc::vec::Vec<Inventory>,
+}
+/// The logs and the metadata that one broker has.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Inventory {
+    #[prost(int32, tag = "1")]
+    pub broker: i32,
+    #[prost(message, optional, tag = "2")]
+    pub lineage: ::core::option::Option<Lineage>,
+    #[prost(message, repeated, tag = "3")]
+    pub logs: ::prost::alloc::vec::Vec<StoredLog>,
+    /// The broker's metadata without its secrets, as encoded snapshot records. Empty if it has loaded none.
+    #[prost(bytes = "bytes", repeated, tag = "4")]
+    pub records: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AcceptRequest {
+    #[prost(message, repeated, tag = "1")]
+    pub inventories: ::prost::alloc::vec::Vec<Inventory>,
+    /// Adopt the topics that the brokers served in the lost history.
+    #[prost(bool, tag = "2")]
+    pub adopt_served: bool,
+    /// The names of topics to adopt from logs that are set aside.
+    #[prost(string, repeated, tag = "3")]
+    pub adopt_set_aside: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AcceptReply {
+    #[prost(message, optional, tag = "1")]
+    pub refusal: ::core::option::Option<Refusal>,
+    #[prost(int64, tag = "2")]
+    pub visible_at: i64,
+}
+/// Generated client implementations.
+pub mod rollback_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// The operator's side of the recovery from a metadata rollback: what the brokers have, and the decision to continue.
+    #[derive(Debug, Clone)]
+    pub struct RollbackClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl RollbackClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> RollbackClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> RollbackClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            RollbackClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Sent by a broker that has no session, or whose heartbeat response asked for it. Any controller accepts it, because
+        /// the controllers that are about to be restored do not belong to the broker's cluster yet.
+        pub async fn offer(
+            &mut self,
+            request: impl tonic::IntoRequest<super::OfferRequest>,
+        ) -> std::result::Result<tonic::Response<super::OfferReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Rollback/Offer",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Rollback", "Offer"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Asks the brokers for their inventories, and waits for them.
+        pub async fn collect(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CollectRequest>,
+        ) -> std::result::Result<tonic::Response<super::CollectReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Rollback/Collect",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Rollback", "Collect"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Accepts the rollback and adopts topics.
+        pub async fn accept(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AcceptRequest>,
+        ) -> std::result::Result<tonic::Response<super::AcceptReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Rollback/Accept",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Rollback", "Accept"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod rollback_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with RollbackServer.
+    #[async_trait]
+    pub trait Rollback: std::marker::Send + std::marker::Sync + 'static {
+        /// Sent by a broker that has no session, or whose heartbeat response asked for it. Any controller accepts it, because
+        /// the controllers that are about to be restored do not belong to the broker's cluster yet.
+        async fn offer(
+            &self,
+            request: tonic::Request<super::OfferRequest>,
+        ) -> std::result::Result<tonic::Response<super::OfferReply>, tonic::Status>;
+        /// Asks the brokers for their inventories, and waits for them.
+        async fn collect(
+            &self,
+            request: tonic::Request<super::CollectRequest>,
+        ) -> std::result::Result<tonic::Response<super::CollectReply>, tonic::Status>;
+        /// Accepts the rollback and adopts topics.
+        async fn accept(
+            &self,
+            request: tonic::Request<super::AcceptRequest>,
+        ) -> std::result::Result<tonic::Response<super::AcceptReply>, tonic::Status>;
+    }
+    /// The operator's side of the recovery from a metadata rollback: what the brokers have, and the decision to continue.
+    #[derive(Debug)]
+    pub struct RollbackServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> RollbackServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for RollbackServer<T>
+    where
+        T: Rollback,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/millrace.v1.Rollback/Offer" => {
+                    #[allow(non_camel_case_types)]
+                    struct OfferSvc<T: Rollback>(pub Arc<T>);
+                    impl<T: Rollback> tonic::server::UnaryService<super::OfferRequest>
+                    for OfferSvc<T> {
+                        type Response = super::OfferReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::OfferRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Rollback>::offer(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = OfferSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Rollback/Collect" => {
+                    #[allow(non_camel_case_types)]
+                    struct CollectSvc<T: Rollback>(pub Arc<T>);
+                    impl<T: Rollback> tonic::server::UnaryService<super::CollectRequest>
+                    for CollectSvc<T> {
+                        type Response = super::CollectReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CollectRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Rollback>::collect(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CollectSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Rollback/Accept" => {
+                    #[allow(non_camel_case_types)]
+                    struct AcceptSvc<T: Rollback>(pub Arc<T>);
+                    impl<T: Rollback> tonic::server::UnaryService<super::AcceptRequest>
+                    for AcceptSvc<T> {
+                        type Response = super::AcceptReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AcceptRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Rollback>::accept(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AcceptSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for RollbackServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "millrace.v1.Rollback";
+    impl<T> tonic::server::NamedService for RollbackServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }

@@ -242,6 +242,7 @@ impl FakeController {
         }
         if request.want_shutdown && !self.denies_shutdown.load(Ordering::SeqCst) {
             return v1::HeartbeatReply {
+                wants_inventory: false,
                 is_caught_up,
                 is_fenced: true,
                 should_shut_down: true,
@@ -260,6 +261,7 @@ impl FakeController {
             )]);
         }
         v1::HeartbeatReply {
+            wants_inventory: false,
             is_caught_up,
             is_fenced: broker.fenced && !unfence,
             should_shut_down: false,
@@ -342,7 +344,10 @@ impl Session for FakeController {
                         return None;
                     }
                     let epoch = controller.register(&register).0;
-                    controller_says::Says::Registered(v1::Registered { epoch })
+                    controller_says::Says::Registered(v1::Registered {
+                        epoch,
+                        rejoined: None,
+                    })
                 }
                 Says::Heartbeat(_) if controller.is_unresponsive.load(Ordering::SeqCst) => return None,
                 Says::Heartbeat(heartbeat) => {

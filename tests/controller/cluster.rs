@@ -156,6 +156,7 @@ async fn controller_without_a_majority_steps_down() {
     let mut admin = AdminClient::new(controllers.channel(active));
     let refused = admin
         .allocate_producer_ids(v1::AllocateProducerIdsRequest {
+            lineage: None,
             broker: 1,
             broker_epoch: 0,
         })

@@ -28,6 +28,7 @@ pub mod replica;
 pub mod replica_changes;
 pub mod replica_fetcher;
 pub mod replication_quota;
+pub mod rollback;
 pub mod sasl;
 pub mod shard;
 #[cfg(test)]

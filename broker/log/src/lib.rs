@@ -42,7 +42,7 @@ pub use cleaner::{
     SegmentReplacement, ThrottleFn, TombstonePolicy,
 };
 pub use config::{CleanupPolicy, CompactionConfig, LogConfig, StoredCompression, TimestampKind};
-pub use dir::{DirIdentity, DirOwner, LogDir, LogDirError, PartitionDir};
+pub use dir::{DirIdentity, DirOwner, LogDir, LogDirError, PartitionDir, StoredEnd};
 pub use errors::{
     AppendError, AppendRefusal, CleaningError, InvalidRecord, LogFault, ReadError, RecordError,
 };

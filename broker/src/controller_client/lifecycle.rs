@@ -14,6 +14,7 @@ use broker_core::log_reports;
 use ids::{BrokerEpoch, ControllerId, DirectoryId, IncarnationId, MetadataOffset};
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
+use metadata::rollback::StoredLog;
 use metadata::witness_report::WitnessReport;
 use millrace_proto::v1::session_client::SessionClient;
 use millrace_proto::v1::{self, RefusalKind, broker_says::Says, controller_says};
@@ -25,8 +26,9 @@ use tracing::{debug, info, warn};
 
 use super::MESSAGE_BYTES_MAX;
 use super::events::LifecycleInput;
-use super::metadata_loader::followed_lineage;
+use super::rollback;
 use crate::node::Node;
+use crate::node::stop::StopReason;
 
 /// The send queue size. One request is outstanding at a time, and a goodbye may follow it.
 const SEND_QUEUE_CAPACITY: usize = 4;
@@ -51,6 +53,17 @@ enum Incoming {
     Input(LifecycleInput),
     /// The result of probing the controllers.
     Probed(ProbeOutcome),
+    /// The logs are recovered for a rejoin.
+    Recovered(Vec<StoredLog>),
+    /// The stream with this number has delivered the response to a rejoin.
+    Rejoined(u64, BrokerEpoch, v1::Rejoined),
+}
+
+/// The progress of a rejoin after a metadata rollback.
+enum Rejoin {
+    NotRequired,
+    RecoveringLogs,
+    Ready(Vec<StoredLog>),
 }
 
 struct SessionStream {
@@ -70,6 +83,7 @@ pub struct LifecycleManager {
     stream: Option<SessionStream>,
     streams_opened: u64,
     is_orphaned: bool,
+    rejoin: Rejoin,
     /// The newest image that every lane has applied.
     applied: Arc<Image>,
     witness_reports: Vec<WitnessReport>,
@@ -94,6 +108,7 @@ impl LifecycleManager {
             stream: None,
             streams_opened: 0,
             is_orphaned: false,
+            rejoin: Rejoin::NotRequired,
             applied: Arc::default(),
             witness_reports: Vec::new(),
         }
@@ -149,6 +164,14 @@ impl LifecycleManager {
                     }
                     Some(Incoming::Input(LifecycleInput::ShutdownRequested)) => Event::ShutdownRequested,
                     Some(Incoming::Probed(probe_result)) => Event::ControllersProbed(probe_result),
+                    Some(Incoming::Recovered(logs)) => {
+                        self.rejoin = Rejoin::Ready(logs);
+                        Event::HeartbeatNeeded
+                    }
+                    Some(Incoming::Rejoined(number, epoch, rejoined)) if number == self.streams_opened => {
+                        self.complete_rejoin(epoch, rejoined).await
+                    }
+                    Some(Incoming::Rejoined(..)) => continue,
                     None => return,
                 },
                 () = tokio::time::sleep(next.since(self.node.now())) => Event::Tick,
@@ -189,6 +212,7 @@ impl LifecycleManager {
             Effect::CloseSession => self.close(),
             Effect::ProbeControllers => self.probe_controllers(),
             Effect::Register => self.send(Says::Register(self.build_registration())).await,
+            Effect::PrepareRejoin => self.prepare_rejoin(),
             Effect::Heartbeat(heartbeat) if heartbeat.desired_state == DesiredState::ShutDown => {
                 let led = self.node.partitions.leader_count();
                 info!(
@@ -223,6 +247,32 @@ impl LifecycleManager {
             Effect::Stop(cause) => self.set_status(LifecycleStatus::Stopped(cause)),
         }
         None
+    }
+
+    fn prepare_rejoin(&mut self) {
+        if matches!(self.rejoin, Rejoin::NotRequired) {
+            info!(
+                "the metadata was rolled back; reading the end of every log, to report it to the controller"
+            );
+            self.rejoin = Rejoin::RecoveringLogs;
+            let (dirs, sender) = (Arc::clone(&self.node.dirs), self.sender.clone());
+            tokio::task::spawn_blocking(move || {
+                sender
+                    .send(Incoming::Recovered(dirs.recover_stored_logs()))
+                    .is_ok()
+            });
+        }
+    }
+
+    async fn complete_rejoin(&mut self, epoch: BrokerEpoch, rejoined: v1::Rejoined) -> Event {
+        if let Rejoin::Ready(logs) = &self.rejoin
+            && let Err(fault) = rollback::complete_rejoin(&self.node, rejoined, logs).await
+        {
+            self.node.stop.request(StopReason::Rejoin(fault.to_string()));
+            return Event::Tick;
+        }
+        info!(%epoch, "rejoined the cluster after a metadata rollback");
+        Event::Registered(epoch)
     }
 
     fn set_status(&self, status: LifecycleStatus) {
@@ -301,7 +351,14 @@ impl LifecycleManager {
                 .flat_map(|stop| &stop.unserved)
                 .map(ToString::to_string)
                 .collect(),
-            followed: followed_lineage(&self.node),
+            followed: self.node.followed(),
+            lineage: Some(self.node.lineage()),
+            rejoin: match &self.rejoin {
+                Rejoin::Ready(logs) => Some(v1::StoredLogs {
+                    logs: logs.iter().map(Into::into).collect(),
+                }),
+                Rejoin::NotRequired | Rejoin::RecoveringLogs => None,
+            },
         }
     }
 
@@ -320,6 +377,7 @@ impl LifecycleManager {
         v1::Heartbeat {
             cordoned: is_ready.then(|| texts(node.cordoned_dirs_to_report(image))),
             logs: logs.collect(),
+            lineage: Some(node.lineage()),
             testimony: self.witness_reports.iter().copied().map(Into::into).collect(),
             broker: self.node.id.0,
             epoch: heartbeat.epoch.0,
@@ -341,7 +399,7 @@ impl LifecycleManager {
 }
 
 async fn run_stream(
-    node: &Node,
+    node: &Arc<Node>,
     address: &str,
     number: u64,
     outbound_rx: tokio::sync::mpsc::Receiver<v1::BrokerSays>,
@@ -360,7 +418,16 @@ async fn run_stream(
         let Some(message) = response.into_message() else {
             continue;
         };
-        emit(convert_response(node, address, message))?;
+        match message {
+            controller_says::Says::Registered(v1::Registered {
+                epoch,
+                rejoined: Some(rejoined),
+            }) => {
+                // The receiver is gone only if the session has ended.
+                let _ = sender.send(Incoming::Rejoined(number, BrokerEpoch(epoch), rejoined));
+            }
+            message => emit(convert_response(node, address, message))?,
+        }
     }
     Ok(())
 }
@@ -376,7 +443,7 @@ impl SessionMessage for v1::ControllerSays {
     }
 }
 
-fn convert_response(node: &Node, address: &str, message: controller_says::Says) -> Event {
+fn convert_response(node: &Arc<Node>, address: &str, message: controller_says::Says) -> Event {
     use controller_says::Says as SessionMessage;
     match message {
         SessionMessage::Registered(registered) => {
@@ -387,6 +454,9 @@ fn convert_response(node: &Node, address: &str, message: controller_says::Says) 
             node.controllers.record_reachable();
             let timeout = node.settings.session_timeout;
             node.health.record_controller_response(node.clock.now(), timeout);
+            if reply.wants_inventory {
+                tokio::spawn(rollback::offer(Arc::clone(node), address.to_owned()));
+            }
             Event::HeartbeatResponse(HeartbeatResult {
                 is_caught_up: reply.is_caught_up,
                 is_fenced: reply.is_fenced,
@@ -418,6 +488,13 @@ fn convert_refusal(node: &Node, address: &str, refusal: &v1::Refusal) -> Lifecyc
             warn!(why = %refusal.message, "another process is registered with this broker's ID");
             LifecycleRefusal::DuplicateRegistration
         }
+        RefusalKind::RolledBack => {
+            node.health.set_metadata_refusal(Some(&refusal.message));
+            node.controllers
+                .record_unreachable(address, &refusal.message, node.now());
+            LifecycleRefusal::RolledBack
+        }
+        RefusalKind::RejoinRequired => LifecycleRefusal::RejoinRequired,
         RefusalKind::Unavailable => {
             node.controllers
                 .record_unreachable(address, &refusal.message, node.now());

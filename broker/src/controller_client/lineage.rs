@@ -1,31 +1,30 @@
-//! Tracks the metadata history that this broker's logs belong to. A controller that lost its disk may bootstrap a new
-//! cluster with the old cluster ID. It knows none of the topics, so a broker that followed it would rename all its logs
-//! as strays. The broker therefore reports its lineage, and a controller that does not know that lineage rejects it.
+//! Tracks the metadata history that this broker's logs belong to. Controllers that were rolled back do not know the newer
+//! topics, so a broker that followed them would rename those logs as strays. The broker therefore reports its lineage,
+//! and a controller that does not know that lineage rejects it.
 //!
-//! The lineage is stored in every log directory next to `meta.properties`. Directories from earlier releases have none,
-//! and are never rejected.
-//!
-//! This module must not compare lineages. The controller compares lineages.
+//! Directories from the first release have no lineage, and are never rejected. This module must not compare lineages.
+//! The controller compares lineages.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use host::{Disk, replace_file};
-use ids::properties::{parse_properties, render_property};
-use metadata::snapshot::SnapshotHeader;
-use millrace_proto::v1::Followed;
+use metadata::image::Image;
+use metadata::rollback::{BrokerLineage, Lineage};
+use millrace_proto::v1;
 use parking_lot::Mutex;
 use tracing::debug;
 
-/// The name of the file in each log directory.
-pub const FILE: &str = "metadata.lineage";
-const FILE_BYTES_MAX: u64 = 4096;
-/// The file is rewritten after this many offsets even if no topic changed.
+use super::lineage_format;
+
+/// The files are rewritten after this many offsets even if only no-op records were published.
 const WRITE_INTERVAL_OFFSETS: i64 = 1_000;
 /// Changes within this delay are written together.
 const WRITE_DELAY: Duration = Duration::from_secs(1);
+/// The number of terms to report. The controller looks among them for the point at which two histories fork.
+const REPORTED_TERMS: usize = 32;
 
 /// The broker's metadata lineage, in memory and on disk.
 pub struct LineageFile {
@@ -44,21 +43,35 @@ impl std::fmt::Debug for LineageFile {
     }
 }
 
-#[derive(Default)]
 struct State {
-    followed: Followed,
-    written: Followed,
+    founding_id: Option<String>,
+    current: BrokerLineage,
+    /// The newest image, until its counters are added to `current`. That visits every partition, so it waits for a write.
+    uncounted: Option<Arc<Image>>,
+    written: Lineage,
 }
 
 impl LineageFile {
     /// Reads the lineage from the log directories.
     pub fn read(disk: Arc<dyn Disk>, dirs: &[PathBuf]) -> Arc<LineageFile> {
-        let stored = dirs.iter().filter_map(|dir| read(disk.as_ref(), &dir.join(FILE)));
+        let stored: Vec<_> = dirs
+            .iter()
+            .filter_map(|dir| lineage_format::read(disk.as_ref(), dir))
+            .collect();
         // A directory may have been offline for a while, so take the newest.
-        let followed = stored.max_by_key(|followed| followed.end).unwrap_or_default();
+        let newest = stored
+            .iter()
+            .max_by_key(|it| (it.seen_offset, it.followed.as_ref().map(|it| it.end)));
+        let newest = newest.cloned().unwrap_or_default();
+        let current = BrokerLineage {
+            is_discarded: !stored.is_empty() && stored.iter().all(|it| it.is_discarded),
+            ..newest.decode_for("")
+        };
         let state = State {
-            written: followed.clone(),
-            followed,
+            founding_id: newest.followed.and_then(|followed| followed.founding),
+            written: current.lineage.clone(),
+            current,
+            uncounted: None,
         };
         Arc::new(LineageFile {
             disk,
@@ -69,39 +82,65 @@ impl LineageFile {
         })
     }
 
-    /// Returns the lineage, or `None` if it is unknown.
-    pub fn followed(&self) -> Option<Followed> {
-        let followed = self.state.lock().followed.clone();
-        (followed != Followed::default()).then_some(followed)
+    /// Returns the lineage. Its counters may be a second old.
+    pub fn current(&self) -> v1::Lineage {
+        let state = self.state.lock();
+        v1::Lineage::new(state.founding_id.clone(), &state.current)
     }
 
-    /// Records the bootstrap ID of a controller that accepted this broker. The ID is durable on return, before any data
+    /// Returns the position in the history, or `None` if it is unknown or an operator has discarded it.
+    pub fn followed(&self) -> Option<v1::Followed> {
+        let current = self.current();
+        current
+            .followed
+            .filter(|followed| !current.is_discarded && *followed != v1::Followed::default())
+    }
+
+    /// Records the founding ID of a controller that accepted this broker. The ID is durable on return, before any data
     /// of that history is.
-    pub async fn set_bootstrap_id(self: &Arc<Self>, bootstrap_id: Option<String>) {
+    pub async fn set_founding_id(self: &Arc<Self>, founding_id: Option<String>) {
         {
             let mut state = self.state.lock();
             // A controller that does not know the ID adds no information.
             let is_less_specific =
-                bootstrap_id.as_deref().is_none_or(str::is_empty) && state.followed.founding.is_some();
-            if bootstrap_id.is_none() || is_less_specific || state.followed.founding == bootstrap_id {
+                founding_id.as_deref().is_none_or(str::is_empty) && state.founding_id.is_some();
+            if founding_id.is_none() || is_less_specific || state.founding_id == founding_id {
                 return;
             }
-            let changed = state.followed.founding.is_some();
-            state.followed.founding = bootstrap_id;
-            if changed {
-                (state.followed.end, state.followed.last_term) = (0, 0);
+            if std::mem::replace(&mut state.founding_id, founding_id).is_some() {
+                state.current.lineage = Lineage::default();
             }
         }
         self.write_async().await;
     }
 
-    /// Records that the metadata up to `to` was published.
-    pub fn advance(self: &Arc<Self>, to: SnapshotHeader, topics_changed: bool) {
+    /// Forgets the lost history, because this broker has rejoined the quorum with this founding ID.
+    pub async fn rejoin(self: &Arc<Self>, founding_id: String) {
         {
             let mut state = self.state.lock();
-            state.followed.end = to.next_offset.0;
-            state.followed.last_term = to.last_term.0;
-            if !topics_changed && state.followed.end < state.written.end + WRITE_INTERVAL_OFFSETS {
+            state.founding_id = Some(founding_id);
+            state.current.lineage = Lineage::default();
+            state.current.is_discarded = false;
+        }
+        self.write_async().await;
+    }
+
+    /// Records that an image was published.
+    pub fn advance(self: &Arc<Self>, before: &Image, after: &Arc<Image>) {
+        {
+            let mut state = self.state.lock();
+            state.current.lineage = Lineage {
+                terms: after.terms.newest(REPORTED_TERMS),
+                ..after.lineage()
+            };
+            state.current.is_discarded = false;
+            state.uncounted = Some(Arc::clone(after));
+            let is_same = before.topics.ptr_eq(&after.topics)
+                && before.brokers.ptr_eq(&after.brokers)
+                && before.configs.ptr_eq(&after.configs)
+                && before.next_producer_id == after.next_producer_id
+                && before.last_term == after.last_term;
+            if is_same && after.next_offset.0 < state.written.next_offset.0 + WRITE_INTERVAL_OFFSETS {
                 return;
             }
         }
@@ -115,6 +154,13 @@ impl LineageFile {
         }
     }
 
+    /// Writes what was published since the last write.
+    pub async fn flush(self: &Arc<Self>) {
+        if self.state.lock().uncounted.is_some() {
+            self.write_async().await;
+        }
+    }
+
     async fn write_async(self: &Arc<Self>) {
         let lineage = Arc::clone(self);
         // The panic hook reports a panic in the task.
@@ -123,53 +169,30 @@ impl LineageFile {
 
     fn write(&self) {
         let _guard = self.write_lock.lock();
-        let followed = self.state.lock().followed.clone();
-        let text = render(&followed);
+        let uncounted = self.state.lock().uncounted.take();
+        let counters = uncounted.map(|image| image.counters()).unwrap_or_default();
+        {
+            let mut state = self.state.lock();
+            state.current.seen = state.current.seen.max(counters);
+            state.written = state.current.lineage.clone();
+        }
+        let files = lineage_format::render(&self.current());
         for dir in &self.dirs {
             // A failed or full directory misses the update, but another may have it.
-            if let Err(fault) = replace_file(self.disk.as_ref(), &dir.join(FILE), text.as_bytes()) {
-                debug!(dir = %dir.display(), %fault, "cannot write metadata.lineage in this log directory");
+            for (name, text) in &files {
+                if let Err(fault) = replace_file(self.disk.as_ref(), &dir.join(name), text.as_bytes()) {
+                    debug!(dir = %dir.display(), %fault, "cannot write {name} in this log directory");
+                    break;
+                }
             }
         }
-        self.state.lock().written = followed;
     }
-}
-
-fn render(followed: &Followed) -> String {
-    let bootstrap_id = followed.founding.as_ref();
-    let pairs = [
-        ("founding.id", bootstrap_id.cloned()),
-        ("next.offset", Some(followed.end.to_string())),
-        ("last.term", Some(followed.last_term.to_string())),
-        ("version", Some("1".to_owned())),
-    ];
-    let lines = pairs
-        .into_iter()
-        .filter_map(|(key, value)| Some(render_property(key, &value?) + "\n"));
-    lines.collect()
-}
-
-/// Reads one lineage file. Returns `None` if it is missing or corrupt.
-fn read(disk: &dyn Disk, path: &Path) -> Option<Followed> {
-    let bytes = disk.read_file(path, FILE_BYTES_MAX).ok()?;
-    let pairs = parse_properties(std::str::from_utf8(&bytes).ok()?).ok()?;
-    let value = |key: &str| {
-        let found = pairs.iter().find(|(name, _)| name == key);
-        found.map(|(_, value)| value.clone())
-    };
-    // The version is the last line, so the file is truncated if it is missing.
-    value("version").filter(|version| version == "1")?;
-    Some(Followed {
-        founding: value("founding.id"),
-        end: value("next.offset")?.parse().ok()?,
-        last_term: value("last.term")?.parse().ok()?,
-    })
 }
 
 #[cfg(test)]
 mod tests {
-    use host::{OsDisk, replace_file};
-    use ids::{MetadataOffset, Term};
+    use host::OsDisk;
+    use ids::{MetadataOffset, ProducerId};
 
     use super::*;
 
@@ -177,40 +200,44 @@ mod tests {
         LineageFile::read(Arc::new(OsDisk), dirs)
     }
 
-    fn up_to(next_offset: i64) -> SnapshotHeader {
-        SnapshotHeader {
-            next_offset: MetadataOffset(next_offset),
-            last_term: Term(3),
-        }
+    /// Creates a lineage file that has followed the quorum `here` up to offset 42 and producer ID 5000.
+    async fn followed_to_42(dirs: &[PathBuf]) -> Arc<LineageFile> {
+        let lineage = lineage_file(dirs);
+        lineage.set_founding_id(Some("here".into())).await;
+        let mut image = Image::default();
+        (image.next_offset, image.next_producer_id) = (MetadataOffset(42), ProducerId(5_000));
+        lineage.advance(&Image::default(), &Arc::new(image));
+        lineage.flush().await;
+        lineage
     }
 
     #[tokio::test]
-    async fn lineage_survives_a_restart_when_one_directory_loses_it() {
+    async fn lineage_is_discarded_only_once_every_directory_has_lost_its_file() {
         let disks = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
         let dirs = disks.each_ref().map(|disk| disk.path().to_owned());
-        let first = lineage_file(&dirs);
-        assert_eq!(first.followed(), None);
-        first.set_bootstrap_id(Some("here".into())).await;
-        first.advance(up_to(42), false);
-        first.write();
+        assert_eq!(lineage_file(&dirs).followed(), None);
+        let expected = followed_to_42(&dirs).await.followed();
 
-        replace_file(&OsDisk, &dirs[0].join(FILE), b"founding.id=he").unwrap();
+        std::fs::remove_file(dirs[0].join(lineage_format::LINEAGE_FILE)).unwrap();
+        assert_eq!(expected.as_ref().map(|it| it.end), Some(42));
+        assert_eq!(lineage_file(&dirs).followed(), expected);
 
-        let expected = Followed {
-            founding: Some("here".into()),
-            end: 42,
-            last_term: 3,
-        };
-        assert_eq!(lineage_file(&dirs).followed(), Some(expected));
+        std::fs::remove_file(dirs[1].join(lineage_format::LINEAGE_FILE)).unwrap();
+        let discarded = lineage_file(&dirs);
+        assert_eq!(
+            (discarded.followed(), discarded.current().seen_producer_id),
+            (None, 5_000)
+        );
     }
 
     #[tokio::test]
-    async fn new_bootstrap_id_resets_the_offset() {
+    async fn new_founding_id_resets_the_offset_and_keeps_the_counters() {
         let disk = tempfile::tempdir().unwrap();
-        let lineage = lineage_file(&[disk.path().to_owned()]);
-        lineage.set_bootstrap_id(Some("here".into())).await;
-        lineage.advance(up_to(42), false);
-        lineage.set_bootstrap_id(Some("there".into())).await;
-        assert_eq!(lineage.followed().unwrap().end, 0);
+        let lineage = followed_to_42(&[disk.path().to_owned()]).await;
+        lineage.set_founding_id(Some("there".into())).await;
+        assert_eq!(
+            (lineage.followed().unwrap().end, lineage.current().seen_offset),
+            (0, 42)
+        );
     }
 }

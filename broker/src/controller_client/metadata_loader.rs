@@ -9,7 +9,7 @@ use std::sync::Arc;
 use broker_core::metadata_loader::{
     ChunkPosition, Effect, Event, Lineage, LoaderFault, MetadataLoader, SnapshotChunk, StreamId,
 };
-use broker_core::replica_changes;
+use broker_core::{replica_changes, rollback};
 use ids::{ControllerId, MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
 use metadata::image::Image;
@@ -23,7 +23,6 @@ use tracing::{debug, error, info};
 
 use super::MESSAGE_BYTES_MAX;
 use super::events::LifecycleInput;
-use super::lineage::LineageFile;
 use crate::node::Node;
 use crate::node::stop::StopReason;
 use crate::storage::event::{Event as LaneEvent, LaneHandle};
@@ -151,7 +150,8 @@ impl MetadataStream {
             next_offset: next_offset.0,
             last_term: last_term.0,
             broker: Some(self.node.id.0),
-            followed: followed_lineage(&self.node),
+            followed: self.node.followed(),
+            lineage: Some(self.node.lineage()),
             history: false,
         };
         let address = node.controllers.any_except(&self.last_address);
@@ -172,6 +172,13 @@ impl MetadataStream {
     fn publish(&mut self, before: &Arc<Image>, after: &Arc<Image>) {
         if std::mem::take(&mut self.is_first_image) {
             self.node.rename_stray_logs(after);
+        }
+        let adopted = rollback::adopted_partitions(before, after, self.node.id);
+        if !adopted.is_empty()
+            && let Err(fault) = self.node.dirs.restore_strays(&adopted)
+        {
+            // An empty log must not take the place of the records that the metadata expects here.
+            return self.node.stop.request(StopReason::Rejoin(fault.to_string()));
         }
         if !before.configs.ptr_eq(&after.configs) {
             self.node.update_throttles(after);
@@ -197,22 +204,10 @@ impl MetadataStream {
                 done,
             });
         }
-        let topics_changed = !before.topics.ptr_eq(&after.topics);
-        lineage_file(&self.node).advance(after.snapshot_header(), topics_changed);
+        self.node.lineage_file().advance(before, after);
         // Notify lanes first, so an event sent on the basis of this image reaches a lane after the image.
         self.node.publish(Arc::clone(after));
     }
-}
-
-fn lineage_file(node: &Node) -> &Arc<LineageFile> {
-    node.controllers
-        .lineage(&node.dirs.host().disk, &node.settings.log_dirs)
-}
-
-/// Returns the lineage of the local logs, or `None` if there are no logs that another history could destroy.
-pub(super) fn followed_lineage(node: &Node) -> Option<v1::Followed> {
-    let followed = lineage_file(node).followed()?;
-    (!node.dirs.partitions_on_disk().is_empty()).then_some(followed)
 }
 
 async fn read_stream(
@@ -229,7 +224,7 @@ async fn read_stream(
         let Some(event) = event.event else { continue };
         if let v1::follow_event::Event::Hello(hello) = &event {
             node.health.set_metadata_refusal(None);
-            lineage_file(node).set_bootstrap_id(hello.founding.clone()).await;
+            node.lineage_file().set_founding_id(hello.founding.clone()).await;
         }
         let incoming = convert_event(node, stream, event);
         let is_fatal = matches!(incoming, Incoming::Undecodable(_));

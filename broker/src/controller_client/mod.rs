@@ -8,8 +8,10 @@ pub mod events;
 pub mod forwarding;
 pub mod lifecycle;
 mod lineage;
+mod lineage_format;
 pub mod metadata_loader;
 mod probe;
+pub mod rollback;
 pub mod status;
 mod unreachable;
 
@@ -86,6 +88,11 @@ impl ControllerClient {
             .get_or_init(|| LineageFile::read(Arc::clone(disk), log_dirs))
     }
 
+    /// Returns the broker's lineage, once it has been read.
+    pub fn current_lineage(&self) -> Option<v1::Lineage> {
+        self.lineage.get().map(|file| file.current())
+    }
+
     /// Returns the address to try next: the active controller if known, otherwise each in turn.
     pub fn candidate(&self) -> String {
         let mut state = self.state.lock();
@@ -116,6 +123,11 @@ impl ControllerClient {
         state.next_index = state.next_index.wrapping_add(1);
         let mut all = self.configured.iter().chain(&state.discovered);
         all.nth(chosen).cloned().unwrap_or_default()
+    }
+
+    /// Returns the configured and the discovered addresses.
+    pub fn known_addresses(&self) -> Vec<String> {
+        [&self.configured[..], &self.state.lock().discovered].concat()
     }
 
     /// Records the current voters, because all configured controllers may eventually be replaced.

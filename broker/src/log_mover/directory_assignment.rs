@@ -32,6 +32,7 @@ pub async fn run(node: Arc<Node>) {
         let command = v1::AssignDirectoriesRequest {
             broker: node.id.0,
             broker_epoch: epoch.0,
+            lineage: Some(node.lineage()),
             replicas: replicas.collect(),
         };
         match node.forward(command, TIMEOUT_MS).await {

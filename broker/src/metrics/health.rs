@@ -135,6 +135,14 @@ impl Health {
         self.inner.lock().last_response = Some((now, timeout));
     }
 
+    /// Returns true if a controller has responded to a heartbeat within this time.
+    pub fn has_response_within(&self, now: Moment, time: Duration) -> bool {
+        self.inner
+            .lock()
+            .last_response
+            .is_some_and(|(at, _)| now.since(at) <= time)
+    }
+
     /// Stores the latest metadata image.
     pub fn set_image(&self, broker_id: BrokerId, image: Arc<Image>) {
         self.inner.lock().metadata = Some((broker_id, image));

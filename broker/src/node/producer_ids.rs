@@ -75,6 +75,7 @@ impl ProducerIdPool {
         let command = v1::AllocateProducerIdsRequest {
             broker: broker.0,
             broker_epoch: epoch.0,
+            lineage: self.controllers.current_lineage(),
         };
         let response = forwarding::forward(&self.controllers, command, ALLOCATE_TIMEOUT).await;
         let now = self.now();

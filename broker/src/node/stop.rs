@@ -12,6 +12,9 @@ pub enum StopReason {
     /// The committed metadata cannot be loaded.
     #[error("cannot load the cluster metadata: {0}")]
     Metadata(String),
+    /// A log cannot be renamed after a metadata rollback.
+    #[error("cannot rejoin after the metadata rollback: {0}; repair the disk and restart this broker")]
+    Rejoin(String),
 }
 
 /// A stop request. Only the first reason is kept.

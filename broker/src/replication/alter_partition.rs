@@ -65,6 +65,7 @@ async fn send(node: &Arc<Node>, proposals: &[IsrProposal]) -> Option<PartitionRe
     let command = v1::AlterPartitionRequest {
         broker: node.id.0,
         broker_epoch: epoch.0,
+        lineage: Some(node.lineage()),
         partitions: proposals.iter().map(to_proto).collect(),
     };
     let reply = match forwarding::forward(&node.controllers, command, REQUEST_TIMEOUT).await {

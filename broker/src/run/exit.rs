@@ -12,6 +12,7 @@ pub fn exit_reason(cause: &StopCause) -> ExitReason {
         | StopCause::NoControllerAnswers
         | StopCause::AskedAgain
         | StopCause::Orphaned => ExitReason::Stopped,
+        StopCause::Rejoin => ExitReason::Restart,
         StopCause::RegistrationTimedOut => ExitReason::Failed(
             "timed out waiting for a controller to accept this broker's registration".into(),
         ),

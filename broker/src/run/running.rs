@@ -214,6 +214,7 @@ impl RunningBroker {
         for closed in closing {
             offsets.extend(closed.await.unwrap_or_default());
         }
+        self.node.lineage_file().flush().await;
         let (dirs, loading) = (Arc::clone(&self.node.dirs), self.node.log_loading());
         let marker = CleanShutdownMarker::for_shutdown(
             self.node.epoch(),
@@ -243,7 +244,10 @@ impl RunningBroker {
             .as_millis();
         let closing_ms = now.since(started).as_millis();
         info!(?cause, took_ms, closing_ms, "stopped");
-        exit::exit_reason(cause)
+        match exit::exit_reason(cause) {
+            ExitReason::Restart if self.shutdown_requested_at.is_some() => ExitReason::Stopped,
+            reason => reason,
+        }
     }
 
     /// Warns if the controller did not approve the shutdown. The shutdown is still clean (R1.16), but this broker's

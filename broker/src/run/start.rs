@@ -19,6 +19,7 @@ use super::{checkpoints, full_disks};
 use crate::controller_client::events::LifecycleInput;
 use crate::controller_client::lifecycle::{LifecycleManager, LifecycleStatus};
 use crate::controller_client::metadata_loader::MetadataStream;
+use crate::controller_client::rollback;
 use crate::node::Node;
 use crate::replication::{FetcherCommand, witness};
 use crate::storage::event::{Event, LaneHandle};
@@ -94,6 +95,7 @@ pub fn session(
     let session = LifecycleManager::new(Arc::clone(node), lifecycle, incarnation, status);
     session.forward_inputs(lifecycle_rx);
     critical_task::spawn("session", session.run());
+    tokio::spawn(rollback::offer_while_without_session(Arc::clone(node)));
     incarnation
 }
 

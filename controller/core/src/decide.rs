@@ -9,6 +9,7 @@ use crate::leaders::{alter_partition, elect_leaders, preferred, unclean_election
 use crate::liveness::BrokerLiveness;
 use crate::reassignment;
 use crate::refusal::Refusal;
+use crate::rollback::{accept, deferred, rejoin, reset};
 use crate::security::{alter_client_quotas, alter_user_scram_credentials, create_acls, delete_acls};
 use crate::topics::{create_partitions, create_topics, delete_topics};
 
@@ -60,5 +61,9 @@ fn dispatch(
         )),
         Command::PreviewElection(name) => unclean_election::preview(context, &liveness.log_reports, name),
         Command::UnregisterBroker(broker) => unregistration::unregister(context, *broker),
+        Command::RejoinBroker(command) => rejoin::rejoin(context, liveness, command),
+        Command::RecordRollback => reset::record_recovery(context),
+        Command::AcceptRollback(command) => accept::accept(context, liveness, command),
+        Command::ElectDeferredLeaders => Ok(deferred::elect(context)),
     }
 }

@@ -1,7 +1,7 @@
 //! The inputs and the result of a decision. Deciding has no side effects, and the same state always gives the same
 //! result.
 
-use ids::{BrokerEpoch, BrokerId, Moment};
+use ids::{BrokerEpoch, BrokerId, Moment, Term};
 use metadata::image::{Broker, Image};
 use metadata::record::Record;
 use metadata::security::{AuthContext, CLUSTER_NAME, Operation, ResourceType};
@@ -19,6 +19,10 @@ pub struct DecisionContext<'a> {
     pub image: &'a Image,
     pub settings: &'a Settings,
     pub now: Moment,
+    /// The term in which the decision is made.
+    pub term: Term,
+    /// Milliseconds since 1970. Only the recovery from a rollback reads it.
+    pub wall_time_ms: i64,
     /// The client for which a broker forwards the command; `None` if a node sends it on its own behalf.
     pub requester: Option<&'a Requester>,
     /// The requester's remaining mutation quota.

@@ -33,4 +33,18 @@ metadata::define_mutants! {
     FencesOnOneWitness = "fences_on_one_witness",
     /// Time in which the controller was paused counts against broker sessions.
     IgnoresBusyController = "ignores_busy_controller",
+    /// Producer IDs continue where the rolled-back metadata left them.
+    RollbackKeepsProducerIds = "rollback_keeps_producer_ids",
+    /// Leader epochs continue where the rolled-back metadata left them.
+    RollbackKeepsLeaderEpochs = "rollback_keeps_leader_epochs",
+    /// Partition epochs continue where the rolled-back metadata left them.
+    RollbackKeepsPartitionEpochs = "rollback_keeps_partition_epochs",
+    /// Broker epochs continue where the rolled-back metadata left them.
+    RollbackKeepsBrokerEpochs = "rollback_keeps_broker_epochs",
+    /// The quorum stays in a term that the lost history has used.
+    RollbackKeepsTerm = "rollback_keeps_term",
+    /// After a rollback, the first replica leads, whatever its log holds.
+    RollbackElectsAnyLog = "rollback_elects_any_log",
+    /// A rollback is noticed only while the controllers' log is shorter than the broker's.
+    RollbackComparesOnlyOffsets = "rollback_compares_only_offsets",
 }

@@ -58,6 +58,16 @@ pub enum Refusal {
         /// The ID in the request.
         given: String,
     },
+    /// The broker has followed metadata that this cluster no longer has, and no operator has accepted that.
+    #[error(
+        "broker {broker} has seen metadata that these controllers do not have: {evidence}. The controllers lost their \
+         disks or were restored from an older copy. No log was changed. Bring back the controllers' newer data if you \
+         can. If it is lost, run `millrace metadata restore`, which shows what is lost and lets the brokers rejoin"
+    )]
+    RolledBack { broker: BrokerId, evidence: String },
+    /// The broker must register again with [`crate::command::RejoinBroker`].
+    #[error("the metadata was rolled back, so broker {0} must report its logs before it serves")]
+    RejoinRequired(BrokerId),
     /// R1.1.
     #[error("broker {broker} is in use by another live process (incarnation {held}, epoch {epoch})")]
     DuplicateBrokerRegistration {

@@ -217,7 +217,12 @@ impl v1::admin_server::Admin for AdminService {
             epoch: BrokerEpoch(request.broker_epoch),
             partitions,
         });
-        let result = self.execute(command, broker_origin(request.broker)).await;
+        let lineage = self
+            .0
+            .broker_lineage(request.broker, request.lineage.as_ref(), None);
+        let result = self
+            .execute(command, broker_origin(request.broker, lineage))
+            .await;
         let mut reply = v1::AlterPartitionReply::default();
         match result.result {
             Ok(Reply::PartitionsAltered(outcomes)) => {
@@ -247,7 +252,12 @@ impl v1::admin_server::Admin for AdminService {
             broker: BrokerId(request.broker),
             epoch: BrokerEpoch(request.broker_epoch),
         };
-        let result = self.execute(command, broker_origin(request.broker)).await;
+        let lineage = self
+            .0
+            .broker_lineage(request.broker, request.lineage.as_ref(), None);
+        let result = self
+            .execute(command, broker_origin(request.broker, lineage))
+            .await;
         let mut reply = v1::AllocateProducerIdsReply::default();
         match result.result {
             Ok(Reply::ProducerIds { first, count }) => {
@@ -271,7 +281,12 @@ impl v1::admin_server::Admin for AdminService {
             (_, Err(problem)) => reply.refusal = Some(malformed(RefusalKind::InvalidRequest, &problem)),
             (Ok(()), Ok(command)) => {
                 let command = Command::AssignDirectories(command);
-                let result = self.execute(command, broker_origin(request.broker)).await;
+                let lineage = self
+                    .0
+                    .broker_lineage(request.broker, request.lineage.as_ref(), None);
+                let result = self
+                    .execute(command, broker_origin(request.broker, lineage))
+                    .await;
                 reply.visible_at = result.visible_at.0;
                 reply.refusal = result
                     .result

@@ -3,6 +3,7 @@
 use controller_core::requester::Requester;
 use metadata::batch::Provenance;
 use metadata::principal::Principal;
+use metadata::rollback::BrokerLineage;
 use millrace_proto::v1;
 
 use crate::inbox::CommandOrigin;
@@ -16,7 +17,7 @@ pub fn client_origin(caller: Option<v1::Caller>) -> CommandOrigin {
                 actor: "a broker".to_owned(),
                 ..Provenance::default()
             },
-            requester: None,
+            ..CommandOrigin::default()
         };
     };
     let requester = Requester {
@@ -36,19 +37,21 @@ pub fn client_origin(caller: Option<v1::Caller>) -> CommandOrigin {
             ..Provenance::default()
         },
         requester: Some(requester),
+        lineage: None,
     }
 }
 
 const UNKNOWN_HOST: std::net::IpAddr = std::net::IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED);
 
 /// Returns the origin of a broker that acts on its own behalf.
-pub fn broker_origin(broker: i32) -> CommandOrigin {
+pub fn broker_origin(broker: i32, lineage: Option<BrokerLineage>) -> CommandOrigin {
     CommandOrigin {
         provenance: Provenance {
             actor: format!("broker {broker}"),
             ..Provenance::default()
         },
         requester: None,
+        lineage,
     }
 }
 

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Clock, Entropy};
-use ids::{BrokerEpoch, BrokerId};
+use ids::BrokerId;
 use millrace_proto::v1;
 use observe::DenialLog;
 use parking_lot::Mutex;
 use tls::Tls;
 
+use super::inventories::Inventories;
 use super::observers::Observers;
 use crate::history::History;
 use crate::inbox::CommandQueue;
@@ -40,8 +41,9 @@ pub struct ServiceContext {
     pub denials: Arc<DenialLog>,
     /// Brokers that follow the metadata.
     pub observers: Mutex<Observers>,
-    /// Brokers whose logs belong to another cluster, with their epoch at detection and the evidence.
-    pub diverged_brokers: Mutex<BTreeMap<i32, (Option<BrokerEpoch>, String)>>,
+    /// The brokers that are rejected because they followed a lost history, with the reason.
+    pub diverged_brokers: Mutex<BTreeMap<i32, String>>,
+    pub inventories: Inventories,
 }
 
 impl ServiceContext {

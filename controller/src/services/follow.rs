@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use controller_core::feed::FeedItem;
-use ids::{MetadataOffset, Term};
+use ids::{BrokerId, MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::snapshot::SnapshotHeader;
 use millrace_proto::v1;
@@ -14,7 +14,6 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::context::ServiceContext;
-use super::lineage;
 use crate::caller_identity::CallerIdentity;
 use crate::quorum::MemberStatus;
 use crate::snapshot_chunks::snapshot_chunks;
@@ -168,10 +167,13 @@ impl MetadataStream {
             let _ = self.events.send(Err(Status::failed_precondition(reason))).await;
             return;
         }
-        if let (Some(followed), Some(broker)) = (&request.followed, request.broker)
-            && let Some(reason) = lineage::check_lineage(&self.context, broker, followed).await
+        if let Some(broker) = request.broker
+            && let Err(refusal) = self.context.check_may_follow(BrokerId(broker), &request).await
         {
-            let _ = self.events.send(Err(Status::failed_precondition(reason))).await;
+            let _ = self
+                .events
+                .send(Err(Status::failed_precondition(refusal.to_string())))
+                .await;
             return;
         }
         let mut position = SnapshotHeader {

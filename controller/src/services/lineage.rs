@@ -1,90 +1,81 @@
-//! Checks that a broker's logs belong to this cluster. A broker that has seen metadata that this cluster never
-//! committed must not follow it, because it would rename the logs of every topic that is unknown here.
+//! Reads the lineage that a broker reports, and keeps the list of brokers that are rejected because of it.
+//!
+//! This module must not compare lineages. [`controller_core::rollback::admission`] does.
 
-use ids::{BrokerId, MetadataOffset, Term};
-use metadata::snapshot::SnapshotHeader;
+use controller_core::refusal::Refusal;
+use controller_core::rollback::admission;
+use ids::BrokerId;
+use metadata::rollback::BrokerLineage;
 use millrace_proto::v1;
 
 use super::context::ServiceContext;
 
-/// Returns the reason why a broker must not follow this cluster, if any. Waits until this controller can decide. A
-/// rejection is remembered, because a log that was too short grows but is still not the one that the broker followed.
-/// It ends when the broker discards its lineage and registers again.
-pub async fn check_lineage(context: &ServiceContext, broker: i32, followed: &v1::Followed) -> Option<String> {
-    let registered = || Some(context.published.image().brokers.get(&BrokerId(broker))?.epoch);
-    let known_divergence = context.diverged_brokers.lock().get(&broker).cloned();
-    if let Some((_, reason)) =
-        known_divergence.filter(|(epoch, _)| 0 < followed.end && *epoch == registered())
-    {
-        return Some(reason);
+impl ServiceContext {
+    /// Decodes a broker's lineage. `followed` is what a broker of an earlier release sends.
+    pub(super) fn broker_lineage(
+        &self,
+        broker: i32,
+        lineage: Option<&v1::Lineage>,
+        followed: Option<&v1::Followed>,
+    ) -> Option<BrokerLineage> {
+        let founding_id = self.quorum.peers().founding_id().unwrap_or_default();
+        if let Some(lineage) = lineage {
+            return Some(lineage.decode_for(&founding_id));
+        }
+        let mut lineage = v1::Lineage::from(followed?.clone()).decode_for(&founding_id);
+        // An offset and a term cannot tell two histories apart once this one has grown, so a rejection stays.
+        lineage.is_from_other_quorum |=
+            0 < lineage.lineage.next_offset.0 && self.diverged_brokers.lock().contains_key(&broker);
+        Some(lineage)
     }
-    let reason = find_divergence(context, followed).await?;
-    let reason = format!(
-        "the logs of broker {broker} belong to another cluster with the same ID: {reason}. This happens \
-         when the controllers lost their disks or were restored from an older copy. No log was changed. \
-         Restore the controllers' original data. If it is permanently lost, stop the brokers, delete the \
-         file metadata.lineage from their log directories and restart them: the logs of topics that this \
-         cluster does not know are then renamed and kept"
-    );
-    if context
-        .diverged_brokers
-        .lock()
-        .insert(broker, (registered(), reason.clone()))
-        .is_none()
-    {
-        tracing::error!("{reason}");
-    }
-    Some(reason)
-}
 
-async fn find_divergence(context: &ServiceContext, followed: &v1::Followed) -> Option<String> {
-    let founding_id = context.quorum.peers().wait_for_founding_id().await;
-    if let Some(theirs) = &followed.founding
-        && !founding_id.is_empty()
-        && *theirs != founding_id
-    {
-        return Some(format!(
-            "the broker's cluster founding ID is {}, but this cluster was bootstrapped again with \
-             founding ID {founding_id}",
-            if theirs.is_empty() {
-                "not set (bootstrapped by an earlier release)"
-            } else {
-                theirs
-            }
-        ));
+    /// Lists a broker as rejected because of a rollback, and logs the reason once.
+    pub(super) fn record_diverged(&self, broker: BrokerId, refusal: &Refusal) {
+        let reason = refusal.to_string();
+        if self
+            .diverged_brokers
+            .lock()
+            .insert(broker.0, reason.clone())
+            .is_none()
+        {
+            tracing::error!("{reason}");
+        }
     }
-    let (mut updates, mut active) = (context.published.updates(), context.inbox.watch_active());
-    let end = loop {
-        let end = updates.borrow_and_update().0;
+
+    /// Checks that a broker may follow this controller's log. Waits until this controller can decide.
+    ///
+    /// # Errors
+    /// The broker has followed another history.
+    pub(super) async fn check_may_follow(
+        &self,
+        broker: BrokerId,
+        request: &v1::FollowRequest,
+    ) -> Result<(), Refusal> {
+        self.quorum.peers().wait_for_founding_id().await;
+        let Some(theirs) = self.broker_lineage(broker.0, request.lineage.as_ref(), request.followed.as_ref())
+        else {
+            self.diverged_brokers.lock().remove(&broker.0);
+            return Ok(());
+        };
+        let (mut updates, mut active) = (self.published.updates(), self.inbox.watch_active());
         // The active controller has every committed record, but another may be behind.
-        if followed.end <= end || active.borrow_and_update().is_some() {
-            break end;
+        while !theirs.is_from_other_quorum
+            && *updates.borrow_and_update() < theirs.lineage.next_offset
+            && active.borrow_and_update().is_none()
+        {
+            tokio::select! {
+                // The senders live as long as the context.
+                _ = updates.changed() => {}
+                _ = active.changed() => {}
+            }
         }
-        tokio::select! {
-            // The senders live as long as the context.
-            _ = updates.changed() => {}
-            _ = active.changed() => {}
+        let image = self.published.image();
+        if !admission::has_diverged(&image, &theirs) {
+            self.diverged_brokers.lock().remove(&broker.0);
+            return Ok(());
         }
-    };
-    if end < followed.end {
-        let theirs = followed.end;
-        return Some(format!(
-            "the broker has seen metadata offset {theirs}, but the controllers have only {end}"
-        ));
+        admission::check_accepted(&image, broker, &theirs)
+            .inspect_err(|it| self.record_diverged(broker, it))?;
+        Err(Refusal::RejoinRequired(broker))
     }
-    let position = SnapshotHeader {
-        next_offset: MetadataOffset(followed.end),
-        last_term: Term(followed.last_term),
-    };
-    let differs = 0 < followed.end && context.published.subscribe(position).lineage_differs();
-    differs.then(|| {
-        let SnapshotHeader {
-            next_offset,
-            last_term,
-        } = position;
-        format!(
-            "the metadata that the broker has seen up to offset {} in term {} was never committed in this cluster",
-            next_offset.0, last_term.0
-        )
-    })
 }

@@ -10,11 +10,13 @@ mod convert;
 mod denials;
 mod features;
 mod follow;
+mod inventories;
 mod lineage;
 mod membership;
 mod observers;
 mod preview_election;
 mod refusal;
+mod rollback;
 mod security;
 mod session;
 #[cfg(test)]
@@ -25,6 +27,7 @@ use std::sync::Arc;
 use millrace_proto::v1;
 use millrace_proto::v1::admin_server::AdminServer;
 use millrace_proto::v1::metadata_server::MetadataServer;
+use millrace_proto::v1::rollback_server::RollbackServer;
 use millrace_proto::v1::session_server::SessionServer;
 
 pub use acceptor::{ControllerAcceptor, accept_connections};
@@ -36,6 +39,8 @@ const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// The maximum size of a reply to a command. It has a result for every item, and an applied command must not appear to
 /// have gone unanswered.
 const REPLY_BYTES_MAX: usize = 32 * MESSAGE_BYTES_MAX;
+/// The maximum size of a message that lists logs. The inventories of all brokers together must fit.
+const INVENTORY_BYTES_MAX: usize = 128 * MESSAGE_BYTES_MAX;
 
 /// The server of [`v1::metadata_server::Metadata`].
 pub fn metadata(context: Arc<ServiceContext>) -> MetadataServer<impl v1::metadata_server::Metadata> {
@@ -46,7 +51,7 @@ pub fn metadata(context: Arc<ServiceContext>) -> MetadataServer<impl v1::metadat
 
 /// The server of [`v1::session_server::Session`].
 pub fn session(context: Arc<ServiceContext>) -> SessionServer<impl v1::session_server::Session> {
-    SessionServer::new(session::SessionService(context)).max_decoding_message_size(MESSAGE_BYTES_MAX)
+    SessionServer::new(session::SessionService(context)).max_decoding_message_size(INVENTORY_BYTES_MAX)
 }
 
 /// The server of [`v1::admin_server::Admin`].
@@ -54,4 +59,9 @@ pub fn admin(context: Arc<ServiceContext>) -> AdminServer<impl v1::admin_server:
     AdminServer::new(admin::AdminService(context))
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(REPLY_BYTES_MAX)
+}
+
+/// The server of [`v1::rollback_server::Rollback`].
+pub fn rollback(context: Arc<ServiceContext>) -> RollbackServer<impl v1::rollback_server::Rollback> {
+    RollbackServer::new(rollback::RollbackService(context)).max_decoding_message_size(INVENTORY_BYTES_MAX)
 }

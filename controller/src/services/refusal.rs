@@ -41,6 +41,8 @@ pub(super) fn new_refusal(kind: Kind, message: String) -> v1::Refusal {
 fn refusal_kind(refusal: &Refusal) -> Kind {
     match refusal {
         Refusal::NotActive => Kind::NotActive,
+        Refusal::RolledBack { .. } => Kind::RolledBack,
+        Refusal::RejoinRequired(_) => Kind::RejoinRequired,
         Refusal::InconsistentClusterId { .. } => Kind::InconsistentClusterId,
         Refusal::DuplicateBrokerRegistration { .. } => Kind::DuplicateBrokerRegistration,
         Refusal::InvalidRegistration { .. } => Kind::InvalidRegistration,

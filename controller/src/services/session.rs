@@ -5,13 +5,14 @@
 
 use std::sync::Arc;
 
-use controller_core::command::{Command, Heartbeat, RegisterBroker, Reply};
+use controller_core::command::{Command, Heartbeat, RegisterBroker, RejoinBroker, Reply};
 use controller_core::liveness::{StreamEnd, StreamId};
 use controller_core::refusal::Refusal;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, Uuid};
+use metadata::rollback::BrokerLineage;
 use millrace_proto::convert::{self, MalformedField};
 use millrace_proto::v1;
 use millrace_proto::v1::RefusalKind;
@@ -23,7 +24,6 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::caller::broker_origin;
 use super::context::ServiceContext;
-use super::lineage;
 use super::refusal::{malformed, new_refusal};
 use crate::caller_identity::CallerIdentity;
 
@@ -132,19 +132,20 @@ impl SessionStream {
             let refused = new_refusal(RefusalKind::InvalidRegistration, message);
             return Box::pin(async move { Says::Refused(refused) });
         }
-        if let SessionMessage::Register(message) = &request
-            && let Some(followed) = &message.followed
-            && self.context.inbox.active().is_some()
-            && let Some(message) = lineage::check_lineage(&self.context, message.broker, followed).await
-        {
-            let refused = new_refusal(RefusalKind::Unavailable, message);
-            return Box::pin(async move { Says::Refused(refused) });
-        }
-        let (broker, command) = match request {
-            SessionMessage::Register(message) => (message.broker, registration(message)),
+        let context = self.context.clone();
+        let (broker, lineage, command) = match request {
+            SessionMessage::Register(message) => {
+                let lineage = context.broker_lineage(
+                    message.broker,
+                    message.lineage.as_ref(),
+                    message.followed.as_ref(),
+                );
+                (message.broker, lineage.clone(), registration(message, lineage))
+            }
             SessionMessage::Heartbeat(message) => {
+                let lineage = context.broker_lineage(message.broker, message.lineage.as_ref(), None);
                 self.record_observer(&message);
-                (message.broker, heartbeat(message))
+                (message.broker, lineage, heartbeat(message))
             }
             SessionMessage::Goodbye(_) => unreachable!("a goodbye closes the stream before this point"),
         };
@@ -155,32 +156,81 @@ impl SessionStream {
                 return Box::pin(async move { Says::Refused(refused) });
             }
         };
-        let inbox = &self.context.inbox;
-        let pending = inbox
-            .submit(command, broker_origin(broker), Some(self.stream), arrived)
+        if matches!(command, Command::RejoinBroker(_))
+            && let Err(refusal) = context.check_controllers_can_recover().await
+        {
+            return Box::pin(async move { Says::Refused(context.encode_refusal(&refusal)) });
+        }
+        let origin = broker_origin(broker, lineage);
+        let pending = context
+            .inbox
+            .submit(command, origin, Some(self.stream), arrived)
             .await;
-        let context = self.context.clone();
-        Box::pin(async move {
-            match pending.wait().await.result {
-                Ok(Reply::Registered { epoch }) => Says::Registered(v1::Registered { epoch: epoch.0 }),
-                Ok(Reply::Heartbeat(status)) => Says::Heartbeat(v1::HeartbeatReply {
-                    is_caught_up: status.is_caught_up,
-                    is_fenced: status.is_fenced,
-                    should_shut_down: status.should_shut_down,
-                }),
-                Ok(other) => Says::Refused(context.encode_refusal(&Refusal::DecisionFailed(format!(
-                    "unexpected reply to a session request: {other:?}"
-                )))),
-                Err(refusal) => Says::Refused(context.encode_refusal(&refusal)),
-            }
-        })
+        Box::pin(async move { response(&context, broker, pending.wait().await.result) })
     }
 }
 
-fn registration(message: v1::Register) -> Result<Command, MalformedField> {
+fn response(context: &ServiceContext, broker: i32, result: Result<Reply, Refusal>) -> Says {
+    match &result {
+        Ok(_) => drop(context.diverged_brokers.lock().remove(&broker)),
+        Err(refusal @ Refusal::RolledBack { broker, .. }) => context.record_diverged(*broker, refusal),
+        Err(_) => {}
+    }
+    match result {
+        Ok(Reply::Registered { epoch }) => Says::Registered(v1::Registered {
+            epoch: epoch.0,
+            rejoined: None,
+        }),
+        Ok(Reply::Rejoined { epoch, set_aside }) => {
+            let set_aside = set_aside.iter().map(|id| v1::RejectedLog {
+                topic_id: id.topic.to_string(),
+                partition: id.index.0,
+            });
+            Says::Registered(v1::Registered {
+                epoch: epoch.0,
+                rejoined: Some(v1::Rejoined {
+                    founding: context.quorum.peers().founding_id().unwrap_or_default(),
+                    set_aside: set_aside.collect(),
+                }),
+            })
+        }
+        Ok(Reply::Heartbeat(status)) => Says::Heartbeat(v1::HeartbeatReply {
+            is_caught_up: status.is_caught_up,
+            is_fenced: status.is_fenced,
+            should_shut_down: status.should_shut_down,
+            wants_inventory: context.inventories.wants(broker),
+        }),
+        Ok(other) => Says::Refused(context.encode_refusal(&Refusal::DecisionFailed(format!(
+            "unexpected reply to a session request: {other:?}"
+        )))),
+        Err(refusal) => Says::Refused(context.encode_refusal(&refusal)),
+    }
+}
+
+fn registration(
+    mut message: v1::Register,
+    lineage: Option<BrokerLineage>,
+) -> Result<Command, MalformedField> {
+    let rejoin = message.rejoin.take();
+    let registration = register_broker(message)?;
+    let Some(rejoin) = rejoin else {
+        return Ok(Command::RegisterBroker(registration));
+    };
+    Ok(Command::RejoinBroker(RejoinBroker {
+        registration,
+        lineage: lineage.unwrap_or_default(),
+        logs: rejoin
+            .logs
+            .into_iter()
+            .map(TryInto::try_into)
+            .collect::<Result<_, _>>()?,
+    }))
+}
+
+fn register_broker(message: v1::Register) -> Result<RegisterBroker, MalformedField> {
     let endpoints: Result<Vec<_>, _> = message.endpoints.into_iter().map(TryInto::try_into).collect();
     let features: Result<Vec<_>, _> = message.features.into_iter().map(TryInto::try_into).collect();
-    Ok(Command::RegisterBroker(RegisterBroker {
+    Ok(RegisterBroker {
         broker: broker_id(message.broker)?,
         cluster_id: Some(message.cluster_id).filter(|id| !id.is_empty()),
         incarnation: IncarnationId(convert::parse_id("incarnation", &message.incarnation)?),
@@ -190,7 +240,7 @@ fn registration(message: v1::Register) -> Result<Command, MalformedField> {
         directories: ids("directories", &message.directories, DirectoryId)?,
         previous_epoch: message.previous_epoch.map(BrokerEpoch),
         unserved_incarnations: ids("unserved", &message.unserved, IncarnationId)?,
-    }))
+    })
 }
 
 fn heartbeat(message: v1::Heartbeat) -> Result<Command, MalformedField> {

@@ -60,6 +60,7 @@ pub async fn test_context(
         quarantine: Arc::new(Mutex::new(None)),
         progress_interval: Duration::from_secs(1),
         tls_configs: Vec::new(),
+        inventories: Default::default(),
         observers: Mutex::default(),
         diverged_brokers: Mutex::default(),
     }

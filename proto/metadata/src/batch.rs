@@ -39,8 +39,11 @@ impl MetadataBatch {
     /// Returns the offset after the last record.
     #[must_use]
     pub fn end_offset(&self) -> MetadataOffset {
-        let count =
-            i64::try_from(self.records.len()).expect("a batch must have far fewer than i64::MAX records");
-        MetadataOffset(self.base_offset.0 + count)
+        self.records
+            .iter()
+            .fold(self.base_offset, |offset, record| match record {
+                Record::EpochsRaised { floor, .. } => offset.max(floor.next_offset).next(),
+                _ => offset.next(),
+            })
     }
 }

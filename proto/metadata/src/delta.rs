@@ -11,6 +11,7 @@ use imbl::ordmap::DiffItem;
 
 use crate::image::{Broker, Image, Partition, Topic};
 use crate::record::ConfigResource;
+use crate::rollback::{RollbackImage, TermHistory};
 use crate::security::SecurityImage;
 use crate::snapshot::SnapshotHeader;
 use ids::{BrokerId, PartitionId, ProducerId, TopicId};
@@ -23,6 +24,10 @@ pub use crate::replay::ChangedKeys;
 pub struct Delta {
     /// The offset and term of the resulting image.
     pub to: SnapshotHeader,
+    /// The term history of the resulting image.
+    pub terms: TermHistory,
+    /// The new rollback state, if it changed.
+    pub rollback: Option<RollbackImage>,
     /// Registrations that were added, changed or removed (`None`).
     pub brokers: BTreeMap<BrokerId, Option<Arc<Broker>>>,
     /// New topics, with all their partitions.
@@ -82,6 +87,8 @@ impl Delta {
     pub fn from_changed_keys(touched: &ChangedKeys, before: &Image, after: &Image) -> Self {
         let mut delta = Self {
             to: after.snapshot_header(),
+            terms: after.terms.clone(),
+            rollback: (before.rollback != after.rollback).then(|| after.rollback.clone()),
             brokers: changed_values(&touched.brokers, &before.brokers, &after.brokers),
             topics_created: BTreeMap::new(),
             topics_deleted: BTreeMap::new(),
@@ -141,6 +148,7 @@ impl Delta {
             && self.configs.is_empty()
             && self.features.is_empty()
             && self.security.is_none()
+            && self.rollback.is_none()
             && self.next_producer_id.is_none()
     }
 
@@ -183,6 +191,10 @@ impl Delta {
         image.next_producer_id = self.next_producer_id.unwrap_or(image.next_producer_id);
         image.next_offset = self.to.next_offset;
         image.last_term = self.to.last_term;
+        image.terms = self.terms.clone();
+        if let Some(rollback) = &self.rollback {
+            image.rollback = rollback.clone();
+        }
     }
 }
 

@@ -96,6 +96,7 @@ impl DowngradeLoss {
         for mut record in self.records.iter().cloned() {
             match &mut record {
                 Record::AclAdded(acl) => record = Record::AclRemoved(acl.clone()),
+                Record::RollbackSet(rollback) => *rollback = None,
                 Record::QuotaSet { rate, .. } => *rate = None,
                 Record::ScramCredentialSet { credential, .. } => *credential = None,
                 Record::DirectoriesCordoned { broker, directories } => {

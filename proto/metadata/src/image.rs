@@ -12,6 +12,7 @@ use imbl::OrdMap;
 pub use crate::partition::{LogEndPosition, LogReport, Partition};
 use crate::partition_index::PartitionLookup;
 use crate::record::{ConfigResource, Endpoint, LevelRange};
+use crate::rollback::{Counters, Lineage, RollbackImage, TermHistory};
 use crate::security::SecurityImage;
 use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, PartitionIndex,
@@ -24,8 +25,12 @@ use ids::{
 pub struct Image {
     /// The offset of the next record. The image contains all records below it.
     pub next_offset: MetadataOffset,
-    /// The term in which the last batch was decided. Together with `next_offset` it identifies a lineage.
+    /// The term in which the last batch was decided.
     pub last_term: Term,
+    /// The recent terms, which identify this history.
+    pub terms: TermHistory,
+    /// The most recent rollback.
+    pub rollback: RollbackImage,
     /// Registered brokers, fenced ones included.
     pub brokers: OrdMap<BrokerId, Arc<Broker>>,
     /// Topics by ID.
@@ -124,6 +129,46 @@ impl Image {
         self.topics
             .get(&id.topic)
             .and_then(|topic| topic.partitions.get(&id.index))
+    }
+
+    /// Returns every partition of every topic.
+    pub fn partitions(&self) -> impl Iterator<Item = (PartitionId, &Arc<Partition>)> {
+        self.topics.values().flat_map(|topic| {
+            let id = |index| PartitionId {
+                topic: topic.id,
+                index,
+            };
+            topic
+                .partitions
+                .iter()
+                .map(move |(index, state)| (id(*index), state))
+        })
+    }
+
+    /// Returns the history that led to this image.
+    #[must_use]
+    pub fn lineage(&self) -> Lineage {
+        Lineage {
+            next_offset: self.next_offset,
+            last_term: self.last_term,
+            terms: self.terms.clone(),
+        }
+    }
+
+    /// Returns the highest value of each counter. This visits every partition.
+    #[must_use]
+    pub fn counters(&self) -> Counters {
+        let mut highest = Counters {
+            next_offset: self.next_offset,
+            term: self.last_term,
+            next_producer_id: self.next_producer_id,
+            ..Counters::default()
+        };
+        for (_, state) in self.partitions() {
+            highest.leader_epoch = highest.leader_epoch.max(state.leader_epoch);
+            highest.partition_epoch = highest.partition_epoch.max(state.epoch);
+        }
+        highest
     }
 
     /// Returns the index of partitions by broker.

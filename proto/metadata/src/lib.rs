@@ -17,6 +17,7 @@ pub mod feature;
 pub mod feature_update;
 pub mod history;
 pub mod image;
+pub mod inventory;
 pub mod mutant_macro;
 #[cfg(feature = "mutants")]
 pub mod mutants;

@@ -3,6 +3,7 @@
 //! This module has only the types. [`crate::codec`] encodes records, and [`crate::replay`] applies them.
 
 use crate::partition::Partition;
+use crate::rollback::{Counters, ReportedLogs, Rollback, TermHistory};
 use crate::security::{Acl, QuotaEntity, QuotaKey, Rate, ScramCredential, ScramMechanism};
 use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, PartitionIndex,
@@ -90,6 +91,22 @@ pub enum Record {
         broker: BrokerId,
         /// Sorted.
         directories: Vec<DirectoryId>,
+    },
+    /// The term history. Only snapshots contain it; replay derives it from the batches.
+    TermsListed(TermHistory),
+    /// The metadata was rolled back, and every counter continues at its floor, the metadata offset included.
+    EpochsRaised {
+        floor: Counters,
+        /// The brokers whose state is from before the rollback. They are fenced and leave every ISR and ELR, and the
+        /// election is deferred in partitions that depend only on them.
+        distrusted: Vec<BrokerId>,
+    },
+    /// The state of the most recent rollback was set or removed.
+    RollbackSet(Option<Rollback>),
+    /// The logs reported so far for a partition whose election is deferred after a rollback.
+    ElectionDeferred {
+        partition: PartitionId,
+        logs: ReportedLogs,
     },
 }
 

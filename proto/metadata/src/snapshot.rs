@@ -1,9 +1,9 @@
 //! Conversion between an image and the records of a snapshot.
 //!
 //! The order is: features, brokers, each topic with its partitions and configuration, other configuration, ACLs,
-//! quotas, credentials, producer IDs.
+//! quotas, credentials, producer IDs, the most recent rollback, the term history.
 //!
-//! This module must not depend on the history of the image, so that equal images give equal snapshots.
+//! Equal images must give equal snapshots.
 
 use std::collections::BTreeMap;
 
@@ -100,6 +100,21 @@ pub fn snapshot_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
         .chain(others)
         .chain(security_records(&image.security))
         .chain(producer_ids)
+        .chain(rollback_records(image))
+}
+
+fn rollback_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
+    let last = image.rollback.last.map(|last| Record::RollbackSet(Some(last)));
+    let deferred = image
+        .rollback
+        .deferred
+        .iter()
+        .map(|(partition, logs)| Record::ElectionDeferred {
+            partition: *partition,
+            logs: logs.clone(),
+        });
+    let terms = (!image.terms.starts().is_empty()).then(|| Record::TermsListed(image.terms.clone()));
+    last.into_iter().chain(deferred).chain(terms)
 }
 
 fn security_records(security: &SecurityImage) -> impl Iterator<Item = Record> + '_ {

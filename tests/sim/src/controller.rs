@@ -131,6 +131,7 @@ impl Controller {
                 out.push(Output::Mark(Mark::ControllerDeposed));
                 self.end_sessions(at, out);
             }
+            Effect::RaiseTerm(term) => self.alarm(format!("the term must be raised to {term}"), out),
             Effect::BrokerFenced(expired) => out.extend([
                 Output::Mark(Mark::BrokerFenced),
                 Output::Observe(Observation::BrokerFenced(expired)),
@@ -267,6 +268,7 @@ impl Controller {
         };
         self.origins.insert(id, origin);
         let event = Event::Command {
+            lineage: None,
             id,
             arrived: self.moment(at.elapsed),
             stream,

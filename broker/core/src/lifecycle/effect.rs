@@ -14,6 +14,8 @@ pub enum Effect {
     ProbeControllers,
     /// Send a registration request.
     Register,
+    /// Recover the logs unless that is done or under way, and send their ends with every later registration.
+    PrepareRejoin,
     Heartbeat(BrokerHeartbeat),
     /// The broker has caught up. Recover the logs, start the lanes, and report [`super::Event::LogsRecovered`].
     RecoverLogs,
@@ -53,6 +55,8 @@ pub enum StopCause {
     /// The broker's registration is gone, so no controller can approve the shutdown.
     Orphaned,
     RegistrationTimedOut,
+    /// The metadata was rolled back. The broker starts again, to rejoin with closed logs and no metadata.
+    Rejoin,
     /// The controller permanently rejected the registration.
     RegistrationRefused(String),
     /// A failed directory could not be reported in time (R1.14).

@@ -41,6 +41,10 @@ pub enum LifecycleRefusal {
     StaleBrokerEpoch,
     /// A running process has this broker ID.
     DuplicateRegistration,
+    /// The metadata was rolled back, and no operator has accepted that yet.
+    RolledBack,
+    /// The metadata was rolled back, and the broker must register again with a report of its closed logs.
+    RejoinRequired,
     /// A retry cannot succeed: wrong cluster, invalid registration or missing feature.
     Fatal(String),
     /// Any other error.

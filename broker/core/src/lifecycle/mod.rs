@@ -309,14 +309,34 @@ impl BrokerLifecycle {
                     .schedule_request(now.after(DUPLICATE_REGISTRATION_BACKOFF));
                 Vec::new()
             }
-            LifecycleRefusal::StaleBrokerEpoch if matches!(self.state, BrokerState::ShuttingDown { .. }) => {
+            LifecycleRefusal::StaleBrokerEpoch
+            | LifecycleRefusal::RolledBack
+            | LifecycleRefusal::RejoinRequired
+                if matches!(self.state, BrokerState::ShuttingDown { .. }) =>
+            {
                 self.stop(StopCause::Orphaned)
             }
             LifecycleRefusal::StaleBrokerEpoch => vec![Effect::Orphaned],
+            LifecycleRefusal::RolledBack | LifecycleRefusal::RejoinRequired => {
+                self.on_rollback(&refusal, now)
+            }
             LifecycleRefusal::Fatal(reason) if matches!(self.state, BrokerState::Registering { .. }) => {
                 self.stop(StopCause::RegistrationRefused(reason))
             }
             LifecycleRefusal::Fatal(_) | LifecycleRefusal::Unexpected => Vec::new(),
+        }
+    }
+
+    fn on_rollback(&mut self, refusal: &LifecycleRefusal, now: Moment) -> Vec<Effect> {
+        let must_rejoin = *refusal == LifecycleRefusal::RejoinRequired;
+        match &mut self.state {
+            BrokerState::Registering { deadline } => {
+                // The operator needs this broker's inventory, so it must not exit while it waits.
+                *deadline = now.after(self.config.registration_timeout);
+                must_rejoin.then_some(Effect::PrepareRejoin).into_iter().collect()
+            }
+            _ if must_rejoin => self.stop(StopCause::Rejoin),
+            _ => Vec::new(),
         }
     }
 

@@ -23,6 +23,7 @@ fn describe(effect: &Effect) -> String {
         Effect::OpenSession(Some(to)) => format!("open {to}"),
         Effect::CloseSession => "close".to_owned(),
         Effect::ProbeControllers => "look".to_owned(),
+        Effect::PrepareRejoin => "prepare rejoin".to_owned(),
         Effect::Register => "register".to_owned(),
         Effect::Heartbeat(heartbeat) => {
             let failed = heartbeat.offline_directories.len();

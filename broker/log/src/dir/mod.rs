@@ -3,8 +3,9 @@
 //! This module must not open logs itself, or decide what happens to a partition.
 
 mod identity;
+mod stored_logs;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -19,6 +20,7 @@ use crate::types::TopicPartition;
 use ids::{DirectoryId, Offset};
 
 pub use self::identity::{DirIdentity, DirOwner, LogDirError};
+pub use self::stored_logs::StoredEnd;
 
 /// A partition's directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +36,8 @@ pub struct LogDir {
     path: PathBuf,
     id: DirectoryId,
     clean_shutdown: Option<CleanShutdown>,
+    /// The strays that were put back in place, which the clean shutdown marker does not cover.
+    restored: BTreeSet<TopicPartition>,
     /// These four maps mirror the checkpoints on disk. A recovery point that is not yet written may be higher here, but
     /// never lower.
     recovery_points: BTreeMap<TopicPartition, Offset>,
@@ -119,6 +123,7 @@ impl LogDir {
             path: path.to_owned(),
             id,
             clean_shutdown,
+            restored: BTreeSet::new(),
             recovery_points: read_offsets(host, &path.join(RECOVERY_POINTS))?,
             log_starts: read_offsets(host, &path.join(LOG_STARTS))?,
             high_watermarks: read_offsets(host, &path.join(HIGH_WATERMARKS))?,
@@ -268,7 +273,7 @@ impl LogDir {
     pub fn open_options(&self, partition: &TopicPartition) -> OpenOptions {
         let offset_in =
             |offsets: &BTreeMap<TopicPartition, Offset>| offsets.get(partition).copied().unwrap_or_default();
-        let recover_from = match self.clean_shutdown.is_some() {
+        let recover_from = match self.clean_shutdown.is_some() && !self.restored.contains(partition) {
             true => None,
             false => Some(offset_in(&self.recovery_points)),
         };

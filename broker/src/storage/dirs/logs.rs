@@ -25,6 +25,11 @@ impl LogDirs {
         self.locations.lock().keys().cloned().collect()
     }
 
+    /// Returns true if any partition has a log on disk.
+    pub fn has_logs(&self) -> bool {
+        !self.locations.lock().is_empty()
+    }
+
     /// Opens a partition's log, or creates it in the assigned directory (R3.80) or else in the one with the fewest
     /// partitions (L-56). A log found in another directory stays there and is reported.
     ///

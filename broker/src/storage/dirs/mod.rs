@@ -12,6 +12,7 @@ mod exhaustion_state;
 mod future_logs;
 mod identity;
 mod logs;
+mod stored_logs;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;

@@ -8,6 +8,7 @@ mod configs;
 mod features;
 mod leaders;
 mod reassignment;
+mod rollback;
 mod security;
 mod topics;
 
@@ -23,6 +24,7 @@ pub use leaders::{
     LeaderAndIsr, PartitionOutcome, UncleanElection,
 };
 pub use reassignment::{AlterPartitionReassignments, Reassignment};
+pub use rollback::{AcceptRollback, AdoptionPolicy, RejoinBroker};
 pub use security::{
     AclDeletion, AlterClientQuotas, AlterUserScramCredentials, CreateAcls, DeleteAcls, QuotaAlteration,
     QuotaOp, QuotaOutcome, RawAcl, RawQuotaEntity, ScramOutcome, ScramUpsertion,
@@ -99,6 +101,14 @@ pub enum Command {
     ElectUncleanLeaders(Vec<PartitionId>),
     /// Reports which replica an unclean election would choose, and how many records it would lose.
     PreviewElection(PartitionName),
+    /// Registers a broker after a metadata rollback, with a report of its logs.
+    RejoinBroker(RejoinBroker),
+    /// Raises all counters and discards all ISRs, because the quorum was recovered or restored.
+    RecordRollback,
+    /// Lets the brokers that followed a lost history rejoin, and adopts their topics.
+    AcceptRollback(AcceptRollback),
+    /// Runs the elections that a rollback deferred, without waiting for more brokers than is safe.
+    ElectDeferredLeaders,
 }
 
 /// The reply to a command.
@@ -106,6 +116,11 @@ pub enum Command {
 pub enum Reply {
     Registered {
         epoch: BrokerEpoch,
+    },
+    /// The broker is registered, and must rename and keep these logs before it serves.
+    Rejoined {
+        epoch: BrokerEpoch,
+        set_aside: Vec<PartitionId>,
     },
     Heartbeat(HeartbeatReply),
     /// One result per topic name, in order of first appearance.

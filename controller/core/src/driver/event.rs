@@ -9,6 +9,7 @@ use metadata::codec::DecodeError;
 use metadata::delta::Delta;
 use metadata::image::Image;
 use metadata::replay::{ReplayError, ReplayOutcome};
+use metadata::rollback::BrokerLineage;
 
 use crate::command::{Command, Reply, UncleanElection};
 use crate::liveness::{ExpiredSession, StreamEnd, StreamId};
@@ -71,6 +72,8 @@ pub enum Event {
         provenance: Provenance,
         /// The client for which a broker forwards the command; `None` if a node sends it on its own behalf.
         requester: Option<Requester>,
+        /// The metadata history that the sending broker has followed, if it reports one.
+        lineage: Option<BrokerLineage>,
         command: Box<Command>,
     },
     /// A broker's session stream ended.
@@ -119,6 +122,9 @@ pub enum Effect {
         /// The term in which the node was active.
         term: Term,
     },
+    /// A history that was lost in a rollback has used this leader's term. The shell makes the quorum elect a leader in
+    /// a term above this one; nothing is decided until then.
+    RaiseTerm(Term),
     /// An unresponsive broker was fenced. The shell logs it.
     BrokerFenced(ExpiredSession),
     /// An unclean election was committed. The shell counts and logs the lost records.

@@ -79,6 +79,7 @@ impl Driver {
         self.pending_elections.is_stale = true;
         self.last_proposal = now.at;
         self.last_preferred_election = now.at;
+        self.deferred_changed_at = now.at;
         effects.push(Effect::Activated { term });
     }
 

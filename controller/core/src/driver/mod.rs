@@ -22,6 +22,7 @@ mod propose;
 mod regression_tests;
 mod retries;
 mod role;
+mod rollback;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -31,6 +32,7 @@ use bytes::Bytes;
 use ids::{BrokerId, MetadataOffset, Moment, Term};
 use metadata::batch::Provenance;
 use metadata::image::Image;
+use metadata::rollback::BrokerLineage;
 
 use crate::command::{Command, Reply, UncleanElection};
 use crate::liveness::{BrokerLiveness, StreamId};
@@ -38,6 +40,7 @@ use crate::mutants::{self, Mutant};
 use crate::mutation_quota::MutationAccounts;
 use crate::refusal::Refusal;
 use crate::requester::Requester;
+use crate::rollback::reset::term_to_reach;
 use crate::settings::Settings;
 use crate::time::Now;
 use event::{CommandId, Effect, Event, LogPosition, TICK_INTERVAL_MS};
@@ -85,6 +88,9 @@ pub struct Driver {
     last_proposal: Moment,
     /// The time of the last preferred leader election, or of activation.
     last_preferred_election: Moment,
+    /// The time of activation, or of the last change to the elections that a rollback deferred.
+    deferred_changed_at: Moment,
+    deferred_tried_at: Moment,
     last_tick: Option<Moment>,
     /// Set when the log cannot be replayed. Nothing is applied or decided after that.
     quarantine: Option<String>,
@@ -129,6 +135,7 @@ struct CommandRequest {
     stream: Option<StreamId>,
     provenance: Provenance,
     requester: Option<Requester>,
+    lineage: Option<BrokerLineage>,
     command: Box<Command>,
 }
 
@@ -153,6 +160,8 @@ impl Driver {
             awaiting_log_reports: Vec::new(),
             last_proposal: Moment::default(),
             last_preferred_election: Moment::default(),
+            deferred_changed_at: Moment::default(),
+            deferred_tried_at: Moment::default(),
             last_tick: None,
             quarantine: None,
         }
@@ -185,6 +194,7 @@ impl Driver {
                 stream,
                 provenance,
                 requester,
+                lineage,
                 command,
             } => self.on_command(
                 now,
@@ -194,6 +204,7 @@ impl Driver {
                     stream,
                     provenance,
                     requester,
+                    lineage,
                     command,
                 },
                 &mut effects,
@@ -250,7 +261,9 @@ impl Driver {
     }
 
     fn can_decide(&self, now: Now) -> bool {
-        self.pending.len() < PENDING_MAX && self.role.can_decide(now.at, self.settings.quorum_lease)
+        self.pending.len() < PENDING_MAX
+            && self.role.can_decide(now.at, self.settings.quorum_lease)
+            && term_to_reach(&self.decided, self.role.active_term()).is_none()
     }
 
     fn reply(&self, id: CommandId, result: Result<Reply, Refusal>) -> Effect {
@@ -268,6 +281,9 @@ impl Driver {
         }
         self.maybe_finish_draining(now.at);
         self.maybe_activate(now, effects);
+        if self.can_decide(now) {
+            self.record_recovery(now, effects);
+        }
         // Nothing can be decided before the bootstrap records, and their proposal may be rejected like any other.
         if self.can_decide(now) && self.decided.is_empty() {
             self.propose_bootstrap(now, effects);
@@ -292,8 +308,14 @@ impl Driver {
         if self.quarantine.is_some() || !self.role.can_decide(now.at, self.settings.quorum_lease) {
             return;
         }
+        if let Some(term) = term_to_reach(&self.committed, self.role.active_term()) {
+            return effects.push(Effect::RaiseTerm(term));
+        }
         self.fence_expired_brokers(now, effects);
-        self.elect_unclean_leaders(now, effects);
+        if !self.is_waiting_for_rejoins(now) {
+            self.elect_deferred_leaders(now, effects);
+            self.elect_unclean_leaders(now, effects);
+        }
         self.elect_preferred_leaders(now, effects);
         let is_idle = |interval| now.at.since(self.last_proposal) >= interval;
         if self.role.stage() == Some(Stage::Active) && self.settings.idle_interval.is_some_and(is_idle) {

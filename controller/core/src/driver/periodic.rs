@@ -63,7 +63,7 @@ impl Driver {
     }
 
     /// Decides an internal command and proposes its records. Returns the record count, or `None` on failure.
-    fn run_internal_command(
+    pub(super) fn run_internal_command(
         &mut self,
         now: Now,
         command: &Command,

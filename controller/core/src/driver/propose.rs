@@ -20,6 +20,7 @@ use crate::leaders::unclean_election;
 use crate::mutation_quota::MutationQuota;
 use crate::refusal::Refusal;
 use crate::requester::Requester;
+use crate::rollback::admission;
 use crate::time::Now;
 
 /// The maximum number of unclean elections described in a batch's reason.
@@ -28,6 +29,9 @@ const REPORTED_ELECTIONS_MAX: usize = 3;
 impl Driver {
     /// Decides a command and proposes its records.
     pub(super) fn decide(&mut self, now: Now, request: CommandRequest, effects: &mut Vec<Effect>) {
+        if let Err(refusal) = admission::check(&self.decided, request.lineage.as_ref(), &request.command) {
+            return self.reply_when_committed(request.id, Err(refusal), effects);
+        }
         self.observe_heartbeat(&request);
         if self.reply_to_retry(now, &request, effects) {
             return;
@@ -130,10 +134,14 @@ impl Driver {
 
     /// Binds the stream to the broker that registered on it.
     fn bind_stream(&mut self, request: &CommandRequest, decision: &Decision) {
-        let Command::RegisterBroker(command) = request.command.as_ref() else {
-            return;
+        let command = match request.command.as_ref() {
+            Command::RegisterBroker(command) => command,
+            Command::RejoinBroker(command) => &command.registration,
+            _ => return,
         };
-        if let (Some(stream), Reply::Registered { epoch }) = (request.stream, &decision.reply) {
+        if let (Some(stream), Reply::Registered { epoch } | Reply::Rejoined { epoch, .. }) =
+            (request.stream, &decision.reply)
+        {
             self.liveness
                 .bind_stream(stream, command.broker, *epoch, request.arrived);
         }
@@ -168,6 +176,8 @@ impl Driver {
             image,
             settings: &self.settings,
             now: now.at,
+            term: self.role.active_term().unwrap_or_default(),
+            wall_time_ms: now.wall_time_ms,
             requester,
             mutation_quota: quota,
         };
@@ -288,6 +298,13 @@ impl Driver {
                 Record::BrokerRegistered(it) if it.registered_at.is_none() => {
                     self.liveness.remove_session(it.broker)
                 }
+                Record::EpochsRaised { distrusted, .. } => {
+                    distrusted
+                        .iter()
+                        .for_each(|broker| self.liveness.remove_session(*broker));
+                    self.deferred_changed_at = now.at;
+                }
+                Record::ElectionDeferred { .. } => self.deferred_changed_at = now.at,
                 _ => {}
             }
         }
@@ -338,7 +355,7 @@ fn build_batches(
     while !rest.is_empty() {
         let (batch, bytes) = next_batch(template, rest, after, decision.atomicity)?;
         rest = &rest[batch.records.len()..];
-        after.replay_all(&batch.records).map_err(|error| {
+        after.apply(&batch, batch.decided_in_term).map_err(|error| {
             // A record that fails to replay here would stop every node, so it must never reach the log.
             Refusal::DecisionFailed(error.to_string())
         })?;

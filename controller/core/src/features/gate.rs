@@ -29,7 +29,18 @@ pub fn check_records(image: &Image, records: &[Record]) -> Result<(), Refusal> {
     if mutants::is_selected(Mutant::WrittenBelowItsLevel) {
         return Ok(());
     }
-    records
-        .iter()
-        .try_for_each(|record| require_levels(image, RequiredLevel::for_record(record)))
+    for (index, record) in records.iter().enumerate() {
+        // The recovery from a rollback finalises the level that it needs in the same decision.
+        let is_finalised_earlier = |required: &RequiredLevel| {
+            records[..index]
+                .iter()
+                .any(|earlier| required.is_finalised_by(earlier))
+        };
+        for required in RequiredLevel::for_record(record) {
+            if !required.is_met(image) && !is_finalised_earlier(required) {
+                require_levels(image, &[*required])?;
+            }
+        }
+    }
+    Ok(())
 }

@@ -187,6 +187,13 @@ impl BrokerLiveness {
         }
     }
 
+    /// Returns true if this incarnation has sent this controller a heartbeat with an applied offset.
+    #[must_use]
+    pub fn is_following(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
+        self.session(broker, epoch)
+            .is_some_and(|session| session.applied_end.is_some())
+    }
+
     /// Records that the broker entered controlled shutdown in the batch that ends at `end`. The first offset is kept.
     pub fn enter_shutdown(&mut self, broker: BrokerId, epoch: BrokerEpoch, end: MetadataOffset) {
         if let Some(session) = self.sessions.get_mut(&broker).filter(|it| it.epoch == epoch) {

@@ -5,7 +5,7 @@
 pub mod create_partitions;
 pub mod create_topics;
 pub mod delete_topics;
-mod names;
+pub(crate) mod names;
 pub mod placement;
 pub(crate) mod replicas;
 mod request;

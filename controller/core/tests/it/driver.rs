@@ -424,6 +424,7 @@ fn provenance_carries_the_wall_time_of_the_decision() {
     let effects = fixture.driver.step(
         now,
         Event::Command {
+            lineage: None,
             id: CommandId(99_999),
             arrived: now.at,
             stream: None,

@@ -22,6 +22,7 @@ use metadata::feature;
 use metadata::image::{Image, LogEndPosition, LogReport};
 use metadata::record::{Endpoint, Record, SecurityProtocol};
 use metadata::replay::ReplayOutcome;
+use metadata::rollback::BrokerLineage;
 use metadata::witness_report::{FailureKind, Suspicion, WitnessReport};
 
 /// The heartbeat interval of a fake broker.
@@ -88,7 +89,10 @@ pub struct Fixture {
     next_tick: Duration,
     position: u64,
     next_command: u64,
-    next_id: u128,
+    pub next_id: u128,
+    pub wall_time_ms: i64,
+    /// The lineage that every command carries.
+    pub lineage: Option<BrokerLineage>,
     /// Every published image, for property tests.
     pub images: Vec<Arc<Image>>,
 }
@@ -126,6 +130,8 @@ impl Fixture {
             position: 0,
             next_command: 0,
             next_id: 0,
+            wall_time_ms: 0,
+            lineage: None,
             images: Vec::new(),
         }
     }
@@ -142,7 +148,7 @@ impl Fixture {
     fn step(&mut self, event: Event) {
         let now = Now {
             at: Moment::from_start(self.now),
-            wall_time_ms: 0,
+            wall_time_ms: self.wall_time_ms,
         };
         for effect in self.driver.step(now, event) {
             match effect {
@@ -286,6 +292,7 @@ impl Fixture {
         let id = CommandId(self.next_command);
         self.next_command += 1;
         self.step(Event::Command {
+            lineage: self.lineage.clone(),
             id,
             arrived: Moment::from_start(self.now),
             stream,
@@ -331,26 +338,29 @@ impl Fixture {
     /// Registers a process on a new stream.
     pub fn register(&mut self, command: RegisterBroker) -> Result<BrokerEpoch, Refusal> {
         let stream = StreamId(u64::try_from(self.fresh_id().0).unwrap());
-        let (broker, incarnation) = (command.broker, command.incarnation);
-        let (directories, rack) = (command.directories.clone(), command.rack.clone());
-        let id = self.send_on(Some(stream), Command::RegisterBroker(command));
+        let id = self.send_on(Some(stream), Command::RegisterBroker(command.clone()));
         let reply = self.replies.get(&id).expect("the answer comes at once").clone()?;
         let Reply::Registered { epoch } = reply else {
             panic!("a registration is answered with an epoch");
         };
+        self.add_broker(&command, epoch, Some(stream));
+        Ok(epoch)
+    }
+
+    /// Adds the process of a registration.
+    pub fn add_broker(&mut self, command: &RegisterBroker, epoch: BrokerEpoch, stream: Option<StreamId>) {
         let process = FakeBroker {
             epoch,
-            incarnation,
-            directories,
-            rack,
+            incarnation: command.incarnation,
+            directories: command.directories.clone(),
+            rack: command.rack.clone(),
             sends_heartbeats: true,
-            stream: Some(stream),
+            stream,
             logs: BTreeMap::new(),
             observations: BTreeMap::new(),
             next_heartbeat: self.now + HEARTBEAT_INTERVAL,
         };
-        self.brokers.insert(broker, process);
-        Ok(epoch)
+        self.brokers.insert(command.broker, process);
     }
 
     /// Returns the heartbeat of a broker that is caught up and wants to be unfenced.

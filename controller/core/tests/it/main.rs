@@ -8,6 +8,7 @@ mod initial_credentials;
 mod mutation_quota;
 mod properties;
 mod registration;
+mod rollback;
 mod script;
 mod security;
 mod topics;

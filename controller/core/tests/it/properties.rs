@@ -235,6 +235,8 @@ proptest! {
         let settings = settings(&[]);
         run(&choices, |fixture, command| {
             let view = DecisionContext {
+term: ids::Term(1),
+wall_time_ms: 0,
                 image: fixture.driver.committed(),
                 settings: &settings,
                 now: Moment::from_start(Duration::from_secs(2000)),
@@ -288,6 +290,8 @@ proptest! {
         run(&choices, |fixture, command| {
             let Command::RegisterBroker(command) = command else { return };
             let view = DecisionContext {
+term: ids::Term(1),
+wall_time_ms: 0,
                 image: fixture.driver.committed(),
                 settings: &settings,
                 now: Moment::from_start(Duration::from_secs(2000)),

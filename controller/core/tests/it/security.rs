@@ -57,6 +57,8 @@ fn decide_as_alice(image: &Image, command: &Command) -> Result<Decision, Refusal
         client_id: String::new(),
     };
     let view = DecisionContext {
+        term: ids::Term(1),
+        wall_time_ms: 0,
         image,
         settings: &settings(&[AUTHORIZER]),
         now: Moment::default(),

@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 
 use controller_core::voters::members::{DesiredRole, MemberRole, QuorumMember, QuorumMembers};
 use futures::StreamExt;
-use ids::ControllerId;
+use ids::{ControllerId, Term};
+use metadata::feature::RequiredLevel;
+use metadata::rollback::recovery_term;
 use millrace_proto::v1;
 use openraft::async_runtime::WatchReceiver;
 use openraft::entry::RaftEntry;
@@ -20,9 +22,11 @@ use crate::quorum::raft_node::RaftNode;
 use crate::quorum::transport::probe::locate_all;
 use crate::quorum::types::{CommittedLeader, Entry, LogId, Peer, Vote, position, raft_id, wire_id};
 
-/// The lost majority may have continued for some terms without this member. Those terms are skipped, so that brokers
-/// can distinguish the two histories.
-const TERMS_SKIPPED: u64 = 1_000;
+/// The terms to skip if a controller runs a release that cannot replay the records of a recovery. The step is too small
+/// to make the next active controller write them.
+const TERMS_SKIPPED_FOR_EARLIER_RELEASES: u64 = 1_000;
+/// Stands for the leader of a term that no member has won. No controller has this ID.
+const NO_LEADER: u64 = i32::MAX as u64;
 
 /// The probe replies of all current and desired voters.
 type ProbeReplies = BTreeMap<u64, v1::ProbeReply>;
@@ -32,7 +36,7 @@ impl RaftNode {
     ///
     /// # Errors
     /// A message for the operator.
-    pub(crate) async fn recover(&self, execute: bool) -> Result<v1::RecoverReply, String> {
+    pub(crate) async fn recover(&self, execute: bool, wall_time_ms: i64) -> Result<v1::RecoverReply, String> {
         if self.store.is_uninitialized() {
             return Err("it has no metadata log".into());
         }
@@ -50,7 +54,8 @@ impl RaftNode {
         let known = self.raft.metrics().borrow_watched().membership_config.clone();
         let lost = lost_voters(self.peers.me(), known.membership(), &replies)?;
         if execute {
-            self.force_membership(decode_members(known.membership()), &replies, lost[0])
+            let term = next_term(self.status().term, &replies, wall_time_ms);
+            self.force_membership(decode_members(known.membership()), &replies, lost[0], term.0)
                 .await?;
             tracing::warn!(
                 ?lost,
@@ -101,6 +106,7 @@ impl RaftNode {
         mut members: QuorumMembers,
         replies: &ProbeReplies,
         lost: u64,
+        term: u64,
     ) -> Result<(), String> {
         for reply in replies.values() {
             let member = QuorumMember {
@@ -112,7 +118,7 @@ impl RaftNode {
             members.insert(ControllerId(reply.id), member);
         }
         let membership = encode_membership(&members)?;
-        let (term, last) = (self.status().term.0 + TERMS_SKIPPED, self.last_log_id().await);
+        let last = self.last_log_id().await;
         let id = LogId::new(CommittedLeader::new(term), position(last));
         let request = AppendEntriesRequest {
             vote: Vote::new_committed(term, lost),
@@ -125,6 +131,34 @@ impl RaftNode {
             Ok(_) => Err("its log changed during the recovery; try again".into()),
             Err(error) => Err(error.to_string()),
         }
+    }
+
+    /// Makes this leader step down as if it had heard from a leader of `term`. The next election is in a higher term.
+    pub async fn raise_term(&self, term: Term) {
+        if term <= self.status().term {
+            return;
+        }
+        tracing::info!(%term, "raising the term above those of the lost metadata history");
+        let request = AppendEntriesRequest {
+            vote: Vote::new_committed(term.0, NO_LEADER),
+            prev_log_id: None,
+            entries: Vec::new(),
+            leader_commit: None,
+        };
+        if let Err(error) = self.raft.append_entries(request).await {
+            tracing::warn!(%error, "cannot raise the term");
+        }
+    }
+}
+
+/// Returns the term in which the recovered quorum continues.
+fn next_term(current: Term, replies: &ProbeReplies, wall_time_ms: i64) -> Term {
+    let required = RequiredLevel::FOR_ROLLBACKS;
+    let is_enough =
+        |range: &v1::FeatureRange| range.name == required.feature && i32::from(required.level) <= range.max;
+    match replies.values().all(|reply| reply.features.iter().any(is_enough)) {
+        true => recovery_term(current, wall_time_ms),
+        false => Term(current.0 + TERMS_SKIPPED_FOR_EARLIER_RELEASES),
     }
 }
 

@@ -254,7 +254,8 @@ impl QuorumRpc for QuorumService {
         &self,
         request: Request<v1::RecoverRequest>,
     ) -> Result<Response<v1::RecoverReply>, Status> {
-        let recovered = self.quorum.recover(request.get_ref().execute).await;
+        let wall_time_ms = host::Clock::wall(&host::OsClock::new()).0;
+        let recovered = self.quorum.recover(request.get_ref().execute, wall_time_ms).await;
         recovered.map(Response::new).map_err(Status::failed_precondition)
     }
 }

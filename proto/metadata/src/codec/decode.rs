@@ -7,7 +7,7 @@ use super::encoded::RecordType;
 use super::error::{DecodeError, malformed};
 use super::fields::FieldReader;
 use super::messages;
-use super::security;
+use super::{rollback, security};
 use crate::image::Partition;
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, Endpoint, LeaderChange, LeaderRecovery,
@@ -22,7 +22,7 @@ use ids::{
 pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeError> {
     let fields = FieldReader { kind };
     Ok(match kind {
-        RecordType::NoOp => decode_message(bytes).map(|messages::Empty {}| Record::NoOp)?,
+        RecordType::NoOp => rollback::decode_no_op(&decode_message(bytes)?),
         RecordType::BrokerRegistered => {
             Record::BrokerRegistered(fields.broker_registered(decode_message(bytes)?)?)
         }
@@ -83,6 +83,9 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
         RecordType::ScramCredentialSet => security::decode_credential(fields, decode_message(bytes)?)?,
         RecordType::DirectoriesCordoned => fields.directories_cordoned(&decode_message(bytes)?)?,
         RecordType::AccessBegun => decode_message(bytes).map(|messages::Empty {}| Record::AccessBegun)?,
+        RecordType::EpochsRaised => rollback::decode_epochs_raised(fields, decode_message(bytes)?)?,
+        RecordType::RollbackSet => rollback::decode_rollback(fields, &decode_message(bytes)?)?,
+        RecordType::ElectionDeferred => rollback::decode_deferred(fields, &decode_message(bytes)?)?,
     })
 }
 
@@ -98,11 +101,11 @@ impl FieldReader {
         })
     }
 
-    fn non_negative_i64(self, field: &'static str, number: i64) -> Result<i64, DecodeError> {
+    pub(super) fn non_negative_i64(self, field: &'static str, number: i64) -> Result<i64, DecodeError> {
         (number >= 0).then_some(number).ok_or(self.invalid(field))
     }
 
-    fn non_negative_i32(self, field: &'static str, number: i32) -> Result<i32, DecodeError> {
+    pub(super) fn non_negative_i32(self, field: &'static str, number: i32) -> Result<i32, DecodeError> {
         (number >= 0).then_some(number).ok_or(self.invalid(field))
     }
 
@@ -113,11 +116,15 @@ impl FieldReader {
             .ok_or(self.invalid(field))
     }
 
-    fn broker(self, field: &'static str, number: i32) -> Result<BrokerId, DecodeError> {
+    pub(super) fn broker(self, field: &'static str, number: i32) -> Result<BrokerId, DecodeError> {
         self.non_negative_i32(field, number).map(BrokerId)
     }
 
-    fn brokers(self, field: &'static str, numbers: Vec<i32>) -> Result<Vec<BrokerId>, DecodeError> {
+    pub(super) fn brokers(
+        self,
+        field: &'static str,
+        numbers: Vec<i32>,
+    ) -> Result<Vec<BrokerId>, DecodeError> {
         numbers
             .into_iter()
             .map(|number| self.broker(field, number))
@@ -141,7 +148,7 @@ impl FieldReader {
         self.uuid("topic", bytes).map(TopicId)
     }
 
-    fn partition(self, topic: &[u8], index: i32) -> Result<PartitionId, DecodeError> {
+    pub(super) fn partition(self, topic: &[u8], index: i32) -> Result<PartitionId, DecodeError> {
         Ok(PartitionId {
             topic: self.topic(topic)?,
             index: PartitionIndex(self.non_negative_i32("index", index)?),

@@ -5,7 +5,7 @@ use prost::Message;
 
 use super::encoded::RecordType;
 use super::messages;
-use super::security;
+use super::{rollback, security};
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, LeaderChange, LeaderRecovery,
     PartitionChanged, PartitionCreated, Record, SecurityProtocol,
@@ -80,6 +80,19 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
         Record::DirectoriesCordoned { broker, directories } => (
             RecordType::DirectoriesCordoned,
             to_bytes(&directories_cordoned(*broker, directories)),
+        ),
+        Record::TermsListed(terms) => (RecordType::NoOp, to_bytes(&rollback::encode_terms(terms))),
+        Record::EpochsRaised { floor, distrusted } => (
+            RecordType::EpochsRaised,
+            to_bytes(&rollback::encode_epochs_raised(floor, distrusted)),
+        ),
+        Record::RollbackSet(last) => (
+            RecordType::RollbackSet,
+            to_bytes(&rollback::encode_rollback(last.as_ref())),
+        ),
+        Record::ElectionDeferred { partition, logs } => (
+            RecordType::ElectionDeferred,
+            to_bytes(&rollback::encode_deferred(*partition, logs)),
         ),
     }
 }

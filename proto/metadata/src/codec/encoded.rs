@@ -28,10 +28,14 @@ pub(super) enum RecordType {
     AccessBegun = 1000,
     /// Kafka stores this in its broker registration records.
     DirectoriesCordoned = 1001,
+    /// Kafka cannot recover from a metadata rollback, and has neither this record nor the next two.
+    EpochsRaised = 1002,
+    RollbackSet = 1003,
+    ElectionDeferred = 1004,
 }
 
 impl RecordType {
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 21] = [
         Self::BrokerRegistered,
         Self::BrokerUnregistered,
         Self::TopicCreated,
@@ -50,6 +54,9 @@ impl RecordType {
         Self::ScramCredentialSet,
         Self::AccessBegun,
         Self::DirectoriesCordoned,
+        Self::EpochsRaised,
+        Self::RollbackSet,
+        Self::ElectionDeferred,
     ];
 
     /// Returns the stored number of this type.

@@ -11,6 +11,7 @@ mod encoded;
 mod error;
 mod fields;
 mod messages;
+mod rollback;
 mod security;
 #[cfg(test)]
 mod tests;

@@ -34,17 +34,19 @@ const INITIAL_CREDENTIALS: RequiredLevel = required_level(
 );
 const DIRECTORY_CORDONS: RequiredLevel =
     required_level("cordons of individual log directories", MILLRACE_VERSION, 2);
+const ROLLBACKS: RequiredLevel = required_level("records of a metadata rollback", MILLRACE_VERSION, 3);
 const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
 const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
     /// All requirements.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         ACLS,
         QUOTAS,
         CREDENTIALS,
         INITIAL_CREDENTIALS,
         DIRECTORY_CORDONS,
+        ROLLBACKS,
         CORDONS,
         CIDR_ACLS,
     ];
@@ -52,6 +54,8 @@ impl RequiredLevel {
     pub const FOR_CORDONS: &[Self] = &[CORDONS];
     /// The requirements of directory cordons that a broker reports.
     pub const FOR_DIRECTORY_CORDONS: &[Self] = &[CORDONS, DIRECTORY_CORDONS];
+    /// The requirement of the records that recover from a metadata rollback.
+    pub const FOR_ROLLBACKS: Self = ROLLBACKS;
     /// The requirements of an ACL whose host is a CIDR range (R4.51).
     pub const FOR_CIDR_ACLS: &[Self] = &[CIDR_ACLS, ACLS];
 
@@ -65,7 +69,11 @@ impl RequiredLevel {
             Record::ScramCredentialSet { .. } => &[CREDENTIALS],
             Record::AccessBegun => &[INITIAL_CREDENTIALS],
             Record::DirectoriesCordoned { .. } => Self::FOR_DIRECTORY_CORDONS,
+            Record::EpochsRaised { .. } | Record::RollbackSet(_) | Record::ElectionDeferred { .. } => {
+                &[ROLLBACKS]
+            }
             Record::NoOp
+            | Record::TermsListed(_)
             | Record::BrokerRegistered(_)
             | Record::BrokerRegistrationChanged(_)
             | Record::BrokerUnregistered { .. }
@@ -78,6 +86,12 @@ impl RequiredLevel {
             | Record::ProducerIdsAllocated { .. }
             | Record::EligibleReplicasCleared { .. } => &[],
         }
+    }
+
+    /// Returns true if the record finalises a level that meets this requirement.
+    #[must_use]
+    pub fn is_finalised_by(&self, record: &Record) -> bool {
+        matches!(record, Record::FeatureLevelSet { name, level } if name == self.feature && self.level <= *level)
     }
 
     /// Returns true if the cluster meets this requirement.

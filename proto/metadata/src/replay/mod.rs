@@ -8,6 +8,7 @@
 mod brokers;
 mod changed_keys;
 mod error;
+mod rollback;
 mod security;
 mod topics;
 
@@ -77,7 +78,10 @@ impl Image {
         for record in &batch.records {
             next.replay_tracked(record, touched)?;
         }
-        next.last_term = batch.decided_in_term;
+        if next.last_term != batch.decided_in_term {
+            next.last_term = batch.decided_in_term;
+            next.terms.begin_term(batch);
+        }
         *self = next;
         Ok(ReplayOutcome::Applied)
     }
@@ -176,6 +180,19 @@ impl Image {
                 Ok(())
             }
             Record::EligibleReplicasCleared { topic } => self.replay_elr_cleared(*topic, touched),
+            Record::TermsListed(terms) => {
+                self.terms = terms.clone();
+                Ok(())
+            }
+            Record::EpochsRaised { floor, distrusted } => {
+                self.replay_epochs_raised(floor, distrusted, touched);
+                Ok(())
+            }
+            Record::RollbackSet(rollback) => {
+                self.rollback.last = *rollback;
+                Ok(())
+            }
+            Record::ElectionDeferred { partition, logs } => self.replay_election_deferred(*partition, logs),
             Record::AclAdded(_)
             | Record::AclRemoved(_)
             | Record::QuotaSet { .. }

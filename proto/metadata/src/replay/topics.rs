@@ -41,6 +41,7 @@ impl Image {
                 index: *index,
             };
             self.lookup.replace(partition_id, Some(partition.as_ref()), None);
+            self.rollback.deferred.remove(&partition_id);
         }
         self.topic_names.remove(&topic.name);
         let resource = ConfigResource::Topic(topic.name.clone());
@@ -87,6 +88,9 @@ impl Image {
             .ok_or(ReplayErrorKind::UnknownPartition(it.partition))?;
         let after = merge_change(before, it);
         validate_partition(it.partition, &after)?;
+        if !after.isr.is_empty() || !after.elr.is_empty() {
+            self.rollback.deferred.remove(&it.partition);
+        }
         self.replace_partition(it.partition, after, touched);
         Ok(())
     }

@@ -36,7 +36,7 @@ impl Broker {
             Effect::OpenSession(prefer) => self.open_session(prefer, out),
             Effect::CloseSession => self.close_session(out),
             // In a plan, controllers are only partitioned or crashed, and always return.
-            Effect::ProbeControllers => {}
+            Effect::ProbeControllers | Effect::PrepareRejoin => {}
             Effect::Register => {
                 let message = StreamMessage::Register(Box::new(self.registration()));
                 self.send_to_controller(message, out);

@@ -54,7 +54,8 @@ impl FakeBroker {
             outbound_tx.send(v1::BrokerSays { says: Some(request) }).await?;
             inbound.message().await?.and_then(|it| it.says).context("the end")
         };
-        let controller_says::Says::Registered(v1::Registered { epoch }) = call(registration(broker)).await?
+        let controller_says::Says::Registered(v1::Registered { epoch, .. }) =
+            call(registration(broker)).await?
         else {
             bail!("it is not active");
         };

@@ -756,6 +756,7 @@ fn format_reply(result: &Result<Reply, Refusal>) -> Option<String> {
                 false => Some(format!("answer {}", lines.join(", "))),
             }
         }
+        Reply::Rejoined { epoch, .. } => Some(format!("answer rejoined epoch={epoch}")),
         Reply::ElectionPreviewed(election) => Some(format!("answer {election}")),
         Reply::ProducerIds { first, count } => Some(format!("answer first={first} count={count}")),
         Reply::Throttled { reply, .. } => {

@@ -1,0 +1,100 @@
+//! Lists the logs of a directory for the recovery from a metadata rollback, and puts strays back in place.
+
+use host::WallMs;
+use ids::{LeaderEpoch, Offset, TopicId};
+
+use super::{LogDir, PartitionDir, STRAY_SUFFIX, strip_unique_suffix};
+use crate::checkpoint;
+use crate::config::LogConfig;
+use crate::errors::LogFault;
+use crate::files::{EPOCH_CHECKPOINT, PARTITION_METADATA, read_text};
+use crate::leader_epoch_cache::EpochEntry;
+use crate::log::Log;
+use crate::summary::LogSummary;
+use crate::types::TopicPartition;
+
+/// The end of a log that is not open.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StoredEnd {
+    /// The leader epoch of the last record. `None` if the log has never had a record.
+    pub last_epoch: Option<LeaderEpoch>,
+    pub last_epoch_start: Offset,
+    pub log_end: Offset,
+    pub high_watermark: Offset,
+}
+
+impl StoredEnd {
+    fn new(epochs: &[EpochEntry], log_end: Offset, high_watermark: Offset) -> StoredEnd {
+        let last = epochs.iter().rev().find(|entry| entry.start < log_end);
+        // Retention may have deleted every record. The remaining entry then starts at the log end offset.
+        let last = last.or(epochs.first().filter(|_| Offset::ZERO < log_end));
+        StoredEnd {
+            last_epoch: last.map(|entry| entry.epoch),
+            last_epoch_start: last.map(|entry| entry.start).unwrap_or_default(),
+            log_end,
+            high_watermark,
+        }
+    }
+}
+
+impl LogDir {
+    /// Lists the logs that were renamed as strays.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn strays(&self) -> Result<Vec<PartitionDir>, LogFault> {
+        self.partition_dirs(|name| TopicPartition::parse(strip_unique_suffix(name, STRAY_SUFFIX)?))
+    }
+
+    /// Returns the topic ID of a log, or `None` if it cannot be read.
+    pub fn topic_id_of(&self, log: &PartitionDir) -> Option<TopicId> {
+        checkpoint::parse_partition_metadata(
+            &read_text(&self.host, &log.path.join(PARTITION_METADATA)).ok()??,
+        )
+    }
+
+    /// Recovers a partition's log, which must not be open, and returns its end.
+    ///
+    /// # Errors
+    /// As [`Log::open`].
+    pub fn recover_end(&self, partition: &TopicPartition, now: WallMs) -> Result<StoredEnd, LogFault> {
+        let config = LogConfig {
+            // The topic's configuration is not known yet, so no producer may expire.
+            producer_id_expiration_ms: i64::MAX.unsigned_abs() / 2,
+            ..LogConfig::default()
+        };
+        let path = self.partition_path(partition);
+        let (log, _) = Log::open(&self.host, &path, config, self.open_options(partition), now)?;
+        let bounds = log.bounds();
+        Ok(StoredEnd::new(
+            log.view().epochs().entries(),
+            bounds.log_end,
+            bounds.high_watermark,
+        ))
+    }
+
+    /// Returns the end of a stray log, without changing the log.
+    pub fn stray_end(&self, stray: &PartitionDir) -> StoredEnd {
+        let text = read_text(&self.host, &stray.path.join(EPOCH_CHECKPOINT))
+            .ok()
+            .flatten();
+        let epochs = text
+            .and_then(|text| checkpoint::parse_epochs(&text))
+            .unwrap_or_default();
+        let log_end = LogSummary::read(&self.host, &stray.path).log_end;
+        StoredEnd::new(&epochs, log_end.unwrap_or_default(), Offset::ZERO)
+    }
+
+    /// Gives a stray log its partition's name again. The log is recovered when it is opened, because the clean shutdown
+    /// marker of this directory does not cover it.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn restore_stray(&mut self, stray: &PartitionDir) -> Result<(), LogFault> {
+        // Checkpoint entries under this name belong to another log.
+        self.remove_from_checkpoints(&stray.partition)?;
+        self.promote_future_dir(stray)?;
+        self.restored.insert(stray.partition.clone());
+        Ok(())
+    }
+}

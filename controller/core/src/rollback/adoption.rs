@@ -1,0 +1,329 @@
+//! Adopts the topics, partitions and replica assignments that brokers have and the rolled-back metadata lacks.
+//!
+//! A broker that kept running still has the newer metadata, with each topic's configuration. For other topics only the
+//! partition directories remain. No step here removes a replica that has a log.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ids::{BrokerId, DirectoryId, PartitionId, PartitionIndex, TopicId};
+use metadata::image::{Image, Partition};
+use metadata::record::{ConfigResource, LeaderRecovery, PartitionChanged, PartitionCreated, Record};
+use metadata::rollback::{ReportedLogs, StoredLog};
+
+use super::admission::{followed_lost_history, has_diverged};
+use super::draft::Draft;
+use super::rejoin::best_copies;
+use crate::command::AcceptRollback;
+use crate::topics::names::validate_name;
+use metadata::inventory::Inventory;
+
+/// The highest partition index to adopt. It bounds the work for a directory with a made-up name.
+const PARTITION_INDEX_MAX: i32 = 100_000;
+
+/// The logs of one topic ID on all brokers.
+#[derive(Default)]
+struct FoundTopic<'a> {
+    name: &'a str,
+    logs: BTreeMap<PartitionIndex, BTreeMap<BrokerId, &'a StoredLog>>,
+}
+
+/// What the brokers have reported.
+struct Evidence<'a> {
+    /// The newest metadata of the lost history.
+    lost: Option<&'a Image>,
+    /// The brokers that sent an inventory, and whether each will rejoin with a report of its logs.
+    reporters: BTreeMap<BrokerId, bool>,
+}
+
+/// Returns the newest metadata that a broker has and `image` lacks.
+#[must_use]
+pub fn newest_lost_image<'a>(image: &Image, inventories: &'a [Inventory]) -> Option<&'a Image> {
+    let diverged = inventories
+        .iter()
+        .filter(|it| followed_lost_history(image, &it.lineage));
+    let images = diverged.filter_map(|it| it.image.as_ref());
+    images.max_by_key(|it| (it.last_term, it.next_offset))
+}
+
+/// Adds the topics that the command selects. `before` is the image from before the counters were raised.
+pub(super) fn adopt(draft: &mut Draft, before: &Image, command: &AcceptRollback) {
+    let inventories = &command.inventories;
+    let evidence = Evidence {
+        lost: newest_lost_image(before, inventories).filter(|_| command.policy.adopts_served),
+        reporters: inventories
+            .iter()
+            .map(|it| (it.broker, has_diverged(before, &it.lineage)))
+            .collect(),
+    };
+    let found = find_topics(before, command, evidence.lost);
+    // Of several topics with one name, the one that was served last gets it.
+    let mut ordered: Vec<_> = found.iter().collect();
+    ordered.sort_by_key(|(id, topic)| {
+        let logs = || topic.logs.values().flat_map(BTreeMap::values);
+        let is_newest = evidence.lost.is_some_and(|lost| lost.topics.contains_key(*id));
+        let records: i64 = logs().fold(0, |sum, it| sum.saturating_add(it.log.log_end.0));
+        std::cmp::Reverse((is_newest, logs().any(|it| !it.is_stray), records))
+    });
+    let mut names = BTreeSet::new();
+    for (id, topic) in ordered {
+        if validate_name(topic.name).is_ok()
+            && names.insert(topic.name)
+            && claim_name(draft, *id, topic, inventories)
+        {
+            draft.extend(config_records(&draft.image, evidence.lost, *id, topic.name));
+            draft.extend(partition_records(&draft.image, &evidence, *id, topic));
+        }
+    }
+}
+
+fn find_topics<'a>(
+    image: &Image,
+    command: &'a AcceptRollback,
+    lost: Option<&'a Image>,
+) -> BTreeMap<TopicId, FoundTopic<'a>> {
+    let mut found: BTreeMap<TopicId, FoundTopic<'a>> = BTreeMap::new();
+    for topic in lost.into_iter().flat_map(|lost| lost.topics.values()) {
+        found.entry(topic.id).or_default().name = &topic.name;
+    }
+    for inventory in &command.inventories {
+        let adopts_served = command.policy.adopts_served && followed_lost_history(image, &inventory.lineage);
+        for (id, stored) in best_copies(&inventory.logs) {
+            let is_selected = match stored.is_stray {
+                true => {
+                    command.policy.set_aside.contains(&stored.topic_name) && image.partition(id).is_none()
+                }
+                false => adopts_served,
+            };
+            if is_selected && id.index.0 <= PARTITION_INDEX_MAX {
+                let topic = found.entry(id.topic).or_default();
+                topic.name = &stored.topic_name;
+                topic
+                    .logs
+                    .entry(id.index)
+                    .or_default()
+                    .insert(inventory.broker, stored);
+            }
+        }
+    }
+    found
+}
+
+/// Ensures that the name belongs to this topic ID. Returns false if a topic that is still in use has the name.
+fn claim_name(draft: &mut Draft, id: TopicId, topic: &FoundTopic<'_>, inventories: &[Inventory]) -> bool {
+    if let Some(existing) = draft.image.topics.get(&id) {
+        return existing.name == topic.name;
+    }
+    if let Some(other) = draft.image.topic_by_name(topic.name) {
+        // The lost history deleted the other topic if no broker has served it since, and none has its logs.
+        let mut logs = inventories.iter().flat_map(|it| &it.logs);
+        let mut partitions = other.partitions.keys().map(|index| PartitionId {
+            topic: other.id,
+            index: *index,
+        });
+        if logs.any(|it| !it.is_stray && it.partition.topic == other.id)
+            || !partitions.all(|it| draft.image.rollback.deferred.contains_key(&it))
+        {
+            return false;
+        }
+        draft.extend(vec![Record::TopicDeleted { topic: other.id }]);
+    }
+    let name = topic.name.to_owned();
+    draft.extend(vec![Record::TopicCreated { topic: id, name }]);
+    true
+}
+
+/// Returns the records that give a topic its newest known configuration. An older one could delete records by retention.
+fn config_records(image: &Image, lost: Option<&Image>, id: TopicId, name: &str) -> Vec<Record> {
+    let resource = ConfigResource::Topic(name.to_owned());
+    let values_in = |image: &Image| {
+        image
+            .configs
+            .get(&resource)
+            .map(|it| (**it).clone())
+            .unwrap_or_default()
+    };
+    let partitions = &image.topics[&id].partitions;
+    let is_served = |index: &PartitionIndex| {
+        !image.rollback.deferred.contains_key(&PartitionId {
+            topic: id,
+            index: *index,
+        })
+    };
+    let desired = match lost.filter(|lost| lost.topics.contains_key(&id)) {
+        Some(lost) if !partitions.keys().any(is_served) => values_in(lost),
+        None if partitions.is_empty() => fallback_config(name),
+        _ => return Vec::new(),
+    };
+    let current = values_in(image);
+    let keys: BTreeSet<&String> = current.keys().chain(desired.keys()).collect();
+    let changed = keys
+        .into_iter()
+        .filter(|key| current.get(*key) != desired.get(*key));
+    let records = changed.map(|key| Record::ConfigChanged {
+        resource: resource.clone(),
+        key: key.clone(),
+        value: desired.get(key).cloned(),
+    });
+    records.collect()
+}
+
+/// Returns the configuration of a topic whose own is lost. It deletes nothing that the topic needs.
+fn fallback_config(name: &str) -> BTreeMap<String, String> {
+    let values: &[(&str, &str)] = match name {
+        "__consumer_offsets" => &[("cleanup.policy", "compact"), ("segment.bytes", "104857600")],
+        "__transaction_state" => &[
+            ("cleanup.policy", "compact"),
+            ("segment.bytes", "104857600"),
+            ("unclean.leader.election.enable", "false"),
+        ],
+        _ => &[
+            ("cleanup.policy", "delete"),
+            ("retention.bytes", "-1"),
+            ("retention.ms", "-1"),
+        ],
+    };
+    values
+        .iter()
+        .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+        .collect()
+}
+
+/// Returns the records that add a topic's missing partitions, and correct the replicas of those that wait for an election.
+fn partition_records(
+    image: &Image,
+    evidence: &Evidence<'_>,
+    topic: TopicId,
+    found: &FoundTopic<'_>,
+) -> Vec<Record> {
+    let lost_topic = evidence.lost.and_then(|lost| lost.topics.get(&topic));
+    let last_known = lost_topic
+        .and_then(|it| it.partitions.get_max())
+        .map(|(index, _)| index);
+    let last = last_known
+        .max(found.logs.keys().last())
+        .map_or(-1, |index| index.0);
+    let no_logs = BTreeMap::new();
+    let mut records = Vec::new();
+    for index in (0..=last).map(PartitionIndex) {
+        let (id, logs) = (
+            PartitionId { topic, index },
+            found.logs.get(&index).unwrap_or(&no_logs),
+        );
+        let current = image.partition(id);
+        let mut replicas = choose_replicas(image, evidence, id, logs);
+        if replicas.is_empty() {
+            replicas.extend(found.logs.values().next().into_iter().flat_map(BTreeMap::keys));
+        }
+        let directory = |broker: &BrokerId| {
+            let assigned = current.and_then(|state| state.directory_on(*broker));
+            logs.get(broker)
+                .map(|it| it.directory)
+                .or(assigned)
+                .unwrap_or(DirectoryId::UNASSIGNED)
+        };
+        let directories = replicas.iter().map(directory).collect();
+        match current {
+            None => records.push(created_record(image, id, replicas, directories)),
+            Some(state) if image.rollback.deferred.contains_key(&id) => {
+                records.extend(
+                    (state.replicas != replicas).then(|| reassigned_record(id, replicas, directories)),
+                );
+                continue;
+            }
+            // An interrupted adoption has created the partition.
+            Some(state) if state.isr.is_empty() && state.elr.is_empty() && !logs.is_empty() => {}
+            Some(_) => continue,
+        }
+        records.push(deferred_record(evidence, id, logs));
+    }
+    records
+}
+
+/// Returns the newest known replicas, and every other broker that has or may have a log.
+fn choose_replicas(
+    image: &Image,
+    evidence: &Evidence<'_>,
+    id: PartitionId,
+    logs: &BTreeMap<BrokerId, &StoredLog>,
+) -> Vec<BrokerId> {
+    let is_silent = |broker: &BrokerId| !evidence.reporters.contains_key(broker);
+    let mut replicas = match (
+        evidence.lost.and_then(|lost| lost.partition(id)),
+        image.partition(id),
+    ) {
+        (Some(lost), _) => lost.replicas.clone(),
+        (None, Some(state)) if logs.keys().all(|it| state.replicas.contains(it)) => state.replicas.clone(),
+        (None, Some(state)) => {
+            let may_have_log = |it: &BrokerId| logs.contains_key(it) || is_silent(it);
+            state.replicas.iter().copied().filter(may_have_log).collect()
+        }
+        (None, None) => {
+            // Rotating the order spreads the preferred leaders.
+            let mut holders: Vec<BrokerId> = logs.keys().copied().collect();
+            let shift = usize::try_from(id.index.0)
+                .unwrap_or(0)
+                .checked_rem(holders.len());
+            holders.rotate_left(shift.unwrap_or(0));
+            holders.extend(image.brokers.keys().copied().filter(is_silent));
+            holders
+        }
+    };
+    let others: Vec<BrokerId> = logs.keys().copied().filter(|it| !replicas.contains(it)).collect();
+    replicas.extend(others);
+    replicas
+}
+
+fn created_record(
+    image: &Image,
+    id: PartitionId,
+    replicas: Vec<BrokerId>,
+    directories: Vec<DirectoryId>,
+) -> Record {
+    let floor = image.rollback.last.map(|last| last.floor).unwrap_or_default();
+    Record::PartitionCreated(PartitionCreated {
+        partition: id,
+        state: Partition {
+            replicas,
+            directories,
+            isr: Vec::new(),
+            elr: Vec::new(),
+            last_known_leader: None,
+            adding_replicas: Vec::new(),
+            removing_replicas: Vec::new(),
+            leader: None,
+            recovery: LeaderRecovery::Recovered,
+            leader_epoch: floor.leader_epoch,
+            epoch: floor.partition_epoch,
+        },
+    })
+}
+
+fn reassigned_record(id: PartitionId, replicas: Vec<BrokerId>, directories: Vec<DirectoryId>) -> Record {
+    Record::PartitionChanged(PartitionChanged {
+        replicas: Some(replicas),
+        directories: Some(directories),
+        adding_replicas: Some(Vec::new()),
+        removing_replicas: Some(Vec::new()),
+        ..PartitionChanged::new(id)
+    })
+}
+
+/// Defers the election of a new partition. A broker that need not rejoin has only strays, which no longer change, so its
+/// inventory serves as its report.
+fn deferred_record(
+    evidence: &Evidence<'_>,
+    id: PartitionId,
+    logs: &BTreeMap<BrokerId, &StoredLog>,
+) -> Record {
+    let staying = evidence
+        .reporters
+        .iter()
+        .filter(|(_, will_rejoin)| !**will_rejoin);
+    let reported: ReportedLogs = staying
+        .map(|(broker, _)| (*broker, logs.get(broker).map(|it| it.log)))
+        .collect();
+    Record::ElectionDeferred {
+        partition: id,
+        logs: reported,
+    }
+}

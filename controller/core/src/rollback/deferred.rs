@@ -1,0 +1,109 @@
+//! The elections that a rollback deferred. The ISR from before the rollback says nothing about the records that were
+//! committed since, so the best reported log leads instead.
+//!
+//! Every committed record is on at least `min.insync.replicas` replicas. Of `n` replicas, any `n − min.insync.replicas + 1`
+//! therefore include one that has them all.
+
+use ids::{BrokerId, PartitionId};
+use metadata::image::{Image, Partition};
+use metadata::record::{PartitionChanged, Record};
+use metadata::rollback::{ReplicaLog, ReportedLogs};
+
+use super::draft::Draft;
+use crate::command::Reply;
+use crate::decision::{Decision, DecisionContext};
+use crate::election_config::{ElectionConfigCache, is_elr_enabled};
+use crate::leaders::broker_changes;
+use crate::mutants::{self, Mutant};
+use crate::settings::Settings;
+
+/// Runs every deferred election for which enough replicas have reported a log.
+#[must_use]
+pub fn elect(context: &DecisionContext<'_>) -> Decision {
+    let mut draft = Draft::new(context.image);
+    elect_in(context.settings, &mut draft);
+    draft.into_decision(Reply::Done, "elected the best log after a metadata rollback")
+}
+
+/// Runs the deferred elections at once if no further broker is expected.
+pub(super) fn elect_if_all_rejoined(settings: &Settings, draft: &mut Draft) {
+    if all_brokers_rejoined(&draft.image) {
+        elect_in(settings, draft);
+    }
+}
+
+fn all_brokers_rejoined(image: &Image) -> bool {
+    let since = image.rollback.last.map(|last| last.offset).unwrap_or_default();
+    image
+        .brokers
+        .values()
+        .all(|broker| !broker.fenced || since <= broker.registered_at)
+}
+
+fn elect_in(settings: &Settings, draft: &mut Draft) {
+    let image = &draft.image;
+    let mut config = ElectionConfigCache::new(image, settings);
+    let all_rejoined = all_brokers_rejoined(image);
+    let records = image.rollback.deferred.iter().filter_map(|(id, reported)| {
+        let state = image.partition(*id)?;
+        let min_isr = config.for_topic(image.topics.get(&id.topic)?).min_isr;
+        let logs = reported_logs(state, reported);
+        // A replica without a log suggests that the lost history moved the partition to another broker.
+        let is_complete = all_rejoined && state.replicas.iter().all(|it| reported.contains_key(it));
+        let has_committed_records = state.replicas.len().saturating_sub(min_isr) < logs.len();
+        (is_complete || has_committed_records)
+            .then(|| eligibility_record(image, *id, best_replicas(state, &logs)))
+    });
+    let records: Vec<Record> = records.collect();
+    if !records.is_empty() {
+        draft.extend(records);
+        draft.extend(broker_changes::elect_leaderless(&draft.image, settings));
+    }
+}
+
+fn reported_logs(state: &Partition, reported: &ReportedLogs) -> Vec<(BrokerId, ReplicaLog)> {
+    let logs = state
+        .replicas
+        .iter()
+        .filter_map(|id| Some((*id, (*reported.get(id)?)?)));
+    logs.collect()
+}
+
+/// Returns the replicas with the best log, or all replicas if none has a log.
+fn best_replicas(state: &Partition, logs: &[(BrokerId, ReplicaLog)]) -> Vec<BrokerId> {
+    let rank = |log: &ReplicaLog| {
+        let is_superseded = logs.iter().any(|(_, other)| is_superseded_by(log, other));
+        (!is_superseded, log.last_epoch, log.log_end)
+    };
+    let best = logs.iter().map(|(_, log)| rank(log)).max();
+    if best.is_none() || mutants::is_selected(Mutant::RollbackElectsAnyLog) {
+        return state.replicas.clone();
+    }
+    let replicas = logs.iter().filter(|(_, log)| Some(rank(log)) == best);
+    replicas.map(|(id, _)| *id).collect()
+}
+
+/// Returns true if the last epoch of `log` committed nothing, and a later leader committed the records of an earlier
+/// epoch in its place. That leader need not have written a record of its own, so the higher epoch alone proves nothing.
+fn is_superseded_by(log: &ReplicaLog, other: &ReplicaLog) -> bool {
+    other.last_epoch.is_some()
+        && other.last_epoch < log.last_epoch
+        && log.high_watermark <= log.last_epoch_start
+        && log.last_epoch_start < other.high_watermark
+}
+
+/// Returns the record that makes these replicas eligible. An ordinary election follows once one of them is unfenced.
+fn eligibility_record(image: &Image, id: PartitionId, best: Vec<BrokerId>) -> Record {
+    let mut change = PartitionChanged::new(id);
+    if is_elr_enabled(image) {
+        change.last_known_leader = Some(best.first().copied());
+        change.elr = Some(best);
+    } else {
+        // Without the ELR, only the last ISR member stays listed while it is fenced (R3.17).
+        let active = best
+            .iter()
+            .find(|id| image.brokers.get(*id).is_some_and(|it| it.is_active()));
+        change.isr = Some(active.or(best.first()).copied().into_iter().collect());
+    }
+    Record::PartitionChanged(change)
+}

@@ -1,0 +1,120 @@
+//! Registers a broker after a rollback, and records its logs for the deferred elections.
+
+use std::collections::BTreeMap;
+
+use ids::{BrokerId, PartitionId};
+use metadata::image::Image;
+use metadata::record::{PartitionChanged, Record};
+use metadata::rollback::StoredLog;
+
+use super::draft::Draft;
+use super::{admission, deferred, reset};
+use crate::brokers::registration;
+use crate::command::{RejoinBroker, Reply};
+use crate::decision::{Decision, DecisionContext};
+use crate::liveness::BrokerLiveness;
+use crate::refusal::Refusal;
+
+/// Registers the broker. If it is the first that proves the rollback, the counters are raised first.
+///
+/// # Errors
+/// No operator has accepted the rollback, or the registration is invalid.
+pub fn rejoin(
+    context: &DecisionContext<'_>,
+    liveness: &BrokerLiveness,
+    command: &RejoinBroker,
+) -> Result<Decision, Refusal> {
+    let (broker, theirs) = (command.registration.broker, &command.lineage);
+    let mut draft = Draft::new(context.image);
+    if admission::has_diverged(context.image, theirs) {
+        admission::check_accepted(context.image, broker, theirs)?;
+        let fork = context.image.lineage().fork_offset(&theirs.lineage);
+        reset::reset_if_needed(
+            context,
+            liveness,
+            &mut draft,
+            theirs.seen_with(&command.logs),
+            Some(fork),
+        )?;
+    }
+    let after_reset = DecisionContext {
+        image: &draft.image,
+        ..*context
+    };
+    let registered = registration::register(&after_reset, liveness, &command.registration)?;
+    draft.extend(registered.records);
+    let logs = best_copies(&command.logs);
+    let mut set_aside = Vec::new();
+    if admission::followed_lost_history(context.image, theirs) {
+        set_aside = ambiguous_logs(&draft.image, broker, &logs);
+        draft.extend(add_moved_replicas(&draft.image, broker, &logs));
+    }
+    draft.extend(log_records(&draft.image, broker, &logs));
+    deferred::elect_if_all_rejoined(context.settings, &mut draft);
+    let epoch = draft.image.brokers[&broker].epoch;
+    Ok(draft.into_decision(
+        Reply::Rejoined { epoch, set_aside },
+        "rejoined after a metadata rollback",
+    ))
+}
+
+type LogsByPartition<'a> = BTreeMap<PartitionId, &'a StoredLog>;
+
+/// Returns the log that a broker would serve for each partition: the one in place, or else its longest stray.
+pub(super) fn best_copies(logs: &[StoredLog]) -> LogsByPartition<'_> {
+    let mut sorted: Vec<&StoredLog> = logs.iter().collect();
+    sorted.sort_by_key(|it| (!it.is_stray, it.log.last_epoch, it.log.log_end));
+    sorted.into_iter().map(|it| (it.partition, it)).collect()
+}
+
+/// Returns the logs that may differ from their leader's within one leader epoch, which replication cannot detect.
+fn ambiguous_logs(image: &Image, broker: BrokerId, logs: &LogsByPartition<'_>) -> Vec<PartitionId> {
+    if image.rollback.last.is_none_or(|last| !last.may_share_epochs) {
+        return Vec::new();
+    }
+    let is_ambiguous = |it: &&StoredLog| {
+        let state = image.partition(it.partition);
+        !it.is_stray
+            && it.log.last_epoch.is_some()
+            && !image.rollback.deferred.contains_key(&it.partition)
+            && state.is_some_and(|state| {
+                !state.is_in_isr_or_elr(broker) && state.last_known_leader != Some(broker)
+            })
+    };
+    logs.values()
+        .copied()
+        .filter(is_ambiguous)
+        .map(|it| it.partition)
+        .collect()
+}
+
+/// Makes the broker a replica of the partitions that the lost history moved to it. It may have the only complete log.
+fn add_moved_replicas(image: &Image, broker: BrokerId, logs: &LogsByPartition<'_>) -> Vec<Record> {
+    let moved = logs
+        .values()
+        .filter(|it| !it.is_stray && image.rollback.deferred.contains_key(&it.partition));
+    let records = moved.filter_map(|it| {
+        let state = image
+            .partition(it.partition)
+            .filter(|state| !state.replicas.contains(&broker))?;
+        Some(Record::PartitionChanged(PartitionChanged {
+            replicas: Some([&state.replicas[..], &[broker]].concat()),
+            directories: Some([&state.directories[..], &[it.directory]].concat()),
+            ..PartitionChanged::new(it.partition)
+        }))
+    });
+    records.collect()
+}
+
+/// Adds the broker's logs to the deferred elections of its partitions.
+fn log_records(image: &Image, broker: BrokerId, logs: &LogsByPartition<'_>) -> Vec<Record> {
+    let records = image.lookup().assigned_to(broker).filter_map(|partition| {
+        let mut reported = image.rollback.deferred.get(&partition)?.clone();
+        reported.insert(broker, logs.get(&partition).map(|it| it.log));
+        Some(Record::ElectionDeferred {
+            partition,
+            logs: reported,
+        })
+    });
+    records.collect()
+}

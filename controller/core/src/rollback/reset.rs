@@ -1,0 +1,166 @@
+//! Raises every counter past a lost history, and discards the broker state that is from before the rollback.
+
+use ids::{BrokerId, MetadataOffset, Term};
+use metadata::feature::RequiredLevel;
+use metadata::image::Image;
+use metadata::record::Record;
+use metadata::rollback::{Counters, Rollback, is_recovery_term};
+
+use super::draft::Draft;
+use crate::command::Reply;
+use crate::decision::{Decision, DecisionContext};
+use crate::leaders::broker_changes;
+use crate::liveness::BrokerLiveness;
+use crate::mutants::{self, Mutant};
+use crate::refusal::Refusal;
+
+/// Returns true if the quorum was recovered or restored, and the metadata does not show that yet.
+#[must_use]
+pub fn is_recovery_unrecorded(image: &Image, term: Term) -> bool {
+    let raised_to = image.rollback.last.map(|last| last.floor.term);
+    !image.is_empty() && is_recovery_term(image.last_term.max(raised_to.unwrap_or_default()), term)
+}
+
+/// Returns the term that the quorum must reach before its leader in `term` may decide anything.
+#[must_use]
+pub fn term_to_reach(image: &Image, term: Option<Term>) -> Option<Term> {
+    let floor = image.rollback.last?.floor.term;
+    (term? < floor).then_some(floor)
+}
+
+/// Records that the quorum was recovered or restored. This precedes every other decision, so no broker has served from
+/// the old metadata.
+///
+/// # Errors
+/// A counter is exhausted.
+pub fn record_recovery(context: &DecisionContext<'_>) -> Result<Decision, Refusal> {
+    let mut draft = Draft::new(context.image);
+    let distrusted = context.image.brokers.keys().copied().collect();
+    reset(context, &mut draft, Counters::default(), distrusted)?;
+    Ok(draft.into_decision(Reply::Done, "the quorum was recovered from older metadata"))
+}
+
+/// Makes the counters pass `seen`, which brokers report from a history that was lost from `fork` on. Nothing changes if
+/// an earlier decision has done that. `fork` is `None` if no broker followed a lost history.
+///
+/// # Errors
+/// A counter is exhausted, or it is not yet known which brokers follow this history.
+pub(super) fn reset_if_needed(
+    context: &DecisionContext<'_>,
+    liveness: &BrokerLiveness,
+    draft: &mut Draft,
+    seen: Counters,
+    fork: Option<MetadataOffset>,
+) -> Result<(), Refusal> {
+    let known = context
+        .image
+        .rollback
+        .last
+        .filter(|last| fork.is_none_or(|fork| fork <= last.offset));
+    if known.is_some_and(|last| seen.is_below(&last.floor)) {
+        return Ok(());
+    }
+    let distrusted = match fork.filter(|_| known.is_none()) {
+        Some(fork) => brokers_from_before(context.image, liveness, fork)?,
+        None => Vec::new(),
+    };
+    reset(context, draft, seen, distrusted)?;
+    if known.is_some_and(|last| last.is_accepted) {
+        mark_accepted(draft);
+    }
+    Ok(())
+}
+
+/// Records that an operator has accepted the most recent rollback.
+pub(super) fn mark_accepted(draft: &mut Draft) {
+    if let Some(last) = draft.image.rollback.last.filter(|last| !last.is_accepted) {
+        let is_accepted = true;
+        draft.extend(vec![Record::RollbackSet(Some(Rollback { is_accepted, ..last }))]);
+    }
+}
+
+/// Returns the brokers that have taken no part in this history since `fork`. The others may have acknowledged records
+/// that no lost history has, so their ISRs stay.
+fn brokers_from_before(
+    image: &Image,
+    liveness: &BrokerLiveness,
+    fork: MetadataOffset,
+) -> Result<Vec<BrokerId>, Refusal> {
+    let mut distrusted = Vec::new();
+    for (id, broker) in &image.brokers {
+        if fork <= broker.registered_at || liveness.is_following(*id, broker.epoch) {
+            continue;
+        }
+        if !broker.fenced {
+            return Err(Refusal::Unavailable(format!(
+                "the recovery from the metadata rollback waits until broker {id} sends a heartbeat or its session expires"
+            )));
+        }
+        distrusted.push(*id);
+    }
+    Ok(distrusted)
+}
+
+fn reset(
+    context: &DecisionContext<'_>,
+    draft: &mut Draft,
+    seen: Counters,
+    distrusted: Vec<BrokerId>,
+) -> Result<(), Refusal> {
+    let image = context.image;
+    let floor = floor_above(context, seen)?;
+    let rollback = Rollback {
+        offset: image.next_offset,
+        floor,
+        is_accepted: false,
+        may_share_epochs: image
+            .partitions()
+            .any(|(_, it)| !image.depends_only_on(it, &distrusted)),
+    };
+    let required = RequiredLevel::FOR_ROLLBACKS;
+    let level = (!required.is_met(image)).then(|| Record::FeatureLevelSet {
+        name: required.feature.to_owned(),
+        level: required.level,
+    });
+    // These records are first in the decision and few, so they commit in one batch.
+    let records = [
+        Record::EpochsRaised { floor, distrusted },
+        Record::RollbackSet(Some(rollback)),
+    ];
+    draft.extend(level.into_iter().chain(records).collect());
+    draft.extend(broker_changes::elect_leaderless(&draft.image, context.settings));
+    Ok(())
+}
+
+fn floor_above(context: &DecisionContext<'_>, seen: Counters) -> Result<Counters, Refusal> {
+    let own = context.image.counters();
+    let exhausted = || Refusal::InvalidRequest(format!("the counters cannot be raised past {seen:?}"));
+    let mut floor = Counters {
+        term: seen.term,
+        ..own.max(seen)
+    }
+    .raised(context.wall_time_ms)
+    .ok_or_else(exhausted)?;
+    if seen.term == Term(0) {
+        // No broker reports a lost history, so no election is needed.
+        floor.term = context.term;
+    }
+    floor.term = floor.term.max(context.term);
+    let keeps = mutants::is_selected;
+    if keeps(Mutant::RollbackKeepsProducerIds) {
+        floor.next_producer_id = own.next_producer_id;
+    }
+    if keeps(Mutant::RollbackKeepsLeaderEpochs) {
+        floor.leader_epoch = Default::default();
+    }
+    if keeps(Mutant::RollbackKeepsPartitionEpochs) {
+        floor.partition_epoch = Default::default();
+    }
+    if keeps(Mutant::RollbackKeepsBrokerEpochs) {
+        floor.next_offset = own.next_offset;
+    }
+    if keeps(Mutant::RollbackKeepsTerm) {
+        floor.term = context.term;
+    }
+    Ok(floor)
+}

@@ -1,0 +1,394 @@
+//! The recovery from a metadata rollback, with the real driver and fake brokers.
+
+use std::time::Duration;
+
+use controller_core::command::{
+    AcceptRollback, AdoptionPolicy, Command, CreateTopics, NewTopic, RejoinBroker, Reply,
+};
+use controller_core::driver::event::Effect;
+use controller_core::refusal::Refusal;
+use ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionId, PartitionIndex, Term, Uuid};
+use metadata::image::{Image, Partition};
+use metadata::inventory::Inventory;
+use metadata::record::ConfigResource;
+use metadata::rollback::{BrokerLineage, ReplicaLog, StoredLog, recovery_term};
+
+use crate::fixture::{Fixture, settings};
+
+const SESSION_AND_GRACE: Duration = Duration::from_secs(15);
+
+/// A cluster of three brokers with the topic `old`, its backup, and the later state that is lost.
+struct Disaster {
+    backup: Image,
+    lost: Image,
+}
+
+impl Disaster {
+    fn new(keys: &[(&str, &str)], after_backup: impl FnOnce(&mut Fixture)) -> Self {
+        let mut cluster = Fixture::new(settings(keys));
+        cluster.start(&[1, 2, 3]);
+        create(&mut cluster, "old", &[]);
+        let backup = cluster.image().clone();
+        cluster.become_leader();
+        cluster.start(&[4]);
+        let epoch = cluster.brokers[&BrokerId(4)].epoch;
+        cluster
+            .call(Command::AllocateProducerIds {
+                broker: BrokerId(4),
+                epoch,
+            })
+            .unwrap();
+        cluster.call(Command::UnregisterBroker(BrokerId(4))).unwrap();
+        after_backup(&mut cluster);
+        Self {
+            backup,
+            lost: cluster.image().clone(),
+        }
+    }
+
+    /// Starts a controller from the backup in a term, later by the clock.
+    fn controller_in(&self, term: Term) -> Fixture {
+        let mut restored = Fixture::follower(settings(&[]), self.backup.clone());
+        (restored.term, restored.wall_time_ms, restored.next_id) = (Term(term.0 - 1), 1, 100);
+        restored.become_leader();
+        restored
+    }
+
+    /// A controller whose volume was restored. It counts the lost term again, and its log outgrows the lost one.
+    fn restored_volume(&self) -> Fixture {
+        let mut restored = self.controller_in(self.lost.last_term);
+        restored.advance(Duration::from_secs(60));
+        assert!(self.lost.next_offset < restored.image().next_offset);
+        restored
+    }
+
+    fn recovered_quorum(&self) -> Fixture {
+        self.controller_in(recovery_term(self.backup.last_term, 0))
+    }
+
+    fn lineage(&self, is_discarded: bool) -> BrokerLineage {
+        BrokerLineage {
+            lineage: self.lost.lineage(),
+            seen: self.lost.counters(),
+            is_from_other_quorum: false,
+            is_discarded,
+        }
+    }
+
+    fn log(&self, topic: &str, broker: i32, log: ReplicaLog) -> StoredLog {
+        StoredLog {
+            topic_name: topic.to_owned(),
+            partition: first_partition(&self.lost, topic),
+            directory: DirectoryId(Uuid(u128::try_from(broker).unwrap() + 500)),
+            is_stray: false,
+            log,
+        }
+    }
+
+    /// Rejoins a broker whose lineage file was deleted, unfences it, and returns the logs that it must set aside.
+    fn rejoin(&self, cluster: &mut Fixture, broker: i32, logs: Vec<StoredLog>) -> Vec<PartitionId> {
+        let registration = cluster.registration(BrokerId(broker));
+        let command = RejoinBroker {
+            registration: registration.clone(),
+            lineage: self.lineage(true),
+            logs,
+        };
+        let Ok(Reply::Rejoined { epoch, set_aside }) = cluster.call(Command::RejoinBroker(command)) else {
+            panic!("broker {broker} must be able to rejoin");
+        };
+        cluster.advance(Duration::from_millis(100));
+        if let Some(Effect::RaiseTerm(term)) = cluster.take_other_effects().pop() {
+            cluster.term = term;
+            cluster.become_leader();
+        }
+        cluster.add_broker(&registration, epoch, None);
+        cluster
+            .send_heartbeat(cluster.heartbeat(BrokerId(broker)))
+            .unwrap();
+        set_aside
+    }
+
+    fn rejoin_with_old(&self, cluster: &mut Fixture, broker: i32, log: ReplicaLog) -> Vec<PartitionId> {
+        self.rejoin(cluster, broker, vec![self.log("old", broker, log)])
+    }
+}
+
+fn create(cluster: &mut Fixture, name: &str, configs: &[(&str, &str)]) {
+    let configs = configs
+        .iter()
+        .map(|(key, value)| ((*key).to_owned(), Some((*value).to_owned())));
+    let topics = vec![NewTopic {
+        name: name.to_owned(),
+        partitions: Some(1),
+        replication_factor: Some(3),
+        configs: configs.collect(),
+        ..NewTopic::default()
+    }];
+    let entropy = cluster.fresh_id().0;
+    let (validate_only, timeout_ms, strict_quota) = (false, 1_000, false);
+    cluster
+        .call(Command::CreateTopics(CreateTopics {
+            topics,
+            validate_only,
+            timeout_ms,
+            strict_quota,
+            entropy,
+        }))
+        .unwrap();
+}
+
+fn first_partition(image: &Image, topic: &str) -> PartitionId {
+    PartitionId {
+        topic: image.topic_names[topic],
+        index: PartitionIndex(0),
+    }
+}
+
+fn state<'a>(cluster: &'a Fixture, topic: &str) -> &'a Partition {
+    cluster
+        .image()
+        .partition(first_partition(cluster.image(), topic))
+        .unwrap()
+}
+
+/// A log whose last epoch starts at `start`, with every record committed.
+fn ending(epoch: i32, start: i64, end: i64) -> ReplicaLog {
+    ReplicaLog {
+        last_epoch: Some(LeaderEpoch(epoch)),
+        last_epoch_start: Offset(start),
+        log_end: Offset(end),
+        high_watermark: Offset(end),
+    }
+}
+
+fn accept(cluster: &mut Fixture, inventories: Vec<Inventory>, set_aside: &[&str]) {
+    let policy = AdoptionPolicy {
+        adopts_served: true,
+        set_aside: set_aside.iter().map(|name| (*name).to_owned()).collect(),
+    };
+    cluster
+        .call(Command::AcceptRollback(AcceptRollback { inventories, policy }))
+        .unwrap();
+}
+
+#[test]
+fn a_restored_volume_rejects_every_request_of_a_broker_that_followed_the_lost_history() {
+    let disaster = Disaster::new(&[], |_| {});
+    let mut restored = disaster.restored_volume();
+    let (broker, epoch) = (BrokerId(1), disaster.backup.brokers[&BrokerId(1)].epoch);
+    let registration = restored.registration(broker);
+    restored.add_broker(&registration, epoch, None);
+    restored.lineage = Some(disaster.lineage(false));
+
+    for command in [
+        Command::RegisterBroker(registration),
+        Command::Heartbeat(restored.heartbeat(broker)),
+        Command::AllocateProducerIds { broker, epoch },
+    ] {
+        assert!(matches!(restored.call(command), Err(Refusal::RolledBack { .. })));
+    }
+    assert_eq!(
+        restored.image().rollback.last,
+        None,
+        "a rejected broker changes nothing"
+    );
+}
+
+#[test]
+fn the_first_rejoin_raises_every_counter_even_below_the_feature_level() {
+    let disaster = Disaster::new(&[("initial.feature.levels", "millrace.version=1")], |_| {});
+    let mut restored = disaster.restored_volume();
+
+    disaster.rejoin_with_old(&mut restored, 2, ending(5_000, 0, 10));
+
+    let seen = disaster
+        .lineage(true)
+        .seen_with(&[disaster.log("old", 2, ending(5_000, 0, 10))]);
+    assert!(seen.is_below(&restored.image().counters()));
+    assert!(seen.next_offset.0 < restored.image().brokers[&BrokerId(2)].epoch.0);
+    assert_eq!(restored.image().feature_level("millrace.version"), 3);
+}
+
+#[test]
+fn a_recovered_quorum_raises_the_counters_before_any_broker_reports() {
+    let disaster = Disaster::new(&[], |_| {});
+
+    let mut recovered = disaster.recovered_quorum();
+
+    assert!(disaster.lost.counters().is_below(&recovered.image().counters()));
+    assert_eq!(
+        (
+            state(&recovered, "old").leader,
+            state(&recovered, "old").isr.len()
+        ),
+        (None, 0)
+    );
+    let registration = recovered.registration(BrokerId(3));
+    assert_eq!(
+        recovered.register(registration),
+        Err(Refusal::RejoinRequired(BrokerId(3)))
+    );
+}
+
+#[test]
+fn the_longest_log_leads_whichever_broker_rejoins_first() {
+    for elr in ["0", "1"] {
+        let levels = format!("eligible.leader.replicas.version={elr}");
+        let disaster = Disaster::new(&[("initial.feature.levels", &levels)], |_| {});
+        let mut cluster = disaster.recovered_quorum();
+        disaster.rejoin_with_old(&mut cluster, 1, ending(0, 0, 4));
+        disaster.rejoin_with_old(&mut cluster, 3, ending(0, 0, 7));
+        cluster.advance(SESSION_AND_GRACE);
+        assert_eq!(
+            state(&cluster, "old").leader,
+            None,
+            "the last ISR may have been broker 2 alone"
+        );
+
+        disaster.rejoin_with_old(&mut cluster, 2, ending(1, 7, 9));
+
+        assert_eq!(state(&cluster, "old").isr, [BrokerId(2)]);
+    }
+}
+
+#[test]
+fn with_a_minimum_isr_of_two_one_broker_may_stay_away_but_an_empty_disk_does_not_count() {
+    let disaster = Disaster::new(&[("min.insync.replicas", "2")], |_| {});
+    let mut cluster = disaster.recovered_quorum();
+    disaster.rejoin_with_old(&mut cluster, 1, ending(0, 0, 4));
+    disaster.rejoin(&mut cluster, 2, Vec::new());
+    cluster.advance(SESSION_AND_GRACE);
+    assert_eq!(state(&cluster, "old").leader, None);
+
+    let mut cluster = disaster.recovered_quorum();
+    disaster.rejoin_with_old(&mut cluster, 1, ending(0, 0, 4));
+    disaster.rejoin_with_old(&mut cluster, 2, ending(0, 0, 6));
+    cluster.advance(SESSION_AND_GRACE);
+    assert_eq!(state(&cluster, "old").leader, Some(BrokerId(2)));
+}
+
+#[test]
+fn uncommitted_records_of_a_later_epoch_lose_against_committed_ones() {
+    let disaster = Disaster::new(&[], |_| {});
+    let mut cluster = disaster.recovered_quorum();
+    let uncommitted = ReplicaLog {
+        high_watermark: Offset(5),
+        ..ending(2, 5, 12)
+    };
+    disaster.rejoin_with_old(&mut cluster, 1, uncommitted);
+    disaster.rejoin_with_old(&mut cluster, 2, ending(1, 0, 10));
+    disaster.rejoin_with_old(&mut cluster, 3, ending(1, 0, 5));
+
+    assert_eq!(state(&cluster, "old").leader, Some(BrokerId(2)));
+}
+
+#[test]
+fn a_partition_that_was_served_before_the_rollback_was_noticed_keeps_its_leader() {
+    let disaster = Disaster::new(&[], |_| {});
+    let mut cluster = disaster.restored_volume();
+    let last_leader = state(&cluster, "old").last_known_leader.unwrap();
+    cluster.start(&[last_leader.0]);
+    cluster.advance(SESSION_AND_GRACE);
+    let other = last_leader.0 % 3 + 1;
+
+    let set_aside = disaster.rejoin_with_old(&mut cluster, other, ending(3, 0, 1_000));
+
+    assert_eq!(state(&cluster, "old").leader, Some(last_leader));
+    assert_eq!(set_aside, [first_partition(&disaster.lost, "old")]);
+}
+
+#[test]
+fn adoption_takes_the_newer_topic_with_its_configuration_and_replaces_a_recreated_one() {
+    let disaster = Disaster::new(&[], |cluster| {
+        create(cluster, "new", &[("cleanup.policy", "compact")])
+    });
+    let mut recreated = disaster.log("old", 1, ending(0, 0, 3));
+    recreated.partition.topic.0 = Uuid(77);
+    let inventory = Inventory {
+        broker: BrokerId(1),
+        lineage: disaster.lineage(false),
+        logs: vec![disaster.log("new", 1, ReplicaLog::default()), recreated],
+        image: Some(disaster.lost.clone()),
+    };
+    let mut with_image = disaster.recovered_quorum();
+    accept(&mut with_image, vec![inventory.clone()], &[]);
+    let mut without = disaster.recovered_quorum();
+    accept(
+        &mut without,
+        vec![Inventory {
+            image: None,
+            ..inventory
+        }],
+        &[],
+    );
+
+    let new = ConfigResource::Topic("new".to_owned());
+    let lost_state = disaster
+        .lost
+        .partition(first_partition(&disaster.lost, "new"))
+        .unwrap();
+    assert_eq!(with_image.image().config(&new, "cleanup.policy"), Some("compact"));
+    assert_eq!(state(&with_image, "new").replicas, lost_state.replicas);
+    assert_eq!(without.image().config(&new, "retention.ms"), Some("-1"));
+    assert_eq!(
+        state(&without, "new").replicas.len(),
+        3,
+        "a broker that has not reported may have the best log"
+    );
+    assert_eq!(without.image().topic_names["old"].0, Uuid(77));
+}
+
+#[test]
+fn an_acceptance_does_not_cover_a_later_rollback() {
+    let first = Disaster::new(&[], |_| {});
+    let mut cluster = first.recovered_quorum();
+    accept(&mut cluster, Vec::new(), &[]);
+    let backup = cluster.image().clone();
+    cluster.lineage = Some(first.lineage(false));
+    let registration = cluster.registration(BrokerId(1));
+    assert_eq!(
+        cluster.register(registration.clone()),
+        Err(Refusal::RejoinRequired(BrokerId(1)))
+    );
+    cluster.become_leader();
+    cluster.advance(Duration::from_secs(2));
+
+    let second = Disaster {
+        backup,
+        lost: cluster.image().clone(),
+    };
+    let mut restored = second.restored_volume();
+    restored.lineage = Some(second.lineage(false));
+
+    assert!(matches!(
+        restored.register(registration),
+        Err(Refusal::RolledBack { .. })
+    ));
+}
+
+#[test]
+fn a_set_aside_topic_is_adopted_without_disturbing_the_brokers() {
+    let disaster = Disaster::new(&[], |cluster| create(cluster, "new", &[]));
+    let mut cluster = disaster.recovered_quorum();
+    let inventories = [(1, 4), (2, 9), (3, 6)].map(|(broker, end)| {
+        disaster.rejoin_with_old(&mut cluster, broker, ending(0, 0, 1));
+        let stray = StoredLog {
+            is_stray: true,
+            ..disaster.log("new", broker, ending(0, 0, end))
+        };
+        Inventory {
+            broker: BrokerId(broker),
+            lineage: BrokerLineage::default(),
+            logs: vec![stray],
+            image: None,
+        }
+    });
+    let old = state(&cluster, "old").clone();
+
+    accept(&mut cluster, inventories.to_vec(), &["new"]);
+
+    assert_eq!(
+        (state(&cluster, "new").leader, state(&cluster, "old")),
+        (Some(BrokerId(2)), &old)
+    );
+}

@@ -1,0 +1,99 @@
+//! The service behind `millrace metadata restore`: collects the brokers' inventories, and accepts a rollback.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use controller_core::command::{AcceptRollback, AdoptionPolicy, Command};
+use controller_core::refusal::Refusal;
+use metadata::feature::RequiredLevel;
+use metadata::feature_update::{ControllerFeatures, blockers};
+use metadata::image::Image;
+use millrace_proto::v1;
+use tonic::{Request, Response, Status};
+
+use super::context::ServiceContext;
+use crate::caller_identity::CallerIdentity;
+use crate::inbox::CommandOrigin;
+
+/// The gRPC service for the recovery from a rollback.
+pub struct RollbackService(pub Arc<ServiceContext>);
+
+#[tonic::async_trait]
+impl v1::rollback_server::Rollback for RollbackService {
+    async fn offer(&self, request: Request<v1::OfferRequest>) -> Result<Response<v1::OfferReply>, Status> {
+        let (caller, request) = (CallerIdentity::from_request(&request), request.into_inner());
+        caller
+            .verify_broker(request.broker)
+            .map_err(Status::permission_denied)?;
+        let wants_inventory = self.0.inventories.offer(request);
+        Ok(Response::new(v1::OfferReply { wants_inventory }))
+    }
+
+    async fn collect(
+        &self,
+        request: Request<v1::CollectRequest>,
+    ) -> Result<Response<v1::CollectReply>, Status> {
+        let request = request.into_inner();
+        let timeout = Duration::from_millis(request.timeout_ms.into());
+        let inventories = self
+            .0
+            .inventories
+            .collect(request.cluster_id, &request.expected, timeout)
+            .await;
+        Ok(Response::new(v1::CollectReply { inventories }))
+    }
+
+    async fn accept(&self, request: Request<v1::AcceptRequest>) -> Result<Response<v1::AcceptReply>, Status> {
+        let mut reply = v1::AcceptReply::default();
+        match self.execute_accept(request.into_inner()).await {
+            Ok(visible_at) => reply.visible_at = visible_at,
+            Err(refusal) => reply.refusal = Some(self.0.encode_refusal(&refusal)),
+        }
+        Ok(Response::new(reply))
+    }
+}
+
+impl RollbackService {
+    async fn execute_accept(&self, request: v1::AcceptRequest) -> Result<i64, Refusal> {
+        let context = &self.0;
+        context.check_controllers_can_recover().await?;
+        let founding_id = context.quorum.peers().founding_id().unwrap_or_default();
+        let inventories = request.inventories.iter().map(|it| it.decode_for(&founding_id));
+        let inventories: Result<_, _> = inventories.collect();
+        let command = Command::AcceptRollback(AcceptRollback {
+            inventories: inventories.map_err(|problem| Refusal::InvalidRequest(problem.to_string()))?,
+            policy: AdoptionPolicy {
+                adopts_served: request.adopt_served,
+                set_aside: request.adopt_set_aside.into_iter().collect(),
+            },
+        });
+        let (mut origin, arrived) = (CommandOrigin::default(), context.inbox.now());
+        origin.provenance.actor = "millrace metadata restore".to_owned();
+        let outcome = context
+            .inbox
+            .submit(command, origin, None, arrived)
+            .await
+            .wait()
+            .await;
+        outcome.result?;
+        Ok(outcome.visible_at.0)
+    }
+}
+
+impl ServiceContext {
+    /// Checks that no controller is known to run a release that cannot replay the records of a recovery.
+    pub(super) async fn check_controllers_can_recover(&self) -> Result<(), Refusal> {
+        let required = RequiredLevel::FOR_ROLLBACKS;
+        if required.is_met(&self.published.image()) {
+            return Ok(());
+        }
+        let mut controllers: ControllerFeatures = self.quorum.supported_features().await;
+        controllers.retain(|_, features| features.is_some());
+        match blockers(&Image::default(), &controllers, required.feature, required.level).first() {
+            None => Ok(()),
+            Some(blocker) => Err(Refusal::Unavailable(format!(
+                "cannot recover from the metadata rollback: {blocker}"
+            ))),
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Replay of the records that follow a metadata rollback.
+
+use std::sync::Arc;
+
+use ids::{BrokerId, PartitionId};
+
+use super::ReplayErrorKind;
+use super::changed_keys::ChangedKeys;
+use crate::image::{Image, Partition};
+use crate::record::LeaderRecovery;
+use crate::rollback::{Counters, ReportedLogs};
+
+impl Image {
+    pub(super) fn replay_epochs_raised(
+        &mut self,
+        floor: &Counters,
+        distrusted: &[BrokerId],
+        touched: &mut ChangedKeys,
+    ) {
+        let partitions: Vec<_> = self
+            .partitions()
+            .map(|(id, state)| (id, Arc::clone(state)))
+            .collect();
+        for (id, before) in partitions {
+            let mut after = Partition {
+                leader_epoch: floor.leader_epoch.max(before.leader_epoch),
+                epoch: floor.partition_epoch.max(before.epoch.next()),
+                ..without_members(&before, distrusted)
+            };
+            if self.depends_only_on(&before, distrusted) {
+                (after.isr, after.elr) = (Vec::new(), Vec::new());
+                (after.leader, after.last_known_leader) = (None, None);
+                after.recovery = LeaderRecovery::Recovered;
+                self.rollback.deferred.insert(id, ReportedLogs::new());
+            }
+            self.replace_partition(id, after, touched);
+        }
+        for id in distrusted {
+            if let Some(broker) = self.brokers.get_mut(id) {
+                Arc::make_mut(broker).fenced = true;
+                touched.brokers.insert(*id);
+            }
+        }
+        self.next_producer_id = self.next_producer_id.max(floor.next_producer_id);
+        touched.producer_ids = true;
+        self.next_offset = self.next_offset.max(floor.next_offset);
+    }
+
+    /// Returns true if `distrusted` includes every registered broker that the metadata credits with the partition's data.
+    #[must_use]
+    pub fn depends_only_on(&self, partition: &Partition, distrusted: &[BrokerId]) -> bool {
+        let mut members = partition
+            .isr
+            .iter()
+            .chain(&partition.elr)
+            .chain(&partition.last_known_leader);
+        !distrusted.is_empty() && members.all(|id| distrusted.contains(id) || !self.brokers.contains_key(id))
+    }
+
+    pub(super) fn replay_election_deferred(
+        &mut self,
+        id: PartitionId,
+        logs: &ReportedLogs,
+    ) -> Result<(), ReplayErrorKind> {
+        let state = self.partition(id).ok_or(ReplayErrorKind::UnknownPartition(id))?;
+        if !state.isr.is_empty() || !state.elr.is_empty() {
+            return Err(ReplayErrorKind::InvalidPartition {
+                partition: id,
+                invariant: "an election is deferred only while the ISR and the ELR are empty",
+            });
+        }
+        self.rollback.deferred.insert(id, logs.clone());
+        Ok(())
+    }
+}
+
+fn without_members(before: &Partition, distrusted: &[BrokerId]) -> Partition {
+    let is_trusted = |id: &BrokerId| !distrusted.contains(id);
+    Partition {
+        isr: before.isr.iter().copied().filter(is_trusted).collect(),
+        elr: before.elr.iter().copied().filter(is_trusted).collect(),
+        leader: before.leader.filter(is_trusted),
+        last_known_leader: before.last_known_leader.filter(is_trusted),
+        ..before.clone()
+    }
+}

@@ -1,0 +1,56 @@
+//! The state that the metadata keeps about its most recent rollback.
+
+use std::collections::BTreeMap;
+
+use ids::{BrokerId, LeaderEpoch, MetadataOffset, Offset, PartitionId};
+use imbl::OrdMap;
+
+use super::Counters;
+
+/// The most recent rollback, and the elections that still wait because of it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RollbackImage {
+    pub last: Option<Rollback>,
+    /// The partitions whose ISR was discarded. An entry ends when the partition gets an ISR or an ELR again.
+    pub deferred: OrdMap<PartitionId, ReportedLogs>,
+}
+
+/// A rollback that the controllers know of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Rollback {
+    /// The offset at which the counters were raised. A lost history forked at or before it.
+    pub offset: MetadataOffset,
+    /// The values that the counters were raised to.
+    pub floor: Counters,
+    /// An operator has accepted the loss, so brokers that followed the lost history may rejoin.
+    pub is_accepted: bool,
+    /// Some partition was served from the old metadata before the rollback was noticed. The two histories may then have
+    /// written different records in the same leader epoch.
+    pub may_share_epochs: bool,
+}
+
+/// The log of each broker that has reported on a partition; `None` if the broker has no log for it.
+pub type ReportedLogs = BTreeMap<BrokerId, Option<ReplicaLog>>;
+
+/// The facts about a replica's log from which the best one is chosen.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ReplicaLog {
+    /// The leader epoch of the last record. `None` for an empty log.
+    pub last_epoch: Option<LeaderEpoch>,
+    /// The offset at which `last_epoch` starts.
+    pub last_epoch_start: Offset,
+    pub log_end: Offset,
+    /// The checkpointed high watermark, which lags after a crash.
+    pub high_watermark: Offset,
+}
+
+impl RollbackImage {
+    /// Returns the deferred elections that have no report from this broker.
+    pub fn unreported_by(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
+        let unreported = self
+            .deferred
+            .iter()
+            .filter(move |(_, logs)| !logs.contains_key(&broker));
+        unreported.map(|(id, _)| *id)
+    }
+}
