@@ -42,7 +42,9 @@ fn dispatch(
         Command::CreateTopics(command) => create_topics::create(context, command),
         Command::DeleteTopics(command) => delete_topics::delete(context, command),
         Command::AlterPartition(command) => alter_partition::alter(context, liveness, command),
-        Command::AllocateProducerIds { broker, epoch } => producer_ids::allocate(context, *broker, *epoch),
+        Command::AllocateProducerIds { broker, epoch } => {
+            producer_ids::allocate(context, *broker, *epoch, liveness.producer_id_floor)
+        }
         Command::AssignDirectories(command) => assignment::assign(context, command),
         Command::ElectPreferredLeaders => Ok(preferred::elect(context)),
         Command::CreatePartitions(command) => create_partitions::create(context, command),

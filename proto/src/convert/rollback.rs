@@ -105,6 +105,7 @@ impl TryFrom<v1::StoredLog> for StoredLog {
                 last_epoch_start: Offset(message.last_epoch_start),
                 log_end: Offset(message.log_end),
                 high_watermark: Offset(message.high_watermark),
+                is_after_crash: false,
             },
         })
     }

@@ -132,5 +132,6 @@ fn replica_log(end: StoredEnd) -> ReplicaLog {
         last_epoch_start: end.last_epoch_start,
         log_end: end.log_end,
         high_watermark: end.high_watermark,
+        is_after_crash: false,
     }
 }

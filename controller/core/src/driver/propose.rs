@@ -30,6 +30,7 @@ impl Driver {
     /// Decides a command and proposes its records.
     pub(super) fn decide(&mut self, now: Now, request: CommandRequest, effects: &mut Vec<Effect>) {
         if let Err(refusal) = admission::check(&self.decided, request.lineage.as_ref(), &request.command) {
+            self.skip_lost_producer_ids(now, request.lineage.as_ref(), &refusal);
             return self.reply_when_committed(request.id, Err(refusal), effects);
         }
         self.observe_heartbeat(&request);

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use metadata::rollback::BrokerLineage;
+
 use super::Driver;
 use super::event::Effect;
 use crate::command::Command;
+use crate::refusal::Refusal;
 use crate::rollback::reset::is_recovery_unrecorded;
 use crate::time::Now;
 
@@ -19,6 +22,22 @@ impl Driver {
         let term = self.role.active_term();
         if term.is_some_and(|term| is_recovery_unrecorded(&self.decided, term)) {
             self.run_internal_command(now, &Command::RecordRollback, String::new(), effects);
+        }
+    }
+
+    /// Keeps the producer IDs of a rejected broker's history from being allocated again. Until an operator accepts the
+    /// rollback, that broker still serves, and a new broker could give their producers' IDs to others.
+    pub(super) fn skip_lost_producer_ids(
+        &mut self,
+        now: Now,
+        lineage: Option<&BrokerLineage>,
+        refusal: &Refusal,
+    ) {
+        if let Refusal::RolledBack { .. } = refusal
+            && let Some(raised) = lineage.and_then(|it| it.seen.raised(now.wall_time_ms))
+        {
+            let floor = &mut self.liveness.producer_id_floor;
+            *floor = raised.next_producer_id.max(*floor);
         }
     }
 

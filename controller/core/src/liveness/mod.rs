@@ -11,7 +11,7 @@ mod witnesses;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment};
+use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment, ProducerId};
 use metadata::image::Image;
 
 use crate::command::Heartbeat;
@@ -31,6 +31,8 @@ pub struct BrokerLiveness {
     streams: BTreeMap<StreamId, (BrokerId, BrokerEpoch)>,
     disconnects: DisconnectTracker,
     pub log_reports: LogReports,
+    /// The lowest producer ID that no lost history has used, going by the brokers that were rejected for following one.
+    pub producer_id_floor: ProducerId,
 }
 
 /// The state of the session that holds a broker ID.

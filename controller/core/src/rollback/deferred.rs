@@ -2,7 +2,7 @@
 //! committed since, so the best reported log leads instead.
 //!
 //! Every committed record is on at least `min.insync.replicas` replicas. Of `n` replicas, any `n − min.insync.replicas + 1`
-//! therefore include one that has them all.
+//! therefore include one that has them all. A broker that crashed does not count, because it may have lost power.
 
 use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, Partition};
@@ -50,7 +50,9 @@ fn elect_in(settings: &Settings, draft: &mut Draft) {
         let logs = reported_logs(state, reported);
         // A replica without a log suggests that the lost history moved the partition to another broker.
         let is_complete = all_rejoined && state.replicas.iter().all(|it| reported.contains_key(it));
-        let has_committed_records = state.replicas.len().saturating_sub(min_isr) < logs.len();
+        let intact = logs.iter().filter(|(_, log)| !log.is_after_crash).count();
+        let has_committed_records =
+            logs.len() == state.replicas.len() || state.replicas.len().saturating_sub(min_isr) < intact;
         (is_complete || has_committed_records)
             .then(|| eligibility_record(image, *id, best_replicas(state, &logs)))
     });

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 use metadata::record::{PartitionChanged, Record};
-use metadata::rollback::StoredLog;
+use metadata::rollback::{ReplicaLog, StoredLog};
 
 use super::draft::Draft;
 use super::{admission, deferred, reset};
 use crate::brokers::registration;
-use crate::command::{RejoinBroker, Reply};
+use crate::command::{RegisterBroker, RejoinBroker, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::liveness::BrokerLiveness;
 use crate::refusal::Refusal;
@@ -49,7 +49,7 @@ pub fn rejoin(
         set_aside = ambiguous_logs(&draft.image, broker, &logs);
         draft.extend(add_moved_replicas(&draft.image, broker, &logs));
     }
-    draft.extend(log_records(&draft.image, broker, &logs));
+    draft.extend(log_records(&draft.image, &command.registration, &logs));
     deferred::elect_if_all_rejoined(context.settings, &mut draft);
     let epoch = draft.image.brokers[&broker].epoch;
     Ok(draft.into_decision(
@@ -107,10 +107,17 @@ fn add_moved_replicas(image: &Image, broker: BrokerId, logs: &LogsByPartition<'_
 }
 
 /// Adds the broker's logs to the deferred elections of its partitions.
-fn log_records(image: &Image, broker: BrokerId, logs: &LogsByPartition<'_>) -> Vec<Record> {
+fn log_records(image: &Image, registration: &RegisterBroker, logs: &LogsByPartition<'_>) -> Vec<Record> {
+    let (broker, is_after_crash) = (registration.broker, registration.previous_epoch.is_none());
     let records = image.lookup().assigned_to(broker).filter_map(|partition| {
         let mut reported = image.rollback.deferred.get(&partition)?.clone();
-        reported.insert(broker, logs.get(&partition).map(|it| it.log));
+        reported.insert(
+            broker,
+            logs.get(&partition).map(|it| ReplicaLog {
+                is_after_crash,
+                ..it.log
+            }),
+        );
         Some(Record::ElectionDeferred {
             partition,
             logs: reported,

@@ -2,6 +2,7 @@
 
 use ids::{BrokerId, MetadataOffset, Term};
 use metadata::feature::RequiredLevel;
+use metadata::feature_update::blockers;
 use metadata::image::Image;
 use metadata::record::Record;
 use metadata::rollback::{Counters, Rollback, is_recovery_term};
@@ -118,6 +119,15 @@ fn reset(
             .any(|(_, it)| !image.depends_only_on(it, &distrusted)),
     };
     let required = RequiredLevel::FOR_ROLLBACKS;
+    let mut following = image.clone();
+    distrusted
+        .iter()
+        .for_each(|id| drop(following.brokers.remove(id)));
+    if let Some(blocker) = blockers(&following, &[].into(), required.feature, required.level).first() {
+        return Err(Refusal::Unavailable(format!(
+            "cannot recover from the metadata rollback: {blocker}"
+        )));
+    }
     let level = (!required.is_met(image)).then(|| Record::FeatureLevelSet {
         name: required.feature.to_owned(),
         level: required.level,

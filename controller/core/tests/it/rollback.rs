@@ -49,7 +49,8 @@ impl Disaster {
     /// Starts a controller from the backup in a term, later by the clock.
     fn controller_in(&self, term: Term) -> Fixture {
         let mut restored = Fixture::follower(settings(&[]), self.backup.clone());
-        (restored.term, restored.wall_time_ms, restored.next_id) = (Term(term.0 - 1), 1, 100);
+        (restored.term, restored.wall_time_ms, restored.next_id) =
+            (Term(term.0 - 1), self.backup.next_offset.0, 100);
         restored.become_leader();
         restored
     }
@@ -87,7 +88,8 @@ impl Disaster {
 
     /// Rejoins a broker whose lineage file was deleted, unfences it, and returns the logs that it must set aside.
     fn rejoin(&self, cluster: &mut Fixture, broker: i32, logs: Vec<StoredLog>) -> Vec<PartitionId> {
-        let registration = cluster.registration(BrokerId(broker));
+        let mut registration = cluster.registration(BrokerId(broker));
+        registration.previous_epoch = Some(self.lost.brokers[&BrokerId(broker)].epoch);
         let command = RejoinBroker {
             registration: registration.clone(),
             lineage: self.lineage(true),
@@ -158,6 +160,7 @@ fn ending(epoch: i32, start: i64, end: i64) -> ReplicaLog {
         last_epoch_start: Offset(start),
         log_end: Offset(end),
         high_watermark: Offset(end),
+        is_after_crash: false,
     }
 }
 
@@ -192,6 +195,22 @@ fn a_restored_volume_rejects_every_request_of_a_broker_that_followed_the_lost_hi
         None,
         "a rejected broker changes nothing"
     );
+}
+
+#[test]
+fn a_new_broker_gets_no_lost_producer_id_once_another_was_rejected() {
+    let disaster = Disaster::new(&[], |_| {});
+    let mut restored = disaster.restored_volume();
+    restored.lineage = Some(disaster.lineage(false));
+    let registration = restored.registration(BrokerId(1));
+    restored.register(registration).unwrap_err();
+    restored.lineage = None;
+    restored.start(&[9]);
+
+    let (broker, epoch) = (BrokerId(9), restored.brokers[&BrokerId(9)].epoch);
+    let reply = restored.call(Command::AllocateProducerIds { broker, epoch });
+
+    assert!(matches!(reply, Ok(Reply::ProducerIds { first, .. }) if disaster.lost.next_producer_id <= first));
 }
 
 #[test]

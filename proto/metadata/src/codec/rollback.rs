@@ -85,6 +85,8 @@ struct StoredReport {
     last_epoch_start: i64,
     #[prost(int64, tag = "5")]
     high_watermark: i64,
+    #[prost(bool, tag = "6")]
+    is_after_crash: bool,
 }
 
 pub(super) fn encode_terms(history: &TermHistory) -> NoOp {
@@ -179,6 +181,7 @@ pub(super) fn encode_deferred(partition: PartitionId, logs: &ReportedLogs) -> El
             last_epoch: known.last_epoch.map(|epoch| epoch.0),
             last_epoch_start: known.last_epoch_start.0,
             high_watermark: known.high_watermark.0,
+            is_after_crash: known.is_after_crash,
         }
     });
     ElectionDeferred {
@@ -195,6 +198,7 @@ pub(super) fn decode_deferred(fields: FieldReader, it: &ElectionDeferred) -> Res
             last_epoch_start: Offset(stored.last_epoch_start),
             log_end: Offset(log_end),
             high_watermark: Offset(stored.high_watermark),
+            is_after_crash: stored.is_after_crash,
         });
         Ok((fields.broker("broker", stored.broker)?, log))
     });

@@ -42,6 +42,8 @@ pub struct ReplicaLog {
     pub log_end: Offset,
     /// The checkpointed high watermark, which lags after a crash.
     pub high_watermark: Offset,
+    /// The broker did not shut down cleanly, so the log may have lost records. The controller sets this.
+    pub is_after_crash: bool,
 }
 
 impl RollbackImage {
