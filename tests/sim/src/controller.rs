@@ -13,12 +13,14 @@ use controller_core::driver::event::{CommandId, Effect, Event, LogPosition, Publ
 use controller_core::feed::{Feed, FeedItem, FeedLimits, Subscription};
 use controller_core::liveness::{StreamEnd as DriverStreamEnd, StreamId};
 use controller_core::refusal::Refusal;
+use controller_core::rollback::admission;
 use controller_core::settings::Settings;
 use controller_core::time::Now;
-use ids::{ControllerId, Moment, Term};
+use ids::{ControllerId, MetadataOffset, Moment, Term};
 use metadata::batch::{MetadataBatch, Provenance};
 use metadata::image::Image;
 use metadata::replay::ReplayOutcome;
+use metadata::rollback::{BrokerLineage, TermHistory, TermStart};
 use metadata::snapshot::{SnapshotHeader, snapshot_records};
 
 use crate::coverage::Mark;
@@ -131,7 +133,7 @@ impl Controller {
                 out.push(Output::Mark(Mark::ControllerDeposed));
                 self.end_sessions(at, out);
             }
-            Effect::RaiseTerm(term) => self.alarm(format!("the term must be raised to {term}"), out),
+            Effect::RaiseTerm(term) => out.push(Output::RaiseTerm(term)),
             Effect::BrokerFenced(expired) => out.extend([
                 Output::Mark(Mark::BrokerFenced),
                 Output::Observe(Observation::BrokerFenced(expired)),
@@ -171,6 +173,7 @@ impl Controller {
             Some(Origin::Session(stream)) if self.sessions.contains_key(&stream) => {
                 let msg = match result {
                     Ok(Reply::Registered { epoch }) => StreamMessage::Registered(epoch),
+                    Ok(Reply::Rejoined { epoch, set_aside }) => StreamMessage::Rejoined(epoch, set_aside),
                     Ok(Reply::Heartbeat(status)) => StreamMessage::HeartbeatResponse(status),
                     Ok(other) => unreachable!("a session is never answered {other:?}"),
                     Err(refusal) => StreamMessage::Refused(Box::new(refusal), self.active_hint(at)),
@@ -259,7 +262,13 @@ impl Controller {
         }
     }
 
-    fn submit(&mut self, at: SimTime, origin: Origin, command: Command, out: &mut Vec<Output>) {
+    fn submit(
+        &mut self,
+        at: SimTime,
+        origin: Origin,
+        (command, lineage): (Command, Option<BrokerLineage>),
+        out: &mut Vec<Output>,
+    ) {
         let id = CommandId(self.next_command);
         self.next_command += 1;
         let stream = match &origin {
@@ -268,7 +277,7 @@ impl Controller {
         };
         self.origins.insert(id, origin);
         let event = Event::Command {
-            lineage: None,
+            lineage,
             id,
             arrived: self.moment(at.elapsed),
             stream,
@@ -296,8 +305,13 @@ impl Controller {
                 self.sessions.insert(key, (stream, self.driver.active_term()));
             }
             StreamPurpose::Metadata {
+                followed: Some(followed),
+                ..
+            } if self.rejects(followed) => out.push(Output::Close(key)),
+            StreamPurpose::Metadata {
                 next_offset,
                 last_term,
+                ..
             } => {
                 let position = SnapshotHeader {
                     next_offset,
@@ -316,18 +330,24 @@ impl Controller {
         }
     }
 
+    /// Returns true if a broker may not follow this controller. The real one waits if it is merely behind.
+    fn rejects(&self, (next_offset, last): (MetadataOffset, TermStart)) -> bool {
+        let lineage = metadata::rollback::Lineage {
+            next_offset,
+            last_term: last.term,
+            terms: TermHistory::new(&[last]),
+        };
+        let theirs = BrokerLineage {
+            lineage,
+            ..BrokerLineage::default()
+        };
+        admission::has_diverged(self.image(), &theirs)
+    }
+
     fn on_message(&mut self, at: SimTime, key: StreamKey, message: StreamMessage, out: &mut Vec<Output>) {
         match message {
-            StreamMessage::Register(registration) => {
-                self.submit(
-                    at,
-                    Origin::Session(key),
-                    Command::RegisterBroker(*registration),
-                    out,
-                );
-            }
-            StreamMessage::Heartbeat(heartbeat) => {
-                self.submit(at, Origin::Session(key), Command::Heartbeat(heartbeat), out);
+            StreamMessage::Session(command, lineage) => {
+                self.submit(at, Origin::Session(key), (*command, Some(*lineage)), out)
             }
             StreamMessage::Goodbye => self.on_session_ended(at, key, DriverStreamEnd::Goodbye, out),
             other => unreachable!("a broker never says {other:?}"),
@@ -383,7 +403,8 @@ impl Controller {
 /// Returns the grants in a reply.
 fn grants(reply: &Reply) -> Vec<Grant> {
     match reply {
-        Reply::Registered { epoch } => vec![Grant::Registration(*epoch)],
+        Reply::Registered { epoch } | Reply::Rejoined { epoch, .. } => vec![Grant::Registration(*epoch)],
+        Reply::ProducerIds { first, .. } => vec![Grant::ProducerIds(*first)],
         Reply::TopicsCreated(topics) => {
             let created = topics.iter().filter_map(|topic| topic.result.as_ref().ok());
             created.map(|created| Grant::Topic(created.topic)).collect()
@@ -438,8 +459,13 @@ impl Process for Controller {
                 };
                 self.on_session_ended(at, key, end, &mut out);
             }
-            Input::Request(call, NodeRequest::Command(command)) => {
-                self.submit(at, Origin::Call(call), *command, &mut out);
+            Input::Request(call, NodeRequest::Command(command, lineage)) => {
+                self.submit(
+                    at,
+                    Origin::Call(call),
+                    (*command, lineage.map(|it| *it)),
+                    &mut out,
+                );
             }
             Input::Quorum(quorum_event) => self.on_quorum_event(at, quorum_event, &mut out),
             Input::Tick => {

@@ -27,6 +27,9 @@ pub const VERSION_MARKS: &[Mark] = &[
     Mark::NewRecordWritten,
 ];
 
+/// Marks for metadata rollbacks, which dedicated runs must reach.
+pub const ROLLBACK_MARKS: &[Mark] = &[Mark::QuorumRecovered, Mark::VolumeRestored, Mark::TopicAdopted];
+
 /// Marks too rare for the corpus, listed so that they are not mistaken for covered.
 pub const NOT_REQUIRED: &[Mark] = &[
     Mark::TwoQuorumLeaders,
@@ -39,9 +42,15 @@ pub const NOT_REQUIRED: &[Mark] = &[
 #[must_use]
 pub fn missing(coverage: &Coverage) -> Vec<&'static str> {
     let is_required = |mark: &Mark| {
-        ![NOT_REQUIRED, BIT_ROT_MARKS, CLEANER_MARKS, VERSION_MARKS]
-            .concat()
-            .contains(mark)
+        ![
+            NOT_REQUIRED,
+            BIT_ROT_MARKS,
+            CLEANER_MARKS,
+            VERSION_MARKS,
+            ROLLBACK_MARKS,
+        ]
+        .concat()
+        .contains(mark)
     };
     let missing = coverage.missing().filter(is_required);
     missing.map(Mark::name).collect()

@@ -40,6 +40,12 @@ marks! {
     SnapshotSent = "snapshot_followed",
     /// A broker was fenced.
     BrokerFenced = "broker_fenced",
+    /// The metadata was rolled back by a recovery or a restore.
+    QuorumRecovered = "quorum_recovered",
+    /// The metadata was rolled back without the controllers' knowledge.
+    VolumeRestored = "volume_restored",
+    /// A partition that only the brokers knew was added to the metadata.
+    TopicAdopted = "topic_adopted",
     /// An ISR shrank.
     IsrShrank = "isr_shrank",
     /// An ISR grew.

@@ -16,12 +16,13 @@ use broker_core::transaction::{
     self, AddPartitions, ProducerIdAndEpoch, TopicPartition, TransactionVersion, TransactionalId, TxnMarker,
 };
 use bytes::Bytes;
-use controller_core::command::{self, Command, Heartbeat, HeartbeatReply, RegisterBroker};
+use controller_core::command::{self, Command, HeartbeatReply};
 use controller_core::refusal::Refusal;
 use ids::{
     BrokerEpoch, BrokerId, ControllerId, LeaderEpoch, MetadataOffset, Offset, PartitionId, ProducerId, Term,
 };
 use metadata::batch::MetadataBatch;
+use metadata::rollback::{BrokerLineage, TermStart};
 use partition_log::AbortedTransaction;
 
 /// The topic that transactions write to.
@@ -71,6 +72,8 @@ pub enum StreamPurpose {
         next_offset: MetadataOffset,
         /// Term of the last batch held.
         last_term: Term,
+        /// The end of the broker's stored lineage and its last term, which also cover earlier processes.
+        followed: Option<(MetadataOffset, TermStart)>,
     },
     /// A client's connection.
     Client,
@@ -79,14 +82,14 @@ pub enum StreamPurpose {
 /// A message on a stream.
 #[derive(Clone, Debug)]
 pub enum StreamMessage {
-    /// Broker to controller.
-    Register(Box<RegisterBroker>),
-    /// Broker to controller.
-    Heartbeat(Heartbeat),
+    /// Broker to controller: a registration or a heartbeat.
+    Session(Box<Command>, Box<BrokerLineage>),
     /// Broker to controller: the stream is being closed on purpose.
     Goodbye,
     /// Controller to broker.
     Registered(BrokerEpoch),
+    /// Controller to broker, with the logs to set aside.
+    Rejoined(BrokerEpoch, Vec<PartitionId>),
     /// Controller to broker.
     HeartbeatResponse(HeartbeatReply),
     /// Controller to broker, with the active controller.
@@ -245,7 +248,7 @@ pub enum ClientError {
 #[derive(Clone, Debug)]
 pub enum NodeRequest {
     /// To a controller, through its command queue.
-    Command(Box<Command>),
+    Command(Box<Command>, Option<Box<BrokerLineage>>),
     /// A follower fetches.
     Fetch {
         follower: BrokerId,

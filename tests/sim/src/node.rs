@@ -107,6 +107,8 @@ pub enum Output {
     Response(CallKey, NodeResponse),
     /// Append to the replicated log.
     Propose(Term, MetadataOffset, Bytes),
+    /// Make the quorum elect a leader above this term.
+    RaiseTerm(Term),
     /// An observation for the checkers.
     Observe(Observation),
     /// A rare branch was reached.

@@ -8,7 +8,7 @@ use controller_core::command::UncleanElection;
 use controller_core::liveness::ExpiredSession;
 use ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, MetadataOffset, Offset, PartitionEpoch,
-    PartitionId, Term, TopicId,
+    PartitionId, ProducerId, Term, TopicId,
 };
 use metadata::image::{Image, LogEndPosition};
 
@@ -108,6 +108,8 @@ pub enum TransactionPart {
 pub enum Grant {
     /// A registration under this epoch.
     Registration(BrokerEpoch),
+    /// A block of producer IDs that starts here.
+    ProducerIds(ProducerId),
     /// A topic.
     Topic(TopicId),
     /// An ISR change, at this partition epoch.
@@ -133,6 +135,8 @@ pub enum Observation {
         controller: ControllerId,
         image: Arc<Image>,
     },
+    /// The controllers have lost everything after this image.
+    RolledBack(Arc<Image>),
     /// A controller became active.
     Activated {
         controller: ControllerId,
@@ -375,7 +379,7 @@ impl Observation {
                 let records = batches.iter().flat_map(|batch| &batch.records);
                 records.for_each(|record| number(digest, record.offset.0));
             }
-            Self::Converged { image, .. } => number(digest, image.next_offset.0),
+            Self::Converged { image, .. } | Self::RolledBack(image) => number(digest, image.next_offset.0),
             small => digest.update(format!("{small:?}").as_bytes()),
         }
     }

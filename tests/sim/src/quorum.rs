@@ -141,6 +141,25 @@ impl Quorum {
         voter.leader_term = None;
     }
 
+    /// Truncates every log to `position`, and sets every term. All voters must be stopped.
+    pub fn roll_back(&mut self, position: usize, term: Term) {
+        self.committed.truncate(position);
+        for voter in self.voters.values_mut() {
+            voter.log.clone_from(&self.committed);
+            (voter.term, voter.voted_for) = (term, None);
+        }
+    }
+
+    /// Makes a leader step down into a higher term.
+    pub fn raise_term(&mut self, id: i32, term: Term) -> Vec<(i32, VoterEvent)> {
+        let voter = self.voter(id);
+        if term <= voter.term {
+            return Vec::new();
+        }
+        (voter.term, voter.voted_for) = (term, None);
+        self.step_down(id)
+    }
+
     /// Rebuilds the leader's core inside its process. It steps down and may be elected again.
     pub fn restart_in_place(&mut self, id: i32, now: Duration) -> Vec<(i32, VoterEvent)> {
         let election_deadline = now + self.election_timeout();

@@ -15,9 +15,9 @@ use metadata::image::Image;
 use metadata::record::ConfigResource;
 use partition_log::{CleanupPolicy, LogConfig};
 
-use crate::broker::{CLUSTER, Config, CoordinatorConfig};
+use crate::broker::{CLUSTER, Config, CoordinatorConfig, LineageFile};
 use crate::message::LEDGER;
-use crate::plan::Plan;
+use crate::plan::{FaultKind, Plan};
 use crate::quorum::{ELECTION_TIMEOUT_MAX, ELECTION_TIMEOUT_MIN};
 
 /// `metadata.max.idle.interval.ms`.
@@ -137,7 +137,7 @@ pub fn controller_settings(plan: &Plan) -> settings::Settings {
 
 /// The configuration of a broker.
 #[must_use]
-pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures) -> Config {
+pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures, lineage: LineageFile) -> Config {
     let controllers = (0..plan.topology.controllers).map(|index| ControllerId(controller_id(index)));
     let log = LogConfig {
         segment_bytes: plan.segment_bytes,
@@ -150,6 +150,8 @@ pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures) -> Config 
     Config {
         me: BrokerId(id),
         levels,
+        lineage,
+        checks_lineage: plan.faults.iter().any(|fault| fault.kind == FaultKind::Rollback),
         controllers: controllers.collect(),
         lag_max: plan.lag_max,
         is_witness: plan.witnesses,

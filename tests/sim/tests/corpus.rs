@@ -106,6 +106,19 @@ fn feature_levels_change_during_rolling_restarts_and_unclean_elections_pick_the_
 }
 
 #[test]
+fn a_metadata_rollback_loses_no_record_and_reuses_no_epoch() {
+    let limits = Constraints {
+        only: Some(vec![FaultKind::Rollback, FaultKind::Crash, FaultKind::Isolate]),
+        ..Constraints::default()
+    };
+    let mut coverage = Coverage::default();
+    (1..9).for_each(|seed| coverage.merge(&assert_passes(seed, &limits).coverage));
+    for mark in corpus::ROLLBACK_MARKS {
+        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
+    }
+}
+
+#[test]
 fn benign_faults_fence_no_serving_broker() {
     let limits = Constraints {
         benign_faults: true,

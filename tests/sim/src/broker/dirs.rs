@@ -71,6 +71,11 @@ impl LogDirs {
         self.all[index].log_dir.id()
     }
 
+    /// Returns a directory.
+    pub fn log_dir(&self, index: DirIndex) -> &LogDir {
+        &self.all[index].log_dir
+    }
+
     /// Marks a directory as failed. Returns true if it was online.
     pub fn fail(&mut self, index: DirIndex) -> bool {
         !std::mem::replace(&mut self.all[index].failed, true)

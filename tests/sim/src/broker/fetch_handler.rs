@@ -142,7 +142,7 @@ impl Broker {
                 self.on_marker_request(at, call, marker, &partition, out)
             }
             NodeRequest::Probe => out.push(Output::Response(call, self.probe_response())),
-            NodeRequest::Command(_) => {}
+            NodeRequest::Command(..) => {}
         }
     }
 

@@ -4,7 +4,7 @@ use broker_core::lifecycle::{
     CleanShutdownMarker, DesiredState, Effect, Event, Fencing, HeartbeatResult, LifecycleRefusal, StopCause,
 };
 use broker_core::log_reports;
-use controller_core::command::{Heartbeat, RegisterBroker};
+use controller_core::command::{Command, Heartbeat, RegisterBroker, RejoinBroker};
 use controller_core::refusal::Refusal as ControllerRefusal;
 use ids::{BrokerEpoch, ControllerId};
 use metadata::record::{Endpoint, SecurityProtocol};
@@ -24,27 +24,41 @@ impl Broker {
         while let Some(event) = events.pop() {
             let now = self.now(at);
             for effect in self.lifecycle.step(event, now) {
-                if let Some(next) = self.apply_lifecycle_effect(effect, out) {
+                if let Some(next) = self.apply_lifecycle_effect(at, effect, out) {
                     events.push(next);
                 }
             }
         }
     }
 
-    fn apply_lifecycle_effect(&mut self, effect: Effect, out: &mut Vec<Output>) -> Option<Event> {
+    fn apply_lifecycle_effect(
+        &mut self,
+        at: SimTime,
+        effect: Effect,
+        out: &mut Vec<Output>,
+    ) -> Option<Event> {
         match effect {
             Effect::OpenSession(prefer) => self.open_session(prefer, out),
             Effect::CloseSession => self.close_session(out),
             // In a plan, controllers are only partitioned or crashed, and always return.
-            Effect::ProbeControllers | Effect::PrepareRejoin => {}
+            Effect::ProbeControllers => {}
+            Effect::PrepareRejoin => self.prepare_rejoin(at),
             Effect::Register => {
-                let message = StreamMessage::Register(Box::new(self.registration()));
-                self.send_to_controller(message, out);
+                let (registration, lineage) = (self.registration(), self.lineage());
+                let command = match self.rejoin_logs.clone() {
+                    Some(logs) => Command::RejoinBroker(RejoinBroker {
+                        registration,
+                        lineage,
+                        logs,
+                    }),
+                    None => Command::RegisterBroker(registration),
+                };
+                self.send_command(command, out);
             }
             Effect::Heartbeat(heartbeat) => {
                 let to_report = log_reports::partitions_to_report(&self.applied, self.config.me)
                     .filter(|_| heartbeat.desired_state != DesiredState::StayFenced);
-                let message = StreamMessage::Heartbeat(Heartbeat {
+                let command = Command::Heartbeat(Heartbeat {
                     log_reports: to_report
                         .filter_map(|id| Some((id, self.partitions.get(&id)?.report())))
                         .collect(),
@@ -58,7 +72,7 @@ impl Broker {
                     offline_directories: heartbeat.offline_directories.into_iter().collect(),
                     full_directories: heartbeat.full_directories.into_iter().collect(),
                 });
-                self.send_to_controller(message, out);
+                self.send_command(command, out);
             }
             // The lanes open and recover their logs with the first image, before anything counts as applied.
             Effect::RecoverLogs => return Some(Event::LogsRecovered),
@@ -72,6 +86,13 @@ impl Broker {
             Effect::Stop(cause) => self.stop(&cause, out),
         }
         None
+    }
+
+    fn send_command(&self, command: Command, out: &mut Vec<Output>) {
+        self.send_to_controller(
+            StreamMessage::Session(Box::new(command), Box::new(self.lineage())),
+            out,
+        );
     }
 
     fn send_to_controller(&self, message: StreamMessage, out: &mut Vec<Output>) {
@@ -265,6 +286,11 @@ impl Broker {
                 self.last_epoch = Some(epoch);
                 Event::Registered(epoch)
             }
+            StreamMessage::Rejoined(epoch, set_aside) => {
+                self.complete_rejoin(&set_aside, out);
+                self.last_epoch = Some(epoch);
+                Event::Registered(epoch)
+            }
             StreamMessage::HeartbeatResponse(reply) => Event::HeartbeatResponse(HeartbeatResult {
                 is_caught_up: reply.is_caught_up,
                 is_fenced: reply.is_fenced,
@@ -279,6 +305,8 @@ impl Broker {
                 ControllerRefusal::StaleBrokerEpoch { .. } | ControllerRefusal::BrokerNotRegistered(_) => {
                     LifecycleRefusal::StaleBrokerEpoch
                 }
+                ControllerRefusal::RolledBack { .. } => LifecycleRefusal::RolledBack,
+                ControllerRefusal::RejoinRequired(_) => LifecycleRefusal::RejoinRequired,
                 ControllerRefusal::DuplicateBrokerRegistration { .. } => {
                     LifecycleRefusal::DuplicateRegistration
                 }

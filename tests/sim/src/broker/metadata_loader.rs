@@ -35,7 +35,14 @@ impl Broker {
                     self.next_loader_target += 1;
                     let key = self.new_stream_key();
                     self.metadata_stream = Some((key, stream));
+                    let stored = self.config.lineage.get().lineage;
+                    let last = stored
+                        .terms
+                        .starts()
+                        .last()
+                        .filter(|_| self.config.checks_lineage);
                     let purpose = StreamPurpose::Metadata {
+                        followed: last.map(|last| (stored.next_offset, *last)),
                         next_offset,
                         last_term,
                     };
@@ -91,6 +98,7 @@ impl Broker {
         if before.next_offset == MetadataOffset(0) {
             self.rename_strays(after, out);
         }
+        self.config.lineage.advance(after);
         out.push(Output::Observe(Observation::Published {
             by: self.incarnation,
             image: Arc::clone(after),

@@ -18,10 +18,12 @@ mod partition;
 mod partitions;
 mod pending;
 mod produce;
+mod rollback;
 mod transactions;
 mod witness_probe;
 
 pub use self::partition::log_end_position;
+pub use self::rollback::LineageFile;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroUsize;
@@ -70,6 +72,10 @@ pub struct Config {
     /// The feature levels that its release supports.
     pub levels: metadata::feature::SupportedFeatures,
     pub controllers: Vec<ControllerId>,
+    pub lineage: LineageFile,
+    /// If set, a controller that lacks the broker's lineage ends its metadata stream. Runs without a rollback leave this
+    /// off, so that they cover a controller that is behind the broker.
+    pub checks_lineage: bool,
     /// `replica.lag.time.max.ms`.
     pub lag_max: Duration,
     /// If set, the broker probes its neighbours and leaves a controller that has been replaced.
@@ -136,6 +142,8 @@ pub struct Broker {
     reported_full: BTreeSet<dirs::DirIndex>,
     lifecycle: BrokerLifecycle,
     last_epoch: Option<BrokerEpoch>,
+    /// The logs to report with every registration, once a controller has asked for them.
+    rejoin_logs: Option<Vec<metadata::rollback::StoredLog>>,
     loader: MetadataLoader,
     witness: Witness,
     witness_reports: Vec<WitnessReport>,
@@ -225,6 +233,7 @@ impl Broker {
             reported_full: BTreeSet::new(),
             lifecycle: BrokerLifecycle::new(config.timing, Moment::START),
             last_epoch: None,
+            rejoin_logs: None,
             witness: Witness::new(config.me, config.timing.session_timeout, Moment::START),
             witness_reports: Vec::new(),
             loader: loader.with_incarnation(config.me, id),

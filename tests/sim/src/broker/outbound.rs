@@ -107,7 +107,7 @@ impl Broker {
         });
         self.send_request(
             controller::node(active),
-            NodeRequest::Command(Box::new(command)),
+            NodeRequest::Command(Box::new(command), Some(Box::new(self.lineage()))),
             InFlight::AlterPartition(request),
             out,
         );
@@ -124,7 +124,7 @@ impl Broker {
         };
         self.send_request(
             controller::node(active),
-            NodeRequest::Command(Box::new(command)),
+            NodeRequest::Command(Box::new(command), Some(Box::new(self.lineage()))),
             InFlight::ProducerIds,
             out,
         );

@@ -24,6 +24,10 @@ impl Invariant for ActiveIsCaughtUp {
                 self.0 = self.0.max(image.next_offset);
                 Ok(())
             }
+            Observation::RolledBack(image) => {
+                self.0 = image.next_offset;
+                Ok(())
+            }
             Observation::Activated {
                 controller,
                 term,

@@ -24,7 +24,13 @@ impl Invariant for BrokersSupportFeatures {
         let Observation::Committed { image, .. } = observation else {
             return Ok(());
         };
-        for (id, broker) in &image.brokers {
+        // A registration from before a rollback is void: that process can never be unfenced.
+        let since = image.rollback.last.map(|last| last.offset).unwrap_or_default();
+        for (id, broker) in image
+            .brokers
+            .iter()
+            .filter(|(_, it)| !it.fenced || since <= it.registered_at)
+        {
             let runs = |name: &str, level| {
                 broker
                     .features

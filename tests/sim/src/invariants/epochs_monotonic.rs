@@ -21,6 +21,9 @@ impl Invariant for EpochsMonotonic {
     }
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        if let Observation::RolledBack(image) = observation {
+            self.0 = Arc::clone(image);
+        }
         let Observation::Committed { image, .. } = observation else {
             return Ok(());
         };

@@ -27,6 +27,7 @@ impl Invariant for GrantedIsCommitted {
         };
         let exists = match grant {
             Grant::Registration(epoch) => image.brokers.values().any(|broker| broker.epoch == *epoch),
+            Grant::ProducerIds(first) => *first < image.next_producer_id,
             Grant::Topic(topic) => image.topics.contains_key(topic),
             Grant::Isr(partition, epoch) => image.partition(*partition).is_some_and(|it| *epoch <= it.epoch),
         };

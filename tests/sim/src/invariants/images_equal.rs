@@ -9,9 +9,9 @@ use metadata::image::Image;
 use super::Invariant;
 use crate::observation::Observation;
 
-/// The image at each offset, as seen first.
+/// The image at each offset of each history, as seen first. The ID of its last term identifies a history.
 #[derive(Default)]
-pub struct ImagesEqual(BTreeMap<MetadataOffset, Arc<Image>>);
+pub struct ImagesEqual(BTreeMap<(MetadataOffset, i64), Arc<Image>>);
 
 impl Invariant for ImagesEqual {
     fn name(&self) -> &'static str {
@@ -30,7 +30,10 @@ impl Invariant for ImagesEqual {
         };
         let existing = self
             .0
-            .entry(image.next_offset)
+            .entry((
+                image.next_offset,
+                image.terms.starts().last().map_or(0, |start| start.id),
+            ))
             .or_insert_with(|| Arc::clone(image));
         if Arc::ptr_eq(existing, image) || existing == image {
             return Ok(());

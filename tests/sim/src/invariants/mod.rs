@@ -23,6 +23,7 @@ mod leader_completeness;
 mod min_isr_enforced;
 mod no_aborted_read;
 mod no_alarm;
+mod no_reuse_after_rollback;
 mod no_sequence_gap;
 mod offline_not_in_isr;
 mod offsets_monotonic;
@@ -42,6 +43,7 @@ pub use invariant::Invariant;
 #[must_use]
 pub fn all() -> Vec<Box<dyn Invariant>> {
     vec![
+        Box::<no_reuse_after_rollback::NoReuseAfterRollback>::default(),
         Box::<one_leader_per_epoch::OneLeaderPerEpoch>::default(),
         Box::<isr_within_replicas::IsrWithinReplicas>::default(),
         Box::<fenced_not_in_isr::FencedNotInIsr>::default(),

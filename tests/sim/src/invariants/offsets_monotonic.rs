@@ -81,6 +81,7 @@ impl Invariant for OffsetsMonotonic {
             } if !self.deleted_topics.contains(&key.partition.topic) => {
                 self.check_fetched(key, *epoch, commit.as_deref())?;
             }
+            Observation::RolledBack(image) => self.newest = Arc::clone(image),
             Observation::Committed { image, .. } if self.newest.next_offset < image.next_offset => {
                 let before = std::mem::replace(&mut self.newest, Arc::clone(image));
                 let is_deleted = |topic: &&TopicId| !image.topics.contains_key(*topic);

@@ -35,6 +35,7 @@ impl Invariant for RestartedHasAcknowledged {
                 let existing = self.acknowledged.entry(*partition).or_default();
                 *existing = (*existing).max(*end);
             }
+            Observation::RolledBack(image) => self.newest = Arc::clone(image),
             Observation::Committed { image, .. } if self.newest.next_offset < image.next_offset => {
                 self.newest = Arc::clone(image);
             }

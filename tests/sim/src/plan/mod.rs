@@ -78,6 +78,8 @@ pub enum FaultKind {
     BusyController,
     /// Half of the brokers are restarted at once.
     RestartHalf,
+    /// The controllers continue from an earlier point of the metadata log.
+    Rollback,
 }
 
 impl FaultKind {
@@ -114,6 +116,7 @@ impl FaultKind {
         Self::PartitionHosts,
         Self::BusyController,
         Self::RestartHalf,
+        Self::Rollback,
     ];
 
     /// Returns true for an operator's action. These are selected from their own random stream.
@@ -133,6 +136,7 @@ impl FaultKind {
             Self::Reassign => Some(Extension::Reassign),
             Self::CleanerCrash => Some(Extension::Compaction),
             Self::Upgrade => Some(Extension::Upgrades),
+            Self::Rollback => Some(Extension::Rollback),
             Self::LoseIsr => Some(Extension::Unclean),
             Self::PartitionHosts | Self::BusyController | Self::RestartHalf => Some(Extension::Witnesses),
             _ => None,
@@ -174,6 +178,7 @@ impl FaultKind {
             Self::PartitionHosts => "cut-hosts",
             Self::BusyController => "busy-controller",
             Self::RestartHalf => "restart-half",
+            Self::Rollback => "rollback",
         }
     }
 
@@ -232,6 +237,8 @@ pub enum Extension {
     Unclean,
     /// Brokers that probe each other and leave a controller that has been replaced.
     Witnesses,
+    /// Metadata rollbacks.
+    Rollback,
 }
 
 impl Extension {
@@ -250,6 +257,7 @@ impl Extension {
         Self::Upgrades,
         Self::Unclean,
         Self::Witnesses,
+        Self::Rollback,
     ];
 
     /// The name on the command line.
@@ -269,6 +277,7 @@ impl Extension {
             Self::Upgrades => "upgrades",
             Self::Unclean => "unclean",
             Self::Witnesses => "witnesses",
+            Self::Rollback => "rollback",
         }
     }
 
@@ -510,6 +519,7 @@ impl Plan {
                 FaultKind::CleanerCrash => self.compaction.is_some(),
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseIsr => self.unclean,
+                FaultKind::Rollback => rng.per_mille(200),
                 FaultKind::PartitionHosts | FaultKind::BusyController | FaultKind::RestartHalf => {
                     rng.per_mille(150)
                 }

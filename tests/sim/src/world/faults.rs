@@ -104,6 +104,7 @@ impl World {
             FaultKind::LoseIsr => self.lose_isr(fault),
             FaultKind::BusyController => self.keep_controller_busy(fault),
             FaultKind::RestartHalf => self.restart_half(fault),
+            FaultKind::Rollback => self.roll_back(fault),
         }
     }
 
@@ -309,7 +310,11 @@ impl World {
             .keys()
             .chain(self.may_exit.iter().map(|(id, _)| id))
             .chain(self.with_failed_dir());
-        others + 1 < self.min_isr && !is_needed && may_be_killed.all(|id| *id == broker)
+        // After a rollback, the latest image does not show which replicas are needed.
+        self.unaccepted_rollback.is_none()
+            && others + 1 < self.min_isr
+            && !is_needed
+            && may_be_killed.all(|id| *id == broker)
     }
 
     /// Returns the brokers with an offline log directory that have not restarted yet. Any stop of theirs counts as a
@@ -355,6 +360,7 @@ impl World {
         self.lost_data.insert(broker, self.brokers[&broker].boot);
         let disks = self.disks.get_mut(&broker).expect("each broker has some");
         disks.iter_mut().for_each(|disk| *disk = SimDisk::new());
+        self.lineages.insert(broker, Default::default());
         self.coverage.hit(Mark::DiskWiped);
         if self.corrupted.remove(&broker) {
             let broker = BrokerId(broker);
@@ -440,7 +446,7 @@ impl World {
             caller: OPERATOR,
             number: self.stats.events,
         };
-        let request = NodeRequest::Command(Box::new(command));
+        let request = NodeRequest::Command(Box::new(command), None);
         self.deliver_to_node(NodeId::Controller(controller), Input::Request(call, request));
     }
 
@@ -512,6 +518,7 @@ impl World {
         let before = std::mem::replace(&mut self.latest_image, Arc::clone(image));
         self.clear_recovered(image);
         self.track_levels(&before, image);
+        self.track_adoption(&before, image);
         self.track_unclean(&before, image);
         if before
             .topics

@@ -12,6 +12,7 @@ mod final_checks;
 mod isr_loss;
 mod outputs;
 mod reassignment;
+mod rollback;
 mod steps;
 mod stop_all;
 mod txn_clients;
@@ -26,7 +27,7 @@ use host::{SimDisk, WallMs};
 use ids::{BrokerId, ControllerId, MetadataOffset, PartitionId, Term};
 use metadata::image::Image;
 
-use crate::broker::Broker;
+use crate::broker::{Broker, LineageFile};
 use crate::client::{Consumer, Member, Producer, ProducerKind, TxnClient};
 use crate::controller::Controller;
 use crate::coverage::{Coverage, Mark};
@@ -72,6 +73,8 @@ enum WorldEvent {
     FreeSpace(Fault),
     Upgrade(steps::UpgradeStep),
     IsrLoss(steps::IsrLossStep),
+    /// An operator tries to accept a metadata rollback.
+    AcceptRollback,
     Heal,
     CheckConvergence,
 }
@@ -122,6 +125,11 @@ pub struct World {
     brokers: BTreeMap<i32, NodeSlot<Broker>>,
     /// One for each log directory.
     disks: BTreeMap<i32, Vec<SimDisk>>,
+    lineages: BTreeMap<i32, LineageFile>,
+    /// The offset to which the metadata was rolled back, until an operator has accepted that.
+    unaccepted_rollback: Option<MetadataOffset>,
+    /// Set once a recovery has made the operator end an upgrade.
+    is_upgrade_over: bool,
     producers: BTreeMap<u32, NodeSlot<Producer>>,
     consumers: BTreeMap<u32, NodeSlot<Consumer>>,
     members: BTreeMap<u32, NodeSlot<Member>>,
@@ -188,6 +196,9 @@ impl World {
             snapshots: BTreeMap::new(),
             brokers: BTreeMap::new(),
             disks: BTreeMap::new(),
+            lineages: BTreeMap::new(),
+            unaccepted_rollback: None,
+            is_upgrade_over: false,
             producers: BTreeMap::new(),
             consumers: BTreeMap::new(),
             members: BTreeMap::new(),
@@ -238,6 +249,7 @@ impl World {
             self.brokers.insert(id, NodeSlot::empty());
             let disks = (0..self.plan.directories).map(|_| SimDisk::new());
             self.disks.insert(id, disks.collect());
+            self.lineages.insert(id, LineageFile::default());
             let at = self.jitter();
             self.queue.schedule(at, WorldEvent::Restart(NodeId::Broker(id)));
         }
@@ -424,6 +436,7 @@ impl World {
             WorldEvent::FreeSpace(fault) => self.free_space(fault),
             WorldEvent::Upgrade(step) => self.step_upgrade(step),
             WorldEvent::IsrLoss(step) => self.step_isr_loss(step),
+            WorldEvent::AcceptRollback => self.accept_rollback(),
             WorldEvent::Heal => self.heal(),
             WorldEvent::CheckConvergence => self.check_convergence(),
         }
@@ -555,7 +568,12 @@ impl World {
     }
 
     fn start_broker(&mut self, id: i32) {
-        let config = setup::broker_config(&self.plan, id, self.supported_features(id));
+        let config = setup::broker_config(
+            &self.plan,
+            id,
+            self.supported_features(id),
+            self.lineages[&id].clone(),
+        );
         let disks = self.disks[&id].clone();
         let now = self.now;
         let Some(slot) = self.brokers.get_mut(&id) else {

@@ -40,6 +40,12 @@ impl World {
                 self.queue
                     .schedule(self.now, WorldEvent::Propose(from, term, base, batch));
             }
+            Output::RaiseTerm(term) => {
+                if let NodeId::Controller(id) = from.node {
+                    let events = self.quorum.raise_term(id, term);
+                    self.notify_controllers(events);
+                }
+            }
             Output::Observe(observation) => self.observe(&observation),
             Output::Mark(mark) => self.hit_mark(from, mark),
             Output::Exit(exit) => self.on_exit(from, exit),

@@ -44,7 +44,7 @@ impl World {
     }
 
     pub(super) fn step_upgrade(&mut self, step: Step) {
-        if self.healed {
+        if self.healed || self.is_upgrade_over {
             return;
         }
         let command = match step {
@@ -69,6 +69,20 @@ impl World {
         if let Some(active) = self.active() {
             self.send_command(active, command);
         }
+    }
+
+    /// Restarts the brokers of the older release, which cannot take part in the recovery from a metadata rollback.
+    pub(super) fn upgrade_all_brokers(&mut self) {
+        let brokers: Vec<i32> = self.brokers.keys().copied().collect();
+        for id in brokers
+            .into_iter()
+            .filter(|_| self.plan.upgrades && !self.is_upgrade_over)
+            .collect::<Vec<_>>()
+        {
+            self.upgraded.insert(id, true);
+            self.stop(id);
+        }
+        self.is_upgrade_over = true;
     }
 
     pub(super) fn track_levels(&mut self, before: &Image, after: &Image) {

@@ -31,6 +31,11 @@ const fn by_cleaner_sim(name: &'static str, invariant: &'static str) -> Mutant {
     by_sim_with(name, "--only cleaner-crash,isolate", invariant)
 }
 
+/// A mutant in the recovery from a metadata rollback, with options that put rollbacks in every run.
+const fn by_rollback_sim(name: &'static str, invariant: &'static str) -> Mutant {
+    by_sim_with(name, "--only rollback,isolate,hand-over,crash", invariant)
+}
+
 /// A mutant that a test catches. `package` and `program` are as in `cargo test -p PACKAGE --test PROGRAM`.
 const fn by_test(
     name: &'static str,
@@ -206,6 +211,21 @@ pub const ALL: &[Mutant] = &[
         "unclean_takes_the_first",
         "--only lose-in-sync",
         "the best log is elected",
+    ),
+    by_rollback_sim("rollback_keeps_producer_ids", "nothing is handed out twice"),
+    by_rollback_sim("rollback_keeps_leader_epochs", "nothing is handed out twice"),
+    by_rollback_sim("rollback_keeps_partition_epochs", "nothing is handed out twice"),
+    by_rollback_sim("rollback_keeps_broker_epochs", "nothing is handed out twice"),
+    by_rollback_sim("rollback_keeps_term", "nothing is handed out twice"),
+    by_rollback_sim(
+        "rollback_elects_any_log",
+        "who comes back eligible holds what was acknowledged",
+    ),
+    by_test(
+        "rollback_compares_only_offsets",
+        DRIVER,
+        "rollback::a_restored_volume_rejects_every_request_of_a_broker_that_followed_the_lost_history",
+        "RolledBack",
     ),
     by_test(
         "two_changes_at_once",

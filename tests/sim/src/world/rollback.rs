@@ -1,0 +1,144 @@
+//! The controllers lose their newest metadata and continue from a random earlier point. An operator then accepts the
+//! rollback, while every other fault goes on.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use controller_core::command::{AcceptRollback, AdoptionPolicy, Command};
+use controller_core::driver::event::Entry;
+use ids::{MetadataOffset, Term};
+use metadata::batch::MetadataBatch;
+use metadata::image::Image;
+use metadata::rollback::recovery_term;
+
+use super::{World, WorldEvent};
+use crate::coverage::Mark;
+use crate::message::NodeId;
+use crate::observation::Observation;
+use crate::plan::Fault;
+use crate::rng::Rng;
+
+const OPERATOR_RETRY: Duration = Duration::from_millis(400);
+
+/// A point in the committed log.
+struct Point {
+    position: usize,
+    term: Term,
+    image: Image,
+}
+
+impl World {
+    pub(super) fn roll_back(&mut self, fault: Fault) -> Option<String> {
+        // With a replica that has lost data, no set of logs is known to be complete.
+        if self.unaccepted_rollback.is_some() || !self.lost_data.is_empty() {
+            return None;
+        }
+        let mut rng = Rng::new(fault.entropy, "rollback");
+        let mut points = self.earlier_points();
+        let index = usize::try_from(rng.below(points.len().max(1) as u64)).expect("few");
+        let Point {
+            position,
+            term,
+            image,
+        } = (index < points.len()).then(|| points.swap_remove(index))?;
+        // Only a broker that has seen the lost metadata can reveal a restored volume, so every broker must have.
+        let is_noticed = self
+            .lineages
+            .values()
+            .all(|it| image.next_offset < it.get().lineage.next_offset);
+        let is_restored_volume = is_noticed && rng.per_mille(500);
+        let term = match is_restored_volume {
+            true => term,
+            false => recovery_term(term, self.sim_time(0).wall_ms),
+        };
+        for id in self.controllers.keys().copied().collect::<Vec<_>>() {
+            self.crash(
+                NodeId::Controller(id),
+                rng.duration(Duration::ZERO, fault.duration / 2),
+            );
+        }
+        self.snapshots
+            .retain(|_, (_, covered)| *covered <= position as u64);
+        self.quorum.roll_back(position, term);
+        self.upgrade_all_brokers();
+        let offset = image.next_offset;
+        (self.latest_image, self.unaccepted_rollback) = (Arc::new(image), Some(offset));
+        self.observe(&Observation::RolledBack(Arc::clone(&self.latest_image)));
+        self.queue
+            .schedule(self.now + fault.duration, WorldEvent::AcceptRollback);
+        let (mark, how) = match is_restored_volume {
+            true => (Mark::VolumeRestored, "a restored volume"),
+            false => (Mark::QuorumRecovered, "a recovery"),
+        };
+        self.coverage.hit(mark);
+        Some(format!("{how} rolls the metadata back to offset {offset}"))
+    }
+
+    /// Returns the points since the last topic deletion. An earlier one would bring a deleted topic back without its
+    /// records, which the checkers would count as lost.
+    fn earlier_points(&self) -> Vec<Point> {
+        let (mut image, mut points) = (Image::default(), Vec::new());
+        for (index, entry) in self.quorum.committed().iter().enumerate() {
+            let Entry::Batch(bytes) = &entry.entry else {
+                continue;
+            };
+            let before = image.clone();
+            let batch = MetadataBatch::decode(bytes).expect("committed batches decode");
+            image.apply(&batch, entry.term).expect("committed batches replay");
+            if before
+                .topics
+                .keys()
+                .any(|topic| !image.topics.contains_key(topic))
+            {
+                points.clear();
+            }
+            points.push(Point {
+                position: index + 1,
+                term: entry.term,
+                image: image.clone(),
+            });
+        }
+        points
+    }
+
+    /// Does what `millrace metadata restore --execute` does, until the acceptance is committed.
+    pub(super) fn accept_rollback(&mut self) {
+        let Some(offset) = self.unaccepted_rollback else {
+            return;
+        };
+        if is_accepted_since(&self.latest_image, offset) {
+            self.unaccepted_rollback = None;
+            return self.log_trace("the rollback is accepted".to_owned());
+        }
+        let brokers = self.brokers.values();
+        let inventories: Option<Vec<_>> = brokers
+            .map(|slot| Some(slot.process.as_ref()?.inventory()))
+            .collect();
+        if let Some((active, inventories)) = self.active().zip(inventories) {
+            let policy = AdoptionPolicy {
+                adopts_served: true,
+                ..AdoptionPolicy::default()
+            };
+            self.send_command(
+                active,
+                Command::AcceptRollback(AcceptRollback { inventories, policy }),
+            );
+        }
+        self.queue
+            .schedule(self.now + OPERATOR_RETRY, WorldEvent::AcceptRollback);
+    }
+
+    pub(super) fn track_adoption(&mut self, before: &Image, after: &Image) {
+        let is_adopted = |id| before.partition(id).is_none();
+        if after.rollback.deferred.keys().copied().any(is_adopted) {
+            self.coverage.hit(Mark::TopicAdopted);
+        }
+    }
+}
+
+fn is_accepted_since(image: &Image, offset: MetadataOffset) -> bool {
+    image
+        .rollback
+        .last
+        .is_some_and(|last| last.is_accepted && offset <= last.offset)
+}
