@@ -8,6 +8,7 @@
 //! types.
 #![deny(clippy::unwrap_used)]
 
+pub mod backup;
 pub mod batch;
 pub mod codec;
 pub mod config;
