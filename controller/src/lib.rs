@@ -25,6 +25,7 @@ pub mod mutants;
 pub mod node;
 pub mod published;
 pub mod quorum;
+mod restore;
 pub mod run;
 mod security;
 pub mod services;

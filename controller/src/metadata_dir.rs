@@ -175,6 +175,17 @@ impl MetadataDir {
         self.write()
     }
 
+    /// Durably stores all three IDs in one step, for a log that was restored from a backup.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn set_identity(&mut self, id: DirectoryId, cluster_id: &str, founding_id: &str) -> io::Result<()> {
+        self.id = id;
+        self.properties.cluster_id = Some(cluster_id.to_owned());
+        self.properties.founding_id = Some(founding_id.to_owned());
+        self.write()
+    }
+
     fn read(&mut self, expected_cluster: Option<&str>) -> Result<(), MetadataDirError> {
         let read = self
             .disk

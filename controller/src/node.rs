@@ -36,6 +36,7 @@ use crate::metadata_dir::{MetadataDir, MetadataDirError};
 use crate::metrics::{ControllerHealth, ControllerMetrics, register_gauges};
 use crate::published::PublishedMetadata;
 use crate::quorum::{self, Committed, RaftNode, SnapshotContents, StoreOpenError};
+use crate::restore::{self, RestoreTarget};
 use crate::security::Security;
 use crate::services::{self, ControllerAcceptor, ServiceContext};
 use crate::settings;
@@ -116,6 +117,7 @@ pub struct Platform {
 pub struct ControllerServer {
     quorum: Arc<RaftNode>,
     inbox: CommandQueue,
+    restore: Arc<RestoreTarget>,
     addresses: Vec<SocketAddr>,
     stopping: watch::Sender<bool>,
     /// Receives a message when a critical task exits.
@@ -226,6 +228,11 @@ impl ControllerServer {
             reason = self.quorum.wait_for_failure() => reason,
             Some(reason) = self.task_exits.recv() => reason,
         }
+    }
+
+    /// Returns a future that completes when the controller has received a backup, and must restart to restore it.
+    pub fn wait_for_seed(&self) -> impl Future<Output = ()> + use<> {
+        self.restore.clone().wait_for_seed()
     }
 
     /// Shuts down gracefully: rejects new commands, transfers leadership if it leads, and stops its tasks.
@@ -370,6 +377,7 @@ impl Components<'_> {
         let mut tasks = self.spawn_background_tasks();
         tasks.extend(self.monitoring.endpoint.take());
         let (disk, dir) = (self.platform.disk.clone(), self.settings.metadata_dir.clone());
+        let restore = RestoreTarget::new(context.clone(), self.settings, disk.as_ref(), LOG_DIR);
         tasks.push(tokio::spawn(monitor(disk, dir, sender)));
         tasks.push(tokio::spawn(resign_while_disk_full(self.quorum.clone(), space)));
         let (stopping, stop) = watch::channel(false);
@@ -386,13 +394,14 @@ impl Components<'_> {
             self.run_driver(outputs, committed, inputs),
         ));
         let spawn_server = |acceptor| {
-            let server = serve(acceptor, context.clone(), stop.clone());
+            let server = serve(acceptor, context.clone(), restore.clone(), stop.clone());
             spawn_critical("a listener", exit_tx.clone(), server)
         };
         let servers = acceptors.into_iter().map(spawn_server).collect();
         ControllerServer {
             quorum,
             inbox,
+            restore,
             addresses,
             stopping,
             task_exits: ended,
@@ -504,7 +513,12 @@ fn spawn_critical(
     })
 }
 
-async fn serve(acceptor: ControllerAcceptor, context: Arc<ServiceContext>, mut stop: watch::Receiver<bool>) {
+async fn serve(
+    acceptor: ControllerAcceptor,
+    context: Arc<ServiceContext>,
+    restore: Arc<RestoreTarget>,
+    mut stop: watch::Receiver<bool>,
+) {
     let incoming = services::accept_connections(acceptor, stop.clone());
     let stopped = async move {
         // A closed channel means that the node was dropped, so stop too.
@@ -517,6 +531,7 @@ async fn serve(acceptor: ControllerAcceptor, context: Arc<ServiceContext>, mut s
         .add_service(services::metadata(context.clone()))
         .add_service(services::session(context.clone()))
         .add_service(services::admin(context))
+        .add_service(restore::server(restore))
         .serve_with_incoming_shutdown(incoming, stopped)
         .await;
     if let Err(fault) = served {

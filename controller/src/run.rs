@@ -60,15 +60,17 @@ async fn run_until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig
     };
     let start_ms = clock.now().since(start).as_millis();
     tracing::info!(id = %settings.node_id, addresses = ?node.addresses(), start_ms, "ready");
-    tokio::select! {
+    let seeded = node.wait_for_seed();
+    let exit = tokio::select! {
         reason = node.wait_for_failure() => {
             tracing::error!(why = reason, "fatal error; the controller is exiting");
             return ExitReason::Failed(reason);
         }
-        () = signals.wait_for_stop() => {}
-    }
+        () = signals.wait_for_stop() => ExitReason::Stopped,
+        () = seeded => ExitReason::Restart,
+    };
     tracing::info!("stopping");
     node.stop().await;
     tracing::info!("stopped");
-    ExitReason::Stopped
+    exit
 }

@@ -7,8 +7,10 @@ use std::path::Path;
 fn the_generated_code_matches_the_proto_files() {
     let package = Path::new(env!("CARGO_MANIFEST_DIR"));
     let contracts = package.join("proto");
-    let files =
-        ["common", "metadata", "session", "admin", "quorum", "rollback"].map(|name| format!("{name}.proto"));
+    let files = [
+        "common", "metadata", "session", "admin", "quorum", "rollback", "restore",
+    ]
+    .map(|name| format!("{name}.proto"));
     let made = tempfile::tempdir().unwrap();
     tonic_prost_build::configure()
         .bytes(".")

@@ -4,7 +4,9 @@
 //!
 //! Any single file may be empty or missing, so any trace shows that the directory was in a quorum: `meta.properties`
 //! has a cluster ID only once the floor file exists, and the floor holds the last vote. This module must not delete
-//! anything.
+//! a log. `install_seed` replaces the log with a backup when an operator has requested that.
+
+mod install_seed;
 
 use std::fmt;
 use std::io;
@@ -36,6 +38,8 @@ pub enum RecoveryError {
     Corrupt(String),
     /// The log is intact, but its cluster ID is unknown.
     MissingClusterId(String),
+    /// The seed at this path cannot be installed.
+    UnusableSeed(PathBuf, String),
     /// The store cannot be opened.
     Store(StoreOpenError),
 }
@@ -54,6 +58,12 @@ impl fmt::Display for RecoveryError {
                 f,
                 "is intact, but its cluster ID is unknown: {reason}. Set cluster.id to the value in the \
                  brokers' meta.properties, and restart the controller"
+            ),
+            Self::UnusableSeed(path, reason) => write!(
+                f,
+                "cannot be restored from {}: {reason}. Start the controller with an empty directory, and \
+                 run `millrace metadata restore` again",
+                path.display()
             ),
             Self::Store(reason) => reason.fmt(f),
         }
@@ -122,6 +132,9 @@ impl<'a> StartupRecovery<'a> {
     /// # Errors
     /// [`RecoveryError`] if the state cannot be determined, or waiting would not help.
     pub async fn inspect(&mut self) -> Result<DirectoryContents, RecoveryError> {
+        if let Some(storage) = self.install_stored_seed().await? {
+            return Ok(DirectoryContents::Intact(storage));
+        }
         let has_floor = has_content(self.disk.as_ref(), &self.layout.floor)?;
         let has_log = has_floor || self.disk.exists(&self.directory.path().join(LOG_DIR))?;
         let missing_id = self.directory.missing_id_reason().filter(|_| has_log);
@@ -204,7 +217,7 @@ impl<'a> StartupRecovery<'a> {
     /// [`RecoveryError`].
     pub fn reinitialize(&mut self, entropy: &dyn Entropy) -> Result<RaftStorage, RecoveryError> {
         let (disk, dir) = (self.disk.as_ref(), self.directory.path().to_owned());
-        let backup_dir = create_backup_dir(disk, &dir)?;
+        let backup_dir = create_backup_dir(disk, &dir, "damaged")?;
         // Assign the new ID first: an empty store with the old ID could vote twice in a term.
         self.directory.assign_new_id(&backup_dir, entropy)?;
         for name in [LOG_DIR, FLOOR_FILE] {
@@ -284,11 +297,11 @@ fn has_content(disk: &dyn Disk, path: &Path) -> io::Result<bool> {
     Ok(disk.exists(path)? && !disk.open(path, OpenMode::Read)?.is_empty()?)
 }
 
-/// Creates a new `damaged-N` directory.
-fn create_backup_dir(disk: &dyn Disk, dir: &Path) -> io::Result<PathBuf> {
+/// Creates a new `<prefix>-N` directory.
+fn create_backup_dir(disk: &dyn Disk, dir: &Path, prefix: &str) -> io::Result<PathBuf> {
     let mut number = 1;
     loop {
-        let backup_dir = dir.join(format!("damaged-{number}"));
+        let backup_dir = dir.join(format!("{prefix}-{number}"));
         if !disk.exists(&backup_dir)? {
             disk.create_dir_all(&backup_dir)?;
             return Ok(backup_dir);
@@ -297,5 +310,7 @@ fn create_backup_dir(disk: &dyn Disk, dir: &Path) -> io::Result<PathBuf> {
     }
 }
 
+#[cfg(test)]
+mod install_seed_tests;
 #[cfg(test)]
 mod tests;

@@ -12,7 +12,7 @@ use crate::quorum::RaftNode;
 use crate::settings::timing;
 
 /// Returns the settings of controller 101, with peers that listen on `others` but never respond.
-fn settings(dir: &Path, others: &[TcpListener]) -> ControllerSettings {
+pub(super) fn settings(dir: &Path, others: &[TcpListener]) -> ControllerSettings {
     let other = |(id, listener): (i32, &TcpListener)| format!(",{id}@{}", listener.local_addr().unwrap());
     let others: String = (102..).zip(others).map(other).collect();
     let file = format!(
@@ -24,7 +24,7 @@ fn settings(dir: &Path, others: &[TcpListener]) -> ControllerSettings {
     ControllerSettings::from_config(&config).unwrap()
 }
 
-fn recovery(settings: &ControllerSettings) -> StartupRecovery<'_> {
+pub(super) fn recovery(settings: &ControllerSettings) -> StartupRecovery<'_> {
     let disk: Arc<dyn Disk> = Arc::new(OsDisk);
     let cluster_id = settings.cluster_id.as_deref();
     let dir = &settings.metadata_dir;
@@ -37,7 +37,7 @@ fn others() -> [TcpListener; 2] {
 }
 
 /// Creates a directory that has been part of a cluster, and returns its ID.
-async fn initialized_dir(dir: &Path) -> DirectoryId {
+pub(super) async fn initialized_dir(dir: &Path) -> DirectoryId {
     let settings = settings(dir, &[]);
     let mut opening = recovery(&settings);
     let id = opening.directory.id();
@@ -63,7 +63,7 @@ async fn initialized_dir(dir: &Path) -> DirectoryId {
     id
 }
 
-fn copy(from: &Path, to: &Path) {
+pub(super) fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
         let target = to.join(entry.file_name());
