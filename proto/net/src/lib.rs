@@ -28,5 +28,5 @@ pub use node_security::NodeSecurity;
 pub use oauth_http::fetcher;
 pub use pending_handshakes::{PendingHandshakes, TlsAcceptError};
 pub use resolve::resolve;
-pub use sasl_frames::SaslAuthError;
+pub use sasl_frames::{SaslAuthError, try_authenticate_client};
 pub use stream::Stream;

@@ -27,6 +27,9 @@ const MAX_RESPONSE_BYTES: u32 = 64 * 1024;
 /// The first bytes of a gRPC client that skips SASL.
 const HTTP2_PREFACE: u32 = u32::from_be_bytes(*b"PRI ");
 
+const NO_SASL_RESPONSE: &str = "the peer did not respond to SASL authentication; check that its listener uses \
+                                SASL (listener.security.protocol.map)";
+
 /// The reason why SASL authentication of a peer failed.
 #[derive(Debug)]
 pub enum SaslAuthError {
@@ -124,13 +127,30 @@ pub async fn authenticate_client(
     }
 }
 
+/// Runs the client side of the SASL exchange with a listener that may not use SASL. Returns false if it does not, and
+/// the stream is then unusable.
+///
+/// # Errors
+/// `PermissionDenied` with a readable reason if the server rejects the client or fails to prove its own identity.
+pub async fn try_authenticate_client(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    sasl_client: &SaslClient,
+) -> io::Result<bool> {
+    match authenticate_client(stream, sasl_client).await {
+        Ok(()) => Ok(true),
+        Err(error)
+            if error.kind() == io::ErrorKind::PermissionDenied && error.to_string() != NO_SASL_RESPONSE =>
+        {
+            Err(error)
+        }
+        Err(_) => Ok(false),
+    }
+}
+
 /// A gRPC server without SASL sends something else, or closes the connection.
 fn map_read_error(error: io::Error) -> io::Error {
     match error.kind() == io::ErrorKind::UnexpectedEof || oversized_length(&error).is_some() {
-        true => denied(
-            "the peer did not respond to SASL authentication; check that its listener uses SASL \
-             (listener.security.protocol.map)",
-        ),
+        true => denied(NO_SASL_RESPONSE),
         false => error,
     }
 }

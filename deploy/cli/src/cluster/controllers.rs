@@ -8,7 +8,7 @@ use futures::future::join_all;
 use hyper_util::rt::TokioIo;
 use millrace_proto::v1::metadata_client::MetadataClient;
 use millrace_proto::v1::{StatusReply, StatusRequest};
-use net::ChannelTimeouts;
+use net::{ChannelTimeouts, Stream};
 use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Uri};
 use tower::service_fn;
@@ -95,7 +95,7 @@ pub async fn call<R>(
         .unwrap_or_else(|_| Err(format!("no response within {} s", max_wait.as_secs())))
 }
 
-/// Opens a gRPC channel with the same TLS settings as broker connections.
+/// Opens a gRPC channel with the same TLS and SASL settings as broker connections.
 async fn connect_channel(
     address: &Address,
     conn_config: ConnectionConfig,
@@ -105,8 +105,7 @@ async fn connect_channel(
     let connector = service_fn(move |_: Uri| {
         let (conn_config, to) = (conn_config.clone(), to.clone());
         async move {
-            conn_config
-                .dial(&to, dial_timeout)
+            dial_controller(&to, &conn_config, dial_timeout)
                 .map_ok(TokioIo::new)
                 .map_err(Error::other)
                 .await
@@ -121,6 +120,25 @@ async fn connect_channel(
     );
     let connected = endpoint.connect_with_connector(connector).await;
     connected.map_err(|error| root_cause(&error))
+}
+
+/// Connects to a controller, and authenticates if SASL is configured. Brokers often require SASL while controllers do
+/// not, so a controller that does not respond to it is dialled again.
+async fn dial_controller(
+    address: &Address,
+    config: &ConnectionConfig,
+    max_wait: Duration,
+) -> Result<Stream, String> {
+    let mut stream = config.dial(address, max_wait).await?;
+    let Some(sasl) = &config.sasl else {
+        return Ok(stream);
+    };
+    let authenticated = timeout(max_wait, net::try_authenticate_client(&mut stream, sasl)).await;
+    match authenticated.map_err(|_| "SASL authentication timed out")? {
+        Ok(true) => Ok(stream),
+        Ok(false) => config.dial(address, max_wait).await,
+        Err(error) => Err(error.to_string()),
+    }
 }
 
 /// Returns the innermost error message. The outer ones say only that something failed.
