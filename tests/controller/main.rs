@@ -5,6 +5,7 @@
     reason = "it reports to a terminal"
 )]
 
+mod backup;
 mod cluster;
 mod identity;
 mod logs;

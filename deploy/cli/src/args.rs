@@ -128,7 +128,7 @@ pub enum Command {
         #[command(subcommand)]
         command: FeaturesCommand,
     },
-    /// Show the current and past cluster metadata, what changed, and who changed it.
+    /// Show the current and past cluster metadata, what changed, and who changed it; back it up and restore it.
     Metadata {
         /// The subcommand to run.
         #[command(subcommand)]

@@ -16,6 +16,7 @@ mod exit;
 mod file_stamp;
 mod lock_file;
 mod memory;
+mod named_file;
 mod os_disk;
 mod private_file;
 mod process;
@@ -35,6 +36,7 @@ pub use exit::ExitReason;
 pub use file_stamp::{FileStamp, read_with_stamp};
 pub use lock_file::is_same_file;
 pub use memory::memory_limit;
+pub use named_file::{PathKind, open_sequential, path_kind, publish_private_file};
 pub use os_disk::OsDisk;
 pub use private_file::{replace_private_file, set_owner};
 pub use process::{

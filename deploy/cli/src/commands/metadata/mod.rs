@@ -1,6 +1,9 @@
-//! `millrace metadata`: shows past metadata, its changes and who made them.
+//! `millrace metadata`: shows past metadata, its changes and who made them. Also backs up and restores it.
 
+mod backup;
+mod backup_file;
 mod point;
+mod restore;
 
 use clap::Subcommand;
 use metadata::delta::Delta;
@@ -84,6 +87,13 @@ pub enum MetadataCommand {
         #[arg(value_parser = parse_path)]
         path: Path,
     },
+    /// Write the current metadata to one checksummed file that only its owner can read.
+    Backup(backup::BackupArgs),
+    /// Seed empty controllers from a backup, after all controllers have lost their data.
+    ///
+    /// Start all controllers with empty directories first. Without --execute, this only verifies the file and checks
+    /// that the controllers can take it. An interrupted restore can be run again.
+    Restore(restore::RestoreArgs),
 }
 
 /// Also accepts resource names in the style of `millrace config`, such as `topic:orders`.
@@ -123,6 +133,8 @@ pub async fn run(command: &MetadataCommand, style: Style) -> Result<(), CliError
             diff(open(at, HistoryDepth::Full).await?, [*a, *b], path, style).await
         }
         MetadataCommand::Blame { at, path } => blame(open(at, HistoryDepth::Full).await?, path, style).await,
+        MetadataCommand::Backup(args) => backup::run(args, style).await,
+        MetadataCommand::Restore(args) => restore::run(args, style).await,
     }
 }
 
