@@ -9,7 +9,7 @@ fn variants() -> Vec<Value> {
     let given = json!({ "secret": "nodes", "subject": "CN=nodes,O=Shop" });
     vec![
         json!({}),
-        json!({ "external": { "type": "NodePort", "firstNodePort": 31000 }, "monitoring": { "enabled": true } }),
+        json!({ "external": { "type": "NodePort", "firstNodePort": 31000 }, "monitoring": { "enabled": true }, "backup": { "enabled": true } }),
         json!({
             "external": { "type": "LoadBalancer", "host": "kafka-{id}.example.com", "annotations": { "a": "{id}" } },
             "tls": { "source": "certManager", "certManager": { "issuerRef": { "name": "shop" } } },
@@ -22,6 +22,7 @@ fn variants() -> Vec<Value> {
             "placement": { "rackFromZone": false },
             "ownVolumes": false,
             "drills": true,
+            "backup": { "enabled": true, "existingClaim": "vault" },
         }),
         values("laptop.yaml").unwrap(),
     ]
@@ -162,6 +163,7 @@ fn config_values_reach_the_node_unchanged() {
 fn invalid_values_are_rejected_by_name() {
     for (values, named) in [
         (json!({ "brokers": {} }), "brokers"),
+        (json!({ "backup": { "keep": 0 } }), "keep"),
         (json!({ "controller": { "replicas": 2 } }), "controller.replicas"),
         (
             json!({ "broker": { "replicas": 1 } }),
@@ -240,6 +242,47 @@ fn brokers_restart_when_their_external_addresses_change() {
         baseline,
         brokers(json!({ "type": "NodePort", "firstNodePort": 31000 }))
     );
+}
+
+#[test]
+fn the_backup_pod_can_reach_the_controllers_and_writes_to_a_claim_that_outlives_the_release() {
+    let all = objects(&render(&json!({ "backup": { "enabled": true, "keep": 5 } })).unwrap()).unwrap();
+    let find = |kind: &str, suffix: &str| {
+        let is_named = |object: &Value| object["metadata"]["name"].as_str().unwrap().ends_with(suffix);
+        all.iter()
+            .find(|object| object["kind"] == kind && is_named(object))
+            .unwrap()
+    };
+    let pod = &find("CronJob", "-backup")["spec"]["jobTemplate"]["spec"]["template"];
+    let (claim, policy) = (
+        find("PersistentVolumeClaim", "-backup"),
+        find("NetworkPolicy", "-controller"),
+    );
+    let broker_volumes = &find("StatefulSet", "-broker")["spec"]["template"]["spec"]["volumes"];
+
+    let admitted = &policy["spec"]["ingress"][0]["from"][0]["podSelector"]["matchLabels"];
+    for (label, value) in admitted.as_object().unwrap() {
+        assert_eq!(&pod["metadata"]["labels"][label], value);
+    }
+    let (container, volumes) = (&pod["spec"]["containers"][0], &pod["spec"]["volumes"]);
+    assert_eq!(
+        container["args"],
+        json!(["backup", "/backups", "--keep=5", "--timeout=60"])
+    );
+    assert!(container["env"].to_string().contains("MILLRACE_CONTROLLERS"));
+    assert_eq!(
+        volumes[0]["persistentVolumeClaim"]["claimName"],
+        claim["metadata"]["name"]
+    );
+    assert_eq!(
+        volumes[1], broker_volumes[0],
+        "the pod has the certificate of a node"
+    );
+    assert_eq!(
+        claim["metadata"]["annotations"]["helm.sh/resource-policy"],
+        "keep"
+    );
+    assert_eq!(&find("Job", "")["spec"]["template"], pod);
 }
 
 #[test]

@@ -66,6 +66,21 @@ scaleDown:
     requests: {cpu: 10m, memory: 16Mi}
     limits: {cpu: 500m, memory: 512Mi}
 
+# Adds a CronJob that backs up the controllers' metadata to a volume. The backups contain SCRAM credentials.
+backup:
+  enabled: false
+  schedule: "0 * * * *"
+  # The number of backups to keep.
+  keep: 48
+  # The name of a PersistentVolumeClaim. If empty, the claim RELEASE-backup is created, and is kept when the release is uninstalled.
+  existingClaim: ""
+  volume:
+    size: 2Gi
+    storageClass: ""
+  resources:
+    requests: {cpu: 10m, memory: 64Mi}
+    limits: {cpu: 1, memory: 512Mi}
+
 # Adds a pod for running `millrace drill --pods`. That pod can create and delete pods in the namespace, including pods with
 # hostPID, so disable it after the drill.
 drills: false
