@@ -319,6 +319,13 @@ fn bind(settings: &ControllerSettings) -> Result<Vec<Listener>, StartError> {
     Ok(listeners)
 }
 
+fn listening_addresses(acceptors: &[ControllerAcceptor]) -> Vec<SocketAddr> {
+    let addresses = acceptors
+        .iter()
+        .flat_map(|acceptor| acceptor.listener.addresses());
+    addresses.copied().collect()
+}
+
 /// The components opened at startup.
 struct Components<'a> {
     settings: &'a ControllerSettings,
@@ -382,10 +389,7 @@ impl Components<'_> {
         tasks.push(tokio::spawn(resign_while_disk_full(self.quorum.clone(), space)));
         let (stopping, stop) = watch::channel(false);
         let (quorum, acceptors) = (self.quorum.clone(), self.acceptors(listeners));
-        let addresses = acceptors
-            .iter()
-            .flat_map(|acceptor| acceptor.listener.addresses().to_vec())
-            .collect();
+        let addresses = listening_addresses(&acceptors);
         let (exit_tx, ended) = mpsc::unbounded_channel();
         tasks.extend(self.spawn_duplicate_id_check(&exit_tx));
         tasks.push(spawn_critical(

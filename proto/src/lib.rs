@@ -1,11 +1,12 @@
 //! The protocol between Millrace processes: the gRPC contracts, their generated code, and conversions to and from the
-//! types of `metadata`.
+//! types of `metadata`. [`backup`] is the file that tools write and controllers restore.
 //!
 //! Protobuf types do not leave the services that use them.
 //!
 //! This module must not make decisions, or contain Kafka's wire protocol.
 #![deny(clippy::unwrap_used)]
 
+pub mod backup;
 pub mod convert;
 
 /// Code that the test `generated` builds from `proto/*.proto`. The comments in those files are the documentation.

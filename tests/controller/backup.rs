@@ -5,9 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
-use metadata::backup::Backup;
 use metadata::image::Image;
 use metadata::record::{ConfigResource, Record};
+use millrace_proto::backup::Backup;
 use millrace_proto::v1;
 use millrace_proto::v1::admin_client::AdminClient;
 use millrace_proto::v1::restore_client::RestoreClient;

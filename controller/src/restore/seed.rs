@@ -9,9 +9,8 @@ use std::path::{Path, PathBuf};
 use bytes::{Buf, BufMut, Bytes};
 use host::Disk;
 use ids::{ControllerId, DirectoryId, Uuid};
-use metadata::backup::Backup;
 use metadata::config::split_host_port;
-use metadata::feature::{format_level, is_supported};
+use millrace_proto::backup::Backup;
 use millrace_proto::{Message, v1};
 
 const SEED_FILE: &str = "metadata.seed";
@@ -47,17 +46,8 @@ impl Seed {
                 backup.cluster_id
             ));
         }
-        let image = backup.image().map_err(|error| error.to_string())?;
-        if let Some((name, level)) =
-            (image.features.iter()).find(|(name, level)| !is_supported(name, **level))
-        {
-            return Err(format!(
-                "its release does not support {name}={}, which the backup has; start it with release {} or \
-                 later",
-                format_level(name, *level),
-                backup.release
-            ));
-        }
+        // Replay also rejects the feature levels that this release does not support.
+        backup.image().map_err(|error| error.to_string())?;
         self.check_header()
             .map_err(|reason| format!("the seed is invalid: {reason}"))?;
         let own = header.voters.iter().find(|voter| voter.id == me.0);

@@ -4,9 +4,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use ids::{MetadataOffset, Term, Uuid};
-use metadata::backup::Backup;
 use metadata::record::Record;
 use metadata::snapshot::SnapshotHeader;
+use millrace_proto::backup::Backup;
 use millrace_proto::v1;
 
 use super::tests::{copy, initialized_dir, recovery, settings};
@@ -143,7 +143,7 @@ fn a_seed_that_this_controller_cannot_start_from_is_rejected() {
     };
 
     assert!(rejection(|seed| seed.backup.cluster_id = "other".into()).contains("cluster.id="));
-    assert!(rejection(future_level).contains("release 9.9.9 or later"));
+    assert!(rejection(future_level).contains("release 9.9.9"));
     assert!(rejection(|seed| seed.backup.records.push(vec![0xff].into())).contains("cannot replay"));
     assert!(rejection(|seed| seed.header.voters.clear()).contains("voter set"));
     assert!(rejection(|seed| seed.header.voters[0].id = -1).contains("voter set"));

@@ -8,7 +8,6 @@
 //! types.
 #![deny(clippy::unwrap_used)]
 
-pub mod backup;
 pub mod batch;
 pub mod codec;
 pub mod config;

@@ -4,8 +4,8 @@ use std::io::{self, IsTerminal as _, Read};
 use std::path::{Path, PathBuf};
 
 use host::{Disk as _, EntryKind, OsDisk};
-use metadata::backup::{Backup, PREAMBLE_BYTES, file_size_bytes};
 use metadata::image::Image;
+use millrace_proto::backup::{Backup, PREAMBLE_BYTES, file_size_bytes};
 use serde::Serialize;
 
 use crate::terminal::escape_control;

@@ -5,7 +5,7 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use host::{Disk as _, OsDisk, PathKind};
-use metadata::backup::Backup;
+use millrace_proto::backup::Backup;
 use serde::Serialize;
 
 use crate::commands::metadata::backup_file::{

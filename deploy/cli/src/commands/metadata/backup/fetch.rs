@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use host::{Clock as _, OsClock};
 use ids::{MetadataOffset, Term};
-use metadata::backup::Backup;
 use metadata::snapshot::SnapshotHeader;
+use millrace_proto::backup::Backup;
 use millrace_proto::v1::follow_event::Event;
 use millrace_proto::v1::metadata_client::MetadataClient;
 use millrace_proto::v1::{FollowEvent, FollowRequest, StatusReply, StatusRequest, VoterStatus};

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use futures::future::join_all;
 use host::{Clock as _, Entropy as _, OsClock, OsEntropy};
 use ids::{Term, Uuid};
-use metadata::backup::Backup;
 use metadata::rollback::recovery_term;
+use millrace_proto::backup::Backup;
 use millrace_proto::v1::restore_client::RestoreClient;
 use millrace_proto::v1::{SeedChunk, SeedHeader, SeedReply};
 

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use host::PathKind;
-use metadata::backup::Backup;
 use metadata::image::Image;
+use millrace_proto::backup::Backup;
 
 use crate::commands::metadata::backup_file::{BackupSummary, is_standard_stream, list_backups, read_backup};
 use crate::error::CliError;

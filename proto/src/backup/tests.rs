@@ -3,11 +3,10 @@
 use ids::MetadataOffset;
 use proptest::collection::vec;
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 
 use super::format::seal;
 use super::*;
-use crate::snapshot::snapshot_records;
+use metadata::snapshot::snapshot_records;
 
 /// The encoding of [`example`] in version 1. Every later release must read it.
 const GOLDEN: &str = "894d52420d0a1a0a000000010000000000000049a413b8cc\
@@ -137,7 +136,7 @@ fn huge_lengths_and_counts_under_a_valid_checksum_allocate_nothing() {
 fn the_records_replay_to_the_image_unless_one_is_unknown() {
     let feature = Record::FeatureLevelSet {
         name: "metadata.version".into(),
-        level: 7,
+        level: 30,
     };
     let image = Image::from_snapshot(position(3, 42), [feature]).unwrap();
     let mut backup = Backup {
@@ -179,8 +178,6 @@ fn only_a_continuation_of_the_same_history_supersedes_a_backup() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(50), ..ProptestConfig::default() })]
-
     #[test]
     fn any_backup_round_trips(
         (cluster_id, founding_id, release) in (".{1,30}", ".{0,30}", ".{0,10}"),

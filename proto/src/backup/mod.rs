@@ -10,11 +10,11 @@ mod tests;
 use bytes::Bytes;
 use ids::Term;
 
-use crate::codec::DecodeError;
-use crate::image::Image;
-use crate::record::Record;
-use crate::rollback::recovery_term;
-use crate::snapshot::SnapshotHeader;
+use metadata::codec::DecodeError;
+use metadata::image::Image;
+use metadata::record::Record;
+use metadata::rollback::recovery_term;
+use metadata::snapshot::SnapshotHeader;
 
 pub use error::BackupError;
 pub use format::{PREAMBLE_BYTES, file_size_bytes};

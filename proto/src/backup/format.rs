@@ -13,7 +13,7 @@ use bytes::{Buf, BufMut, Bytes};
 use ids::{MetadataOffset, Term};
 
 use super::{Backup, BackupError};
-use crate::snapshot::SnapshotHeader;
+use metadata::snapshot::SnapshotHeader;
 
 /// As in PNG, the first byte and the line endings reveal a transfer in text mode.
 const MAGIC: &[u8; 8] = b"\x89MRB\r\n\x1a\n";
