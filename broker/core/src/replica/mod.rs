@@ -19,6 +19,8 @@ mod isr;
 mod leader;
 mod progress;
 #[cfg(test)]
+mod slow_follower_tests;
+#[cfg(test)]
 mod tests;
 
 use std::time::Duration;

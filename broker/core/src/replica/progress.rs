@@ -19,6 +19,8 @@ pub struct FollowerProgress {
     /// The last time at which the follower is known to have had all the records that the leader had.
     last_caught_up_at: Option<Moment>,
     last_fetch: Option<LastFetch>,
+    /// The time between the last two fetches, if the follower wrote everything from the first but is behind again.
+    catch_up_time: Duration,
 }
 
 /// The previous fetch.
@@ -80,12 +82,16 @@ impl FollowerProgress {
 
     /// Records a fetch (F-29).
     pub fn update_fetch_state(&mut self, fetch: FollowerFetch) {
+        self.catch_up_time = Duration::ZERO;
         if fetch.leader_end <= fetch.fetch_offset {
             self.last_caught_up_at = self.last_caught_up_at.max(Some(fetch.at));
         } else if let Some(last) = self.last_fetch
             && last.leader_end <= fetch.fetch_offset
         {
             self.last_caught_up_at = self.last_caught_up_at.max(Some(last.at));
+            if self.log_end < Some(fetch.fetch_offset) {
+                self.catch_up_time = fetch.at.since(last.at);
+            }
         }
         self.log_end = Some(fetch.fetch_offset);
         self.log_start = Some(fetch.log_start);
@@ -94,6 +100,12 @@ impl FollowerProgress {
             at: fetch.at,
             leader_end: fetch.leader_end,
         });
+    }
+
+    /// Returns the time that a follower which trails the leader by one fetch needed for that fetch, and otherwise zero.
+    #[must_use]
+    pub fn catch_up_time(&self) -> Duration {
+        self.catch_up_time
     }
 
     /// Resets the caught-up time after the controller removed the follower from the ISR.

@@ -31,16 +31,16 @@ fn fetch(follower: i32, offset: i64, leader_end: i64, milliseconds: u64) -> (Bro
     (BrokerId(follower), fetch)
 }
 
-fn fetched(replica: &mut Replica, follower: i32, offset: i64, leader_end: i64, ms: u64) -> Vec<Effect> {
+pub fn fetched(replica: &mut Replica, follower: i32, offset: i64, leader_end: i64, ms: u64) -> Vec<Effect> {
     let (follower, fetch) = fetch(follower, offset, leader_end, ms);
     replica.on_follower_fetch(follower, fetch).unwrap()
 }
 
-fn end(offset: i64) -> LogEnd {
+pub fn end(offset: i64) -> LogEnd {
     LogEnd(Offset(offset))
 }
 
-fn high_watermark_moved(to: i64) -> Effect {
+pub fn high_watermark_moved(to: i64) -> Effect {
     Effect::HighWatermarkMoved {
         to: HighWatermark(Offset(to)),
     }
@@ -50,7 +50,7 @@ fn completed(outcome: WaitOutcome) -> Effect {
     Effect::Completed { waiter: ONE, outcome }
 }
 
-fn proposal(effects: &[Effect]) -> (Vec<i32>, PartitionEpoch) {
+pub fn proposal(effects: &[Effect]) -> (Vec<i32>, PartitionEpoch) {
     let proposed = effects.iter().find_map(|effect| match effect {
         Effect::ProposeIsr(proposal) => Some(proposal),
         _ => None,
@@ -106,7 +106,7 @@ fn high_watermark(replica: &Replica) -> i64 {
 }
 
 /// Returns a leader whose ISR is brokers 1 and 2. Broker 3 is out of sync.
-fn two_of_three(offsets: LogOffsets, min: usize) -> Replica {
+pub fn two_of_three(offsets: LogOffsets, min: usize) -> Replica {
     let at_start = assignment(1, Some(1), &[1, 2, 3], min).with_state(|state| {
         state.isr = brokers(&[1, 2]);
         state.epoch = PartitionEpoch(9);

@@ -12,6 +12,9 @@ use crate::replica::effect::Effect;
 /// The longest that the high watermark waits for a follower outside the ISR that has stopped catching up. Such a
 /// follower may be unable to write.
 const ISR_EXPAND_LAG_MAX: Duration = Duration::from_secs(1);
+/// A slow follower that does catch up gets this many of its own fetch times instead. It needs two to reach a waiting high
+/// watermark, and could otherwise never join the ISR while records keep arriving.
+const ISR_EXPAND_FETCHES: u32 = 3;
 
 impl LeaderState {
     /// Advances the high watermark as far as both invariants allow, and completes the waiters that it covers.
@@ -52,8 +55,9 @@ impl LeaderState {
     /// are about to join (F-34). Returns `None` while the offset of a member of the maximal ISR is unknown.
     fn high_watermark_candidate(&self, now: Moment) -> Option<Offset> {
         let mut min = self.log.end;
-        let lag_max = self.lag_max.min(ISR_EXPAND_LAG_MAX);
         for (broker, progress) in &self.followers {
+            let expand_lag_max = ISR_EXPAND_LAG_MAX.max(progress.catch_up_time() * ISR_EXPAND_FETCHES);
+            let lag_max = self.lag_max.min(expand_lag_max);
             let counts = self.isr.maximal_contains(*broker)
                 || progress.is_caught_up(self.log.end, lag_max, now)
                     && self.is_isr_eligible(*broker, progress);
