@@ -20,7 +20,8 @@ use crate::sleep;
 use crate::storage::event::Event;
 
 /// The time one request may wait for an active controller before it is rebuilt with the proposals queued meanwhile.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// It must be longer than a commit on slow disks, or no request would ever get its response.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Sends proposals until the node stops.
 pub async fn run(node: Arc<Node>, mut submitted: UnboundedReceiver<IsrProposal>) {

@@ -288,6 +288,7 @@ impl BrokerLifecycle {
     fn on_registered(&mut self, epoch: BrokerEpoch, now: Moment) -> Vec<Effect> {
         if matches!(self.state, BrokerState::Registering { .. }) && self.session.on_response(now).is_some() {
             self.state = BrokerState::CatchingUp(epoch);
+            self.session.on_registered();
         }
         Vec::new()
     }

@@ -13,6 +13,8 @@ const REDIRECT_BACKOFF: Duration = Duration::from_millis(20);
 /// The time that the connected controller has to respond, and so show that it is active, after a change of the active
 /// controller is reported.
 const FAILOVER_GRACE: Duration = Duration::from_millis(200);
+/// The maximum number of times that the timeout of a registration doubles.
+const REGISTRATION_DOUBLINGS_MAX: u32 = 3;
 
 /// The stream to the controller, and the time of the next request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +28,8 @@ pub(super) struct ControllerSession {
     urgent: bool,
     /// The controller to switch to, and when, unless a response arrives first.
     successor: Option<(ControllerId, Moment)>,
+    /// The number of registrations that timed out, until one succeeds; then `None`.
+    late_registrations: Option<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,6 +67,7 @@ impl ControllerSession {
             opened_at: now,
             urgent: false,
             successor: None,
+            late_registrations: Some(0),
         }
     }
 
@@ -72,7 +77,7 @@ impl ControllerSession {
             StreamState::None { open_at, .. } => open_at,
             StreamState::Opening { since } => since.after(interval),
             StreamState::Idle => self.next_at,
-            StreamState::AwaitingResponse { at, .. } => at.after(interval),
+            StreamState::AwaitingResponse { at, .. } => at.after(self.response_timeout(interval)),
         };
         self.successor.map_or(due, |(_, at)| due.min(at))
     }
@@ -85,12 +90,15 @@ impl ControllerSession {
             None => Vec::new(),
         };
         let overdue = match self.stream {
-            StreamState::Opening { since: at } | StreamState::AwaitingResponse { at, .. } => {
-                at.after(interval) <= now
-            }
+            StreamState::Opening { since } => since.after(interval) <= now,
+            StreamState::AwaitingResponse { at, .. } => at.after(self.response_timeout(interval)) <= now,
             StreamState::None { .. } | StreamState::Idle => false,
         };
         if overdue {
+            let was_sent = u32::from(self.is_open());
+            self.late_registrations = self
+                .late_registrations
+                .map(|count| count.saturating_add(was_sent));
             effects.push(Effect::CloseSession);
             self.on_closed(now);
         }
@@ -102,6 +110,20 @@ impl ControllerSession {
             effects.push(Effect::OpenSession(prefer));
         }
         effects
+    }
+
+    /// Every registration waits for a commit of its own, so with a fixed timeout none would succeed on slow controllers.
+    fn response_timeout(&self, interval: Duration) -> Duration {
+        interval
+            * (1 << self
+                .late_registrations
+                .unwrap_or(0)
+                .min(REGISTRATION_DOUBLINGS_MAX))
+    }
+
+    /// Records that the broker is registered, so that it has a session to lose from now on.
+    pub fn on_registered(&mut self) {
+        self.late_registrations = None;
     }
 
     /// Records that the stream is open, which makes the next request due.

@@ -621,3 +621,18 @@ fn a_replaced_controller_is_dropped_unless_it_responds() {
     fixture.respond(510, CatchUp::Done, Fencing::Unfenced, Shutdown::Pending);
     assert_eq!(fixture.due(), at(2510));
 }
+
+/// Regression: with commits of three seconds, every registration was abandoned after two.
+#[test]
+fn registration_timeout_doubles_until_a_slow_controller_responds() {
+    let mut fixture = Fixture::start();
+    fixture.step(0, Event::Tick);
+    assert_eq!(fixture.step(0, Event::SessionOpened), "register");
+    assert_eq!(fixture.step(2_000, Event::Tick), "close, open");
+    assert_eq!(fixture.step(2_000, Event::SessionOpened), "register");
+    assert_eq!(fixture.due(), at(6_000));
+
+    fixture.step(5_000, Event::Registered(EPOCH));
+
+    assert_eq!(fixture.due(), at(7_000), "a heartbeat has the usual timeout");
+}

@@ -14,6 +14,7 @@
 
 mod commit;
 pub mod event;
+mod heartbeat_replies;
 mod leadership;
 mod pending_elections;
 mod periodic;
@@ -125,6 +126,8 @@ struct DeferredReply {
     until: MetadataOffset,
     id: CommandId,
     result: Result<Reply, Refusal>,
+    /// True if no pending proposal affects the result.
+    is_independent: bool,
 }
 
 /// A command with its origin and arrival time.
@@ -311,6 +314,7 @@ impl Driver {
         if let Some(term) = term_to_reach(&self.committed, self.role.active_term()) {
             return effects.push(Effect::RaiseTerm(term));
         }
+        self.release_heartbeat_replies(now.at, effects);
         self.fence_expired_brokers(now, effects);
         if !self.is_waiting_for_rejoins(now) {
             self.elect_deferred_leaders(now, effects);

@@ -75,6 +75,7 @@ impl Driver {
                     };
                     self.reply_when_committed(request.id, Err(refusal), effects);
                 } else {
+                    self.mark_if_independent(&request);
                     self.bind_stream(&request, &decision);
                     self.charge_mutations(now, request.requester.as_ref(), &decision);
                 }
@@ -210,8 +211,12 @@ impl Driver {
             effects.push(self.reply(id, result));
         } else {
             let until = self.decided.next_offset;
-            self.deferred_replies
-                .push_back(DeferredReply { until, id, result });
+            self.deferred_replies.push_back(DeferredReply {
+                until,
+                id,
+                result,
+                is_independent: false,
+            });
         }
     }
 

@@ -507,3 +507,22 @@ fn new_leader_recognizes_retries_of_committed_requests() {
     let again = fixture.send_with_request_id("1-a", create("orders"));
     assert_eq!(fixture.replies[&again], first_reply);
 }
+
+/// Regression: on slow disks a heartbeat's reply waited for unrelated commits, and the broker's session expired.
+#[test]
+fn slow_commit_delays_only_the_heartbeat_replies_that_depend_on_it() {
+    let mut fixture = Fixture::new(settings(&[]));
+    fixture.start(&[1, 2]);
+    fixture.commit_mode = CommitMode::Manual;
+    let mut fence = fixture.heartbeat(BrokerId(2));
+    fence.want_fence = true;
+    fixture.queue_heartbeat(fence.clone());
+    let dependent = fixture.queue_heartbeat(fence);
+    let independent = fixture.queue_heartbeat(fixture.heartbeat(BrokerId(1)));
+    assert!(!fixture.replies.contains_key(&independent));
+
+    fixture.advance(Duration::from_millis(400));
+
+    assert!(matches!(fixture.replies[&independent], Ok(Reply::Heartbeat(_))));
+    assert!(!fixture.replies.contains_key(&dependent));
+}
