@@ -1,7 +1,7 @@
 //! The task that owns the driver of `controller-core`. It passes events to the driver and applies its effects, both in
 //! order.
 //!
-//! This module must not decide anything, and must not wait for anything but the next event: proposals are queued, and
+//! This module must not decide anything, and must not wait for another controller or the disk: proposals are queued, and
 //! their outcomes return as events.
 
 use std::collections::HashMap;
@@ -113,6 +113,7 @@ impl DriverTask {
             tokio::select! {
                 biased;
                 _ = ticks.tick() => {
+                    self.quorum.renew_lease_after_pause().await;
                     // Handle waiting events before the tick, or a pause would fence brokers whose heartbeats are still
                     // queued.
                     self.drain(&mut committed, &mut inputs).await;

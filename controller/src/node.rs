@@ -533,8 +533,14 @@ async fn serve(
         .add_service(services::rollback(context.clone()))
         .add_service(quorum::server(context.quorum.clone()))
         .add_service(services::metadata(context.clone()))
-        .add_service(services::session(context.clone()))
-        .add_service(services::admin(context))
+        .add_service(services::for_own_cluster(
+            &context,
+            services::session(context.clone()),
+        ))
+        .add_service(services::for_own_cluster(
+            &context,
+            services::admin(context.clone()),
+        ))
         .add_service(restore::server(restore))
         .serve_with_incoming_shutdown(incoming, stopped)
         .await;

@@ -7,6 +7,7 @@
 #![deny(clippy::unwrap_used)]
 
 pub mod backup;
+pub mod cluster_identity;
 pub mod convert;
 
 /// Code that the test `generated` builds from `proto/*.proto`. The comments in those files are the documentation.

@@ -423,6 +423,13 @@ pub struct StatusReply {
     /// Unfenced brokers whose connection to this controller broke, or that a witness reports as unresponsive.
     #[prost(int32, repeated, tag = "17")]
     pub doubted: ::prost::alloc::vec::Vec<i32>,
+    /// A sentence for the operator about each controller of another cluster, and each duplicate node.id, that this
+    /// controller currently finds.
+    #[prost(string, repeated, tag = "20")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// As in `Hello`.
+    #[prost(string, optional, tag = "21")]
+    pub founding: ::core::option::Option<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct VoterStatus {
@@ -3689,6 +3696,12 @@ pub struct Addressed {
     /// The random ID generated when the cluster was bootstrapped. Empty if it was bootstrapped by a release without this ID.
     #[prost(string, tag = "7")]
     pub founding: ::prost::alloc::string::String,
+    /// The payload is a heartbeat. Its response renews the leader's lease, and acknowledges no new entry.
+    #[prost(bool, tag = "20")]
+    pub is_heartbeat: bool,
+    /// The lease extension that a leader asks for because it is short of processor time.
+    #[prost(uint32, tag = "21")]
+    pub lease_extension_ms: u32,
 }
 /// The state that a data directory has acknowledged, and therefore must still contain.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3710,6 +3723,9 @@ pub struct Answer {
     /// Set instead of a payload: wrong cluster, wrong target, decoding failed.
     #[prost(string, optional, tag = "2")]
     pub misdirected: ::core::option::Option<::prost::alloc::string::String>,
+    /// In response to an append: the follower votes for no other candidate for this long beyond the usual lease.
+    #[prost(uint32, tag = "20")]
+    pub lease_extension_ms: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotChunk {
@@ -3734,6 +3750,9 @@ pub struct ProbeRequest {
     /// The sender's supported feature levels. Empty from releases that do not report them.
     #[prost(message, repeated, tag = "5")]
     pub features: ::prost::alloc::vec::Vec<FeatureRange>,
+    /// As in `Addressed`; also empty if the sender does not know it.
+    #[prost(string, tag = "20")]
+    pub founding: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ProbeReply {

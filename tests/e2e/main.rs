@@ -24,6 +24,7 @@ mod racks;
 mod readiness;
 mod restarts;
 mod sasl;
+mod strangers;
 mod transactions;
 mod tutorial;
 mod up;

@@ -1,47 +1,116 @@
-//! Fetches the cluster ID from the controllers when the log directories do not have one.
+//! Chooses the cluster of a broker that has never followed one, from the controllers at its configured addresses.
 //!
-//! This module must not give up. A broker that starts before its controllers waits for them (BC-049).
+//! The first controller to respond may belong to another cluster, so the broker looks for the cluster that accounts for
+//! most of those addresses. This module must not give up. A broker that starts before its controllers waits for them
+//! (BC-049).
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use host::Clock;
-use millrace_proto::v1::StatusRequest;
-use millrace_proto::v1::metadata_client::MetadataClient;
+use millrace_proto::cluster_identity::{ClusterIdentity, ClusterTally};
+use millrace_proto::v1::StatusReply;
 use tracing::{debug, info};
 
 use super::ControllerClient;
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time for which a cluster without a majority of the addresses is passed over, while other addresses do not
+/// respond. It is bounded because those addresses may be obsolete.
+const MINORITY_WAIT: Duration = Duration::from_secs(10);
 
-/// Retries until a controller returns its cluster ID.
+/// Retries until the controllers have identified the cluster, and returns its ID.
 pub async fn fetch_cluster_id(controllers: &Arc<ControllerClient>, clock: &dyn Clock) -> String {
     info!("waiting for a controller to report the cluster ID");
+    let identity = choose_cluster(controllers, clock, ClusterIdentity::default()).await;
+    controllers.set_identity(identity.clone());
+    identity.cluster_id
+}
+
+/// Sets the identity of a broker that knows its cluster ID. Call it after the lineage is read. If the founding ID is
+/// unknown and there is a choice of controllers, a task asks them first, and all other calls wait for it.
+pub fn complete_identity(controllers: &Arc<ControllerClient>, clock: &Arc<dyn Clock>, cluster_id: &str) {
+    if controllers.identity.borrow().is_some() {
+        return;
+    }
+    let known = ClusterIdentity {
+        cluster_id: cluster_id.to_owned(),
+        founding_id: controllers.followed_founding_id(),
+    };
+    if known.founding_id.is_some() || controllers.configured.len() == 1 {
+        return controllers.set_identity(known);
+    }
+    let (controllers, clock) = (Arc::clone(controllers), Arc::clone(clock));
+    tokio::spawn(async move { controllers.set_identity(choose_cluster(&controllers, &*clock, known).await) });
+}
+
+/// Returns the best cluster that matches `known`, or `known` itself if every controller is foreign to it.
+async fn choose_cluster(
+    controllers: &ControllerClient,
+    clock: &dyn Clock,
+    known: ClusterIdentity,
+) -> ClusterIdentity {
+    let (configured, mut minority_since) = (&controllers.configured, None);
     loop {
-        let address = controllers.any();
-        let reason = match query_controller(controllers, &address).await {
-            Ok(cluster_id) => {
-                controllers.record_reachable();
-                return cluster_id;
-            }
-            Err(reason) => reason,
+        let query = async |address| (address, query_identified(controllers, address).await);
+        let mut queries: FuturesUnordered<_> =
+            configured.iter().map(|address| query(address.as_str())).collect();
+        let (mut tally, mut responded) = (ClusterTally::default(), Vec::new());
+        let has_majority = |tally: &ClusterTally| {
+            tally
+                .best(configured)
+                .is_some_and(|(_, count)| configured.len() < 2 * count)
         };
-        debug!(%address, why = %reason, "cannot get the cluster ID from a controller");
-        let now = clock.now();
-        controllers.record_unreachable(&address, &reason, now);
+        while !has_majority(&tally)
+            && let Some((address, result)) = queries.next().await
+        {
+            match result {
+                Ok(reply) => {
+                    let identity = ClusterIdentity::from(&reply);
+                    let difference = known.difference(&identity);
+                    controllers.set_foreign(address, difference.as_deref());
+                    if difference.is_none() {
+                        tally.record(
+                            address,
+                            identity.clone(),
+                            reply.voters.into_iter().map(|voter| voter.address),
+                        );
+                    }
+                    responded.push((address, identity));
+                }
+                Err(reason) => {
+                    debug!(%address, why = %reason, "cannot get the cluster ID from a controller");
+                    controllers.record_unreachable(address, &reason, clock.now());
+                }
+            }
+        }
+        let best = tally.best(configured).map(|(identity, _)| identity.clone());
+        minority_since = best
+            .as_ref()
+            .map(|_| minority_since.unwrap_or_else(|| clock.now()));
+        let has_waited = minority_since.is_some_and(|since| MINORITY_WAIT <= clock.now().since(since));
+        if has_majority(&tally) || has_waited || responded.len() == configured.len() {
+            let chosen = best.unwrap_or(known);
+            for (address, identity) in responded {
+                controllers.set_foreign(address, chosen.difference(&identity).as_deref());
+            }
+            controllers.record_reachable();
+            return chosen;
+        }
         tokio::time::sleep(RETRY_BACKOFF).await;
     }
 }
 
-/// Returns one controller's cluster ID, or the reason that it is unavailable.
-async fn query_controller(controllers: &ControllerClient, address: &str) -> Result<String, String> {
-    let channel = controllers.channel(address);
-    let mut client = MetadataClient::new(channel);
-    match tokio::time::timeout(STATUS_TIMEOUT, client.status(StatusRequest {})).await {
-        Ok(Ok(status)) if !status.get_ref().cluster_id.is_empty() => Ok(status.into_inner().cluster_id),
-        Ok(Ok(_)) => Err("the controller does not know its cluster ID yet".to_owned()),
-        Ok(Err(status)) => Err(super::describe_status(&status)),
-        Err(_) => Err(format!("no response within {} s", STATUS_TIMEOUT.as_secs())),
+/// Returns the status of a controller that has joined a cluster, or the reason why there is none.
+async fn query_identified(controllers: &ControllerClient, address: &str) -> Result<StatusReply, String> {
+    let reply = controllers.query_status(address, STATUS_TIMEOUT).await;
+    let reply = reply.map_err(|status| super::describe_status(&status))?;
+    let has_joined = reply.founding.is_some() || reply.active || !reply.voters.is_empty();
+    match has_joined && !reply.cluster_id.is_empty() {
+        true => Ok(reply),
+        false => Err("the controller does not know its cluster ID yet".to_owned()),
     }
 }

@@ -22,13 +22,18 @@ use millrace_proto::v1::{
     UpdateFeaturesReply, UpdateFeaturesRequest,
 };
 use tonic::transport::Channel;
-use tonic::{Response, Status};
+use tonic::{Request, Response, Status};
 use tracing::debug;
 
 use super::{ControllerClient, MESSAGE_BYTES_MAX, REPLY_BYTES_MAX};
 
-/// The timeout of one attempt. A hung controller is treated as gone, and commands are safe to retry.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
+/// While a reply is late, the broker checks at this interval that the controller is still active. If so, the commit is
+/// slow, and a retry would only start the wait again.
+const ACTIVE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// A controller that fails the check within this time is treated as gone, and commands are safe to retry. The timeout
+/// doubles each time, because either process may be short of processor time.
+const ACTIVE_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
+const ACTIVE_CHECK_TIMEOUT_MAX: Duration = Duration::from_secs(4);
 /// The pause between attempts.
 const BACKOFF: Duration = Duration::from_millis(30);
 /// The number of `Unavailable` rejections to retry, about one second's worth, in case another controller takes over.
@@ -63,7 +68,7 @@ pub trait ControllerRequest: Message + Clone + Send + 'static {
 
     /// Sends the command once.
     fn send(
-        self,
+        request: Request<Self>,
         client: AdminClient<Channel>,
     ) -> impl Future<Output = Result<Response<Self::Reply>, Status>> + Send;
 
@@ -76,8 +81,11 @@ macro_rules! command {
         impl ControllerRequest for $request {
             type Reply = $reply;
 
-            async fn send(self, mut client: AdminClient<Channel>) -> Result<Response<$reply>, Status> {
-                client.$method(self).await
+            async fn send(
+                request: Request<Self>,
+                mut client: AdminClient<Channel>,
+            ) -> Result<Response<$reply>, Status> {
+                client.$method(request).await
             }
 
             fn refusal(reply: &$reply) -> Option<&Refusal> {
@@ -140,10 +148,18 @@ pub async fn forward<C: ControllerRequest>(
 }
 
 async fn send_with_retries<C: ControllerRequest>(controllers: &ControllerClient, command: C) -> C::Reply {
-    let mut unavailable = 0;
+    let (mut unavailable, mut check_timeout) = (0, ACTIVE_CHECK_TIMEOUT);
     loop {
         let address = controllers.candidate();
-        match attempt(controllers, &address, command.clone()).await {
+        let result = tokio::select! {
+            biased;
+            result = attempt(controllers, &address, command.clone()) => result,
+            () = wait_until_inactive(controllers, &address, check_timeout) => {
+                check_timeout = (2 * check_timeout).min(ACTIVE_CHECK_TIMEOUT_MAX);
+                Err(Status::deadline_exceeded("the controller did not respond in time"))
+            }
+        };
+        match result {
             Ok(reply) => match C::refusal(&reply) {
                 Some(refusal) if is_retriable(refusal, unavailable) => {
                     debug!(%address, why = %refusal.message, "the controller cannot process the request now; retrying");
@@ -154,6 +170,7 @@ async fn send_with_retries<C: ControllerRequest>(controllers: &ControllerClient,
             },
             Err(status) => {
                 debug!(%address, %status, "request to a controller failed; retrying");
+                controllers.record_call_error(&address, &status);
                 controllers.forget_active(&address, None);
             }
         }
@@ -170,10 +187,22 @@ async fn attempt<C: ControllerRequest>(
     let client = AdminClient::new(channel)
         .max_decoding_message_size(REPLY_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
-    tokio::time::timeout(ATTEMPT_TIMEOUT, command.send(client))
-        .await
-        .map_err(|_| Status::deadline_exceeded("the controller did not respond in time"))?
-        .map(Response::into_inner)
+    let request = controllers.identity().await.request(command);
+    C::send(request, client).await.map(Response::into_inner)
+}
+
+/// Returns once the controller at `address` does not confirm within `timeout` that it is active.
+async fn wait_until_inactive(controllers: &ControllerClient, address: &str, timeout: Duration) {
+    loop {
+        tokio::time::sleep(ACTIVE_CHECK_INTERVAL).await;
+        if !controllers
+            .query_status(address, timeout)
+            .await
+            .is_ok_and(|status| status.active)
+        {
+            return;
+        }
+    }
 }
 
 /// Returns true if the command should be retried. `unavailable` counts the earlier `Unavailable` rejections.

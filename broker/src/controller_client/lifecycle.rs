@@ -320,6 +320,7 @@ impl LifecycleManager {
             let address = node.controllers.session_address(prefer);
             if let Err(status) = run_stream(&node, &address, number, outbound_rx, &sender).await {
                 debug!(%address, %status, "controller session ended");
+                node.controllers.record_call_error(&address, &status);
                 node.controllers
                     .record_unreachable(&address, &super::describe_status(&status), node.now());
             }
@@ -407,7 +408,14 @@ async fn run_stream(
 ) -> Result<(), tonic::Status> {
     let channel = node.controllers.channel(address);
     let mut client = SessionClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-    let mut responses = client.open(ReceiverStream::new(outbound_rx)).await?.into_inner();
+    let required = node.controllers.required_identity().await;
+    let mut responses = client
+        .open(required.request(ReceiverStream::new(outbound_rx)))
+        .await?
+        .into_inner();
+    if !required.cluster_id.is_empty() {
+        node.controllers.set_foreign(address, None);
+    }
     let emit = |event| {
         sender
             .send(Incoming::Stream(number, event))

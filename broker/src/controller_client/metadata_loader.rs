@@ -159,7 +159,7 @@ impl MetadataStream {
         self.stream = Some(tokio::spawn(async move {
             if let Err(status) = read_stream(&node, &address, stream, request, &sender).await {
                 debug!(%address, %status, "metadata stream ended");
-                if status.code() == tonic::Code::FailedPrecondition {
+                if status.code() == tonic::Code::FailedPrecondition && !is_stranger(&node, &address).await {
                     node.health.set_metadata_refusal(Some(status.message()));
                     node.controllers
                         .record_unreachable(&address, status.message(), node.now());
@@ -210,6 +210,13 @@ impl MetadataStream {
     }
 }
 
+/// Returns true if a controller that rejected this broker is foreign, and the broker has a quorum of its own.
+async fn is_stranger(node: &Node, address: &str) -> bool {
+    node.controllers.is_foreign(address).await
+        && node.epoch().is_some()
+        && !node.controllers.is_quorum_replaced()
+}
+
 async fn read_stream(
     node: &Node,
     address: &str,
@@ -219,10 +226,12 @@ async fn read_stream(
 ) -> Result<(), tonic::Status> {
     let channel = node.controllers.channel(address);
     let mut client = MetadataClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+    let required = node.controllers.required_identity().await;
     let mut events = client.follow(request).await?.into_inner();
     while let Some(event) = events.message().await? {
         let Some(event) = event.event else { continue };
         if let v1::follow_event::Event::Hello(hello) = &event {
+            node.controllers.check_hello(address, &required, hello)?;
             node.health.set_metadata_refusal(None);
             node.lineage_file().set_founding_id(hello.founding.clone()).await;
         }

@@ -5,6 +5,7 @@
 
 pub mod cluster_id;
 pub mod events;
+mod foreign;
 pub mod forwarding;
 pub mod lifecycle;
 mod lineage;
@@ -15,7 +16,7 @@ pub mod rollback;
 pub mod status;
 mod unreachable;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -23,9 +24,12 @@ use std::time::Duration;
 use host::Disk;
 use ids::{ControllerId, Moment};
 use metadata::config::{ControllerAddress, format_host_port};
+use millrace_proto::cluster_identity::ClusterIdentity;
 use millrace_proto::v1;
+use millrace_proto::v1::metadata_client::MetadataClient;
 use net::{ChannelTimeouts, NodeSecurity};
 use parking_lot::Mutex;
+use tokio::sync::watch;
 use tonic::transport::Channel;
 use tracing::{info, warn};
 
@@ -54,6 +58,8 @@ pub struct ControllerClient {
     state: Mutex<State>,
     unreachable: Mutex<UnreachableTracker>,
     lineage: OnceLock<Arc<LineageFile>>,
+    /// `None` until the broker has chosen its cluster.
+    identity: watch::Sender<Option<ClusterIdentity>>,
 }
 
 #[derive(Debug, Default)]
@@ -65,6 +71,10 @@ struct State {
     discovered: Vec<String>,
     /// The address of the last known active controller.
     active: Option<String>,
+    /// The addresses at which a controller of another cluster responded last, with the evidence.
+    foreign: HashMap<String, String>,
+    /// The addresses at which the last call failed for another reason.
+    failing: HashSet<String>,
     /// The round-robin position, used when no active controller is known.
     next_index: usize,
 }
@@ -79,6 +89,7 @@ impl ControllerClient {
             state: Mutex::default(),
             unreachable: Mutex::default(),
             lineage: OnceLock::new(),
+            identity: watch::Sender::new(None),
         }
     }
 
@@ -102,12 +113,8 @@ impl ControllerClient {
         self.round_robin(&mut state)
     }
 
-    /// Returns the next controller in turn, for requests that any controller can serve.
-    pub fn any(&self) -> String {
-        self.round_robin(&mut self.state.lock())
-    }
-
-    /// Like [`Self::any`], but avoids `last` if possible, because it may be unresponsive.
+    /// Returns the next controller in turn, for requests that any controller can serve. Avoids `last` if possible,
+    /// because it may be unresponsive.
     pub fn any_except(&self, last: &str) -> String {
         let mut state = self.state.lock();
         let next = self.round_robin(&mut state);
@@ -198,6 +205,15 @@ impl ControllerClient {
         let connect = || net::channel(address, CHANNEL_TIMEOUTS, self.node_security.as_ref());
         let channel = state.channels.entry(address.to_owned()).or_insert_with(connect);
         channel.clone()
+    }
+
+    /// Returns the status of whichever controller responds at `address`.
+    async fn query_status(&self, address: &str, timeout: Duration) -> Result<v1::StatusReply, tonic::Status> {
+        let mut client = MetadataClient::new(self.channel(address));
+        tokio::time::timeout(timeout, client.status(v1::StatusRequest {}))
+            .await
+            .map_err(|_| tonic::Status::deadline_exceeded("the controller did not respond in time"))?
+            .map(tonic::Response::into_inner)
     }
 }
 

@@ -12,11 +12,15 @@ use net::dial;
 use super::{CHANNEL_TIMEOUTS, ControllerClient};
 
 impl ControllerClient {
-    /// Connects to all known addresses concurrently.
+    /// Connects to all known addresses concurrently, except those of foreign controllers.
     pub async fn probe(&self) -> ProbeOutcome {
         let mut addresses: BTreeSet<String> = self.configured.iter().cloned().collect();
         addresses.extend(self.state.lock().addresses.values().cloned());
         addresses.extend(self.state.lock().discovered.iter().cloned());
+        addresses.retain(|address| !self.state.lock().foreign.contains_key(address));
+        if addresses.is_empty() {
+            return ProbeOutcome::Unreachable;
+        }
         let dials = addresses.into_iter().map(|address| {
             Box::pin(async move {
                 let (host, port) = split_host_port(&address).ok_or(())?;

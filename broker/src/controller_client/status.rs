@@ -1,11 +1,10 @@
 //! Queries the active controller for the quorum status.
 //!
-//! This module must not trust the status from a controller that is not active.
+//! This module must not trust the status from a controller that is not active, or belongs to another cluster.
 
 use std::time::Duration;
 
-use millrace_proto::v1::metadata_client::MetadataClient;
-use millrace_proto::v1::{StatusReply, StatusRequest};
+use millrace_proto::v1::StatusReply;
 use tracing::debug;
 
 use super::ControllerClient;
@@ -43,10 +42,9 @@ async fn find_active(controllers: &ControllerClient) -> StatusReply {
 }
 
 async fn attempt(controllers: &ControllerClient, address: &str) -> Result<StatusReply, tonic::Status> {
-    let channel = controllers.channel(address);
-    let mut client = MetadataClient::new(channel);
-    tokio::time::timeout(ATTEMPT_TIMEOUT, client.status(StatusRequest {}))
-        .await
-        .map_err(|_| tonic::Status::deadline_exceeded("the controller did not respond in time"))?
-        .map(tonic::Response::into_inner)
+    let reply = controllers.query_status(address, ATTEMPT_TIMEOUT).await?;
+    match controllers.check_identity(address, &(&reply).into()).await {
+        Some(difference) => Err(tonic::Status::failed_precondition(difference)),
+        None => Ok(reply),
+    }
 }

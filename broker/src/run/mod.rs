@@ -146,6 +146,8 @@ async fn run_broker(
         Ok(dirs) => Arc::new(dirs),
         Err(error) => return log_dirs_error(&error),
     };
+    controllers.lineage(&dirs.host().disk, &settings.log_dirs);
+    cluster_id::complete_identity(&controllers, &clock, &cluster_id);
     monitor.health.set_recovery(Arc::clone(dirs.recovery()));
     let endpoints = advertised_endpoints(&settings, &bound, hostname.await.as_deref());
     let coordinators = match Coordinators::start(&config, &monitor.metrics) {

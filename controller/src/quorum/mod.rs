@@ -7,8 +7,10 @@
 
 mod election;
 mod membership;
+mod pauses;
 mod raft_node;
 mod readiness;
+mod runtime;
 mod status;
 pub mod storage;
 mod transport;

@@ -15,8 +15,9 @@ use openraft::{Config, SnapshotPolicy};
 use parking_lot::Mutex;
 use tokio::sync::{RwLock, RwLockReadGuard, mpsc};
 
+use super::election::backoff::ElectionBackoff;
 use super::election::vote_guard::VoteGuard;
-use super::membership::caught_up::{CatchUpTracker, RaftInstant};
+use super::membership::caught_up::CatchUpTracker;
 use super::membership::learner_catch_up::LearnerCatchUp;
 use super::storage::log_store::LogStore;
 use super::storage::open::RaftStorage;
@@ -24,7 +25,7 @@ use super::storage::snapshots::{SnapshotContents, SnapshotStore};
 use super::storage::state_machine::{Committed, StateMachine};
 use super::transport::client::{RaftNetwork, TrafficStats};
 use super::transport::peers::PeerRegistry;
-use super::types::{CommittedLeader, Proposal, Runtime, TypeConfig, position};
+use super::types::{CommittedLeader, Proposal, RaftInstant, Runtime, TypeConfig, position};
 
 type Raft = openraft::Raft<TypeConfig, StateMachine>;
 
@@ -76,6 +77,7 @@ pub struct RaftNode {
     pub(super) learner_catch_up: Mutex<LearnerCatchUp>,
     pub traffic: Arc<TrafficStats>,
     pub(super) vote_guard: VoteGuard,
+    pub(super) backoff: Arc<ElectionBackoff>,
     /// True while calls from other controllers may reach the Raft core. Each call holds a read lock.
     is_running: RwLock<bool>,
 }
@@ -103,7 +105,13 @@ impl RaftNode {
         let (state_machine, snapshot) = StateMachine::new(snapshots.clone(), newest, committed);
         let position = position(state_machine.snapshot_end());
         let traffic = Arc::<TrafficStats>::default();
-        let network = RaftNetwork::new(peers.clone(), snapshots.clone(), traffic.clone());
+        let backoff = Arc::new(ElectionBackoff::new(
+            timing.election_timeout_max,
+            store.write_times().clone(),
+            peers.pauses().clone(),
+            entropy.clone(),
+        ));
+        let network = RaftNetwork::new(peers.clone(), snapshots.clone(), traffic.clone(), backoff.clone());
         let since_snapshot = state_machine.bytes_since_snapshot();
         let config = Arc::new(config(timing).map_err(io::Error::other)?);
         let starting = Raft::new(peers.me(), config, network, store.clone(), state_machine);
@@ -125,6 +133,7 @@ impl RaftNode {
             learner_catch_up: Mutex::default(),
             traffic,
             vote_guard,
+            backoff,
             is_running: RwLock::new(true),
         };
         Ok((Arc::new(quorum), snapshot.map(|snapshot| (position, snapshot))))
@@ -133,6 +142,7 @@ impl RaftNode {
     /// Discovers peers, guards this member's vote, and reconciles the voters while it leads. Runs until it is dropped.
     pub async fn maintain_membership(&self) {
         tokio::join!(
+            self.peers.pauses().run(),
             self.discover_peers(),
             self.run_vote_guard(),
             self.reconcile_voters()
@@ -242,13 +252,18 @@ impl RaftNode {
         }
     }
 
+    /// Returns the time to add to a timeout for replication, because this member's disk or processor is slow.
+    pub(super) fn replication_allowance(&self) -> Duration {
+        2 * self.store.write_times().last_latency() + self.peers.pauses().allowance()
+    }
+
     /// Returns this node's identity and its peers' addresses.
     pub fn peers(&self) -> &Arc<PeerRegistry> {
         &self.peers
     }
 }
 
-/// Returns the heartbeat interval, which openraft also uses as the heartbeat timeout. A later response does not extend
+/// Returns the heartbeat interval, which is also the heartbeat timeout. A later response does not extend
 /// the lease, and a busy machine takes tens of milliseconds to respond. A follower stands for election after
 /// `election_timeout_max` plus at least `election_timeout_min` without contact, which is longer than three heartbeats.
 fn heartbeat_interval(timing: RaftTiming) -> Duration {

@@ -33,10 +33,11 @@ impl RaftNode {
         if !(votes(&raft_metrics.committed_membership_config) && votes(&raft_metrics.membership_config)) {
             return Some(NotReadyReason::NotVoter);
         }
+        let timeout = CATCH_UP_TIMEOUT + self.replication_allowance();
         let is_caught_up = self
             .last_caught_up
             .lock()
-            .is_some_and(|at| at.elapsed() < CATCH_UP_TIMEOUT);
+            .is_some_and(|at| at.elapsed() < timeout);
         (raft_metrics.state != ServerState::Leader && !is_caught_up).then_some(NotReadyReason::NotCaughtUp)
     }
 

@@ -15,6 +15,10 @@ use super::membership::encoding::decode_members;
 use super::raft_node::RaftNode;
 use super::types::{RaftMetrics, TypeConfig, position, raft_id, wire_id};
 
+const RENEWAL_TIMEOUT: Duration = Duration::from_millis(10);
+/// The next pause may begin during an attempt.
+const RENEWAL_ATTEMPTS: usize = 3;
+
 /// A member's current Raft role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RaftRole {
@@ -124,6 +128,30 @@ impl RaftNode {
                 .map(|id| (id, self.address_of(id).unwrap_or_default())),
             log_end: raft_metrics.last_log_index.map_or(0, |index| index + 1),
             acknowledged_ago: is_leader.then(|| self.acknowledged_ago(&raft_metrics)).flatten(),
+        }
+    }
+
+    /// Lets a starved leader renew its lease after a pause, before the lease is checked. Followers that extended the lease
+    /// need not respond for that, so the wait is short. Returns immediately on any other member.
+    pub async fn renew_lease_after_pause(&self) {
+        let is_stale = || {
+            let age = self.status().acknowledged_ago;
+            age.is_some_and(|age| self.timing.election_timeout_min < age)
+        };
+        let mut changes = self.watch_status();
+        for _ in 0..RENEWAL_ATTEMPTS {
+            if self.peers.pauses().allowance().is_zero() || !is_stale() {
+                return;
+            }
+            let renewal = async {
+                // The process exits if the Raft core has stopped.
+                let _ = self.raft.trigger().heartbeat().await;
+                while is_stale() {
+                    changes.changed().await;
+                }
+            };
+            // After a timeout the caller finds the lease expired.
+            let _ = tokio::time::timeout(RENEWAL_TIMEOUT, renewal).await;
         }
     }
 

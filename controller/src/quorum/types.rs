@@ -10,11 +10,13 @@ use std::io;
 use bytes::{BufMut, Bytes, BytesMut};
 use ids::ControllerId;
 use openraft::entry::RaftEntry;
-use openraft::impls::{TokioRuntime, leader_id_std};
+use openraft::impls::leader_id_std;
 use openraft::{EntryPayload, Membership};
 use openraft_rt::deterministic_rng::DeterministicRng;
 use serde::de::Visitor;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::runtime::LongTimeoutRuntime;
 
 openraft::declare_raft_types!(
     /// The type configuration for openraft.
@@ -30,8 +32,10 @@ openraft::declare_raft_types!(
 
 /// The runtime for openraft's tasks. Its randomness, mainly election timeouts, comes from a given seed, so openraft
 /// must be started inside [`Runtime::scope`].
-pub type Runtime = DeterministicRng<TokioRuntime>;
+pub type Runtime = DeterministicRng<LongTimeoutRuntime>;
 
+/// An instant on openraft's clock, which simulations control.
+pub type RaftInstant = openraft::alias::InstantOf<TypeConfig>;
 /// The term and index of a log entry.
 pub type LogId = openraft::alias::LogIdOf<TypeConfig>;
 /// A Raft vote.

@@ -104,6 +104,8 @@ fn status(context: &ServiceContext) -> v1::StatusReply {
         removed,
         features: millrace_proto::convert::supported_features(),
         quarantine: context.quarantine.lock().clone(),
+        warnings: peers.warnings(),
+        founding: peers.founding_id(),
         doubted: context.suspected_brokers.lock().iter().map(|id| id.0).collect(),
         certificate_end_ms: (context.tls_configs.iter())
             .flat_map(|tls| tls.certificates())

@@ -29,6 +29,9 @@ use millrace_proto::v1::admin_server::AdminServer;
 use millrace_proto::v1::metadata_server::MetadataServer;
 use millrace_proto::v1::rollback_server::RollbackServer;
 use millrace_proto::v1::session_server::SessionServer;
+use tonic::Request;
+use tonic::service::Interceptor;
+use tonic::service::interceptor::InterceptedService;
 
 pub use acceptor::{ControllerAcceptor, accept_connections};
 pub use context::ServiceContext;
@@ -41,6 +44,20 @@ const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
 const REPLY_BYTES_MAX: usize = 32 * MESSAGE_BYTES_MAX;
 /// The maximum size of a message that lists logs. The inventories of all brokers together must fit.
 const INVENTORY_BYTES_MAX: usize = 128 * MESSAGE_BYTES_MAX;
+
+/// Wraps a service so that it rejects the calls of brokers that belong to another cluster.
+pub fn for_own_cluster<S>(
+    context: &ServiceContext,
+    service: S,
+) -> InterceptedService<S, impl Interceptor + Clone + use<S>> {
+    let peers = context.quorum.peers().clone();
+    InterceptedService::new(service, move |request: Request<()>| {
+        peers
+            .identity()
+            .check_request(request.metadata())
+            .map(|()| request)
+    })
+}
 
 /// The server of [`v1::metadata_server::Metadata`].
 pub fn metadata(context: Arc<ServiceContext>) -> MetadataServer<impl v1::metadata_server::Metadata> {

@@ -260,6 +260,10 @@ impl<'a> StartupRecovery<'a> {
             Box::new(|_| Ok(())),
         )
         .with_dialer(self.dial.clone())
+        .with_founding_id(
+            self.directory.founding_id().map(str::to_owned),
+            Box::new(|_| Ok(())),
+        )
     }
 }
 

@@ -18,6 +18,7 @@ mod net;
 mod node_host;
 mod process;
 mod simulation;
+mod slow_disks;
 mod stable_leader;
 mod streams;
 

@@ -340,6 +340,11 @@ impl Cluster {
         self.running(id)?.stats()
     }
 
+    /// Returns the process ID of `id`.
+    pub fn pid(&self, id: NodeId) -> Result<u32> {
+        Ok(self.running(id)?.id())
+    }
+
     fn running(&self, id: NodeId) -> Result<&Process> {
         self.node(id)?
             .process
@@ -533,6 +538,21 @@ impl Cluster {
     /// Starts a second process with the id of `id`, on an empty disk and a port of its own.
     pub fn start_duplicate(&self, id: NodeId) -> Result<Process> {
         self.node(id)?.start_duplicate()
+    }
+
+    /// Starts a second controller with the ID of `id`, on an empty disk. Returns it with its address.
+    pub fn start_duplicate_controller(&self, id: NodeId) -> Result<(Process, String)> {
+        let address = format!("127.0.0.1:{}", ports::free()?);
+        let voters = self.voters().split(',');
+        let voters: Vec<String> = voters
+            .map(|voter| match voter.starts_with(&format!("{id}@")) {
+                true => format!("{id}@{address}"),
+                false => voter.to_owned(),
+            })
+            .collect();
+        let listener = format!("CONTROLLER://{address}");
+        let voters = vec![("controller.quorum.voters", voters.join(","))];
+        Ok((self.node(id)?.start_copy(listener, voters)?, address))
     }
 
     /// Kills several nodes at once with SIGKILL.

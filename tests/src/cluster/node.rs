@@ -198,19 +198,26 @@ impl Node {
 
     /// A second process with this node's id, on an empty disk and a port of its own.
     pub fn start_duplicate(&self) -> Result<Process> {
+        self.start_copy(
+            format!("PLAINTEXT://127.0.0.1:{}", super::ports::free()?),
+            Vec::new(),
+        )
+    }
+
+    /// Starts a process with this node's properties, except for its disk, its listener and `changes`.
+    pub fn start_copy(&self, listener: String, mut changes: Vec<(&str, String)>) -> Result<Process> {
         let dir = self
             .data_dir
             .parent()
             .context("a data directory stands in a folder")?;
         let data = dir.join(format!("twin-{}", self.id));
         fs::create_dir_all(&data)?;
-        let listener = format!("PLAINTEXT://127.0.0.1:{}", super::ports::free()?);
-        let changes = [
+        changes.extend([
             ("log.dirs", data.display().to_string()),
             ("listeners", listener.clone()),
             ("advertised.listeners", listener),
             ("metrics.listener", "127.0.0.1:0".to_owned()),
-        ];
+        ]);
         let properties = dir.join(format!("twin-{}.properties", self.id));
         fs::write(&properties, self.properties_with(&changes)?)?;
         let log = dir.join(format!("twin-{}.log", self.id));

@@ -1,6 +1,7 @@
 //! The quorum members as recorded in the log, and the leader's view of them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use ids::ControllerId;
 
@@ -60,6 +61,10 @@ pub struct ProbedController {
     pub auto_join: bool,
     /// Its own log lists it as a voter. If the leader's log does not, that log may be from another history.
     pub claims_to_be_voter: bool,
+    /// It responds at the address that the membership or the leader's configuration has for its ID.
+    pub is_at_known_address: bool,
+    /// It has run at the same time as the member whose ID it has.
+    pub is_duplicate: bool,
 }
 
 /// The leader's view of the quorum while no membership change is in progress.
@@ -74,6 +79,8 @@ pub struct MembershipView {
     pub is_static_config: bool,
     /// The members that respond to the leader's heartbeats, including the leader.
     pub responsive: BTreeSet<ControllerId>,
+    /// The time for which each of the other members has not responded to this leader.
+    pub absent_for: BTreeMap<ControllerId, Duration>,
     /// The members that have caught up and keep up.
     pub caught_up: BTreeSet<ControllerId>,
     /// The results of the latest probes.

@@ -1,10 +1,17 @@
 //! Chooses the leader's next membership change, so that actual roles follow desired roles and entries follow their
 //! controllers' addresses and disks.
 
+use std::time::Duration;
+
 use ids::ControllerId;
 
 use super::members::{DesiredRole, MemberRole, MembershipView, ProbedController, QuorumMember};
 use crate::mutants::{self, Mutant};
+
+/// The time that a voter has to restart before a new directory at another address replaces it.
+const RESTART_GRACE: Duration = Duration::from_secs(10);
+/// The same for a process that has run beside the voter, and so was probably started by mistake.
+const DUPLICATE_GRACE: Duration = Duration::from_mins(5);
 
 /// The leader's next membership action.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,7 +75,7 @@ fn reconcile_member(view: &MembershipView, id: ControllerId, member: &QuorumMemb
     }
     let after = match view.probed.get(&id)? {
         Some(probed) if probed.directory == member.directory => Some(update_member(view, id, member, probed)),
-        Some(probed) if is_unresponsive && !probed.claims_to_be_voter && can_remove() => {
+        Some(probed) if is_unresponsive && may_replace(view, id, member, probed) && can_remove() => {
             Some(replace_directory(member, probed))
         }
         None if is_unresponsive && member.role != MemberRole::Voter => match member.desired_role {
@@ -79,6 +86,23 @@ fn reconcile_member(view: &MembershipView, id: ControllerId, member: &QuorumMemb
         Some(_) | None => return None,
     };
     (after.as_ref() != Some(member)).then_some(ReconcileStep::SetMember(id, after))
+}
+
+/// Returns true if a process with another directory may replace an unresponsive member. At the member's own address it
+/// proves that the member is gone. Elsewhere it proves nothing, and a replaced voter cannot get its vote back.
+fn may_replace(
+    view: &MembershipView,
+    id: ControllerId,
+    member: &QuorumMember,
+    probed: &ProbedController,
+) -> bool {
+    let grace = if probed.is_duplicate {
+        DUPLICATE_GRACE
+    } else {
+        RESTART_GRACE
+    };
+    let is_gone = probed.is_at_known_address || view.absent_for.get(&id).is_some_and(|time| grace <= *time);
+    !probed.claims_to_be_voter && (is_gone || !member.is_or_will_be_voter())
 }
 
 /// Returns the entry of a controller that responded with its known directory, with at most one change.

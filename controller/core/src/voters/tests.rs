@@ -1,5 +1,7 @@
 //! Tests of the leader's membership changes, step by step.
 
+use std::time::Duration;
+
 use ids::ControllerId;
 
 use super::members::{DesiredRole, MemberRole, MembershipView, ProbedController, QuorumMember};
@@ -12,6 +14,7 @@ const NOTHING: [&str; 0] = [];
 fn probed_on(directory: &str) -> ProbedController {
     ProbedController {
         directory: directory.into(),
+        is_at_known_address: true,
         ..ProbedController::default()
     }
 }
@@ -38,6 +41,7 @@ fn quorum(voters: i32) -> MembershipView {
         static_voters: ids().collect(),
         is_static_config: true,
         responsive: ids().collect(),
+        absent_for: [].into(),
         caught_up: [].into(),
         probed: [].into(),
     }
@@ -73,6 +77,12 @@ impl MembershipView {
     fn probe_fails(&mut self, id: i32) -> Vec<String> {
         self.responsive.remove(&ControllerId(id));
         self.probed.insert(ControllerId(id), None);
+        self.reconcile()
+    }
+
+    fn stays_absent(&mut self, id: i32, seconds: u64) -> Vec<String> {
+        self.absent_for
+            .insert(ControllerId(id), Duration::from_secs(seconds));
         self.reconcile()
     }
 
@@ -184,6 +194,58 @@ fn new_disk_replaces_an_unresponsive_voter_only_while_a_majority_remains() {
     };
     assert_eq!(view.probe_finds(3, former.clone()), NOTHING);
     assert_eq!(view.probe_finds(4, former), NOTHING);
+}
+
+fn elsewhere(directory: &str) -> ProbedController {
+    ProbedController {
+        address: "elsewhere:9093".into(),
+        is_at_known_address: false,
+        ..probed_on(directory)
+    }
+}
+
+#[test]
+fn new_disk_at_another_address_waits_until_the_voter_had_time_to_restart() {
+    let mut view = quorum(3);
+    view.probe_fails(2);
+    assert_eq!(view.probe_finds(2, elsewhere("new")), NOTHING);
+    assert_eq!(view.stays_absent(2, 9), NOTHING);
+    assert_eq!(
+        view.stays_absent(2, 10),
+        ["2 new Vacant Vote", "2 new Learner Vote"]
+    );
+}
+
+#[test]
+fn process_that_ran_beside_the_voter_waits_five_minutes_or_for_the_operator() {
+    let mut view = quorum(3);
+    view.probe_fails(2);
+    let duplicate = ProbedController {
+        is_duplicate: true,
+        ..elsewhere("new")
+    };
+    assert_eq!(view.probe_finds(2, duplicate), NOTHING);
+    assert_eq!(view.stays_absent(2, 299), NOTHING);
+    assert_eq!(
+        view.clone().stays_absent(2, 300),
+        ["2 new Vacant Vote", "2 new Learner Vote"]
+    );
+    assert_eq!(
+        view.request(VoterChange::Remove, 2, "old").unwrap(),
+        [
+            "2 old Learner Removed",
+            "2 new Vacant Removed",
+            "2 new Learner Removed"
+        ]
+    );
+}
+
+#[test]
+fn voter_moves_with_its_disk_without_waiting() {
+    let mut view = quorum(3);
+    view.probe_fails(2);
+    assert_eq!(view.probe_finds(2, elsewhere("old")), ["2 old Voter Vote"]);
+    assert_eq!(view.members[&ControllerId(2)].address, "elsewhere:9093");
 }
 
 #[test]

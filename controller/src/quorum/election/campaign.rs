@@ -86,7 +86,7 @@ impl RaftNode {
         Some(v1::LogPosition { term, index })
     }
 
-    /// Records another controller's probe reply, or `None` if it did not respond.
+    /// Records another controller's probe reply, or `None` if it did not respond or belongs to another cluster.
     pub(crate) async fn record_probe(&self, id: ControllerId, reply: Option<&v1::ProbeReply>) {
         let peer_state = reply.map(|reply| PeerLogState {
             last: reply.last.map(|last| LastLogId(last.term, last.index)),
@@ -96,8 +96,7 @@ impl RaftNode {
             self.last_log_id().await.map(to_last_log_id),
             peer_state.and_then(|peer_state| peer_state.last),
         );
-        let named = reply.filter(|reply| self.peers.accepts_cluster_id(&reply.cluster_id));
-        let named = named.into_iter().flat_map(|reply| &reply.voters);
+        let named = reply.into_iter().flat_map(|reply| &reply.voters);
         let others = named.filter_map(|voter| u64::try_from(voter.id).ok());
         let others: Vec<u64> = others.filter(|id| *id != self.peers.me()).collect();
         self.vote_guard.update(|rollback_check| {

@@ -98,7 +98,7 @@ impl RaftNode {
     /// if all support founding IDs.
     async fn initial_members(&self) -> Option<(BTreeMap<u64, Peer>, bool)> {
         let (mut members, mut supports_founding_id) = (BTreeMap::new(), true);
-        for ProbeResult { address, reply } in self.probe_initial_voters().await? {
+        for ProbeResult { address, reply, .. } in self.probe_initial_voters().await? {
             if !reply.pristine {
                 return None;
             }
@@ -116,15 +116,14 @@ impl RaftNode {
         let mut servers = probe_bootstrap_servers(peers).await;
         let others = peers.address_book().others();
         let mut others: BTreeMap<_, _> = locate_all(peers, others).collect().await;
-        let has_log =
-            |probe: &ProbeResult| !probe.reply.pristine && peers.accepts_cluster_id(&probe.reply.cluster_id);
+        let has_log = |probe: &ProbeResult| !probe.reply.pristine && probe.foreign_reason.is_none();
         if others.values().chain(&servers).flatten().any(has_log) {
             return None;
         }
-        let own = Some(ProbeResult {
-            address: quorum_config.advertised_address.clone(),
-            reply: self.handle_probe(&v1::ProbeRequest::default()).await,
-        });
+        let own = Some(ProbeResult::new(
+            quorum_config.advertised_address.clone(),
+            self.handle_probe(&v1::ProbeRequest::default()).await,
+        ));
         if !quorum_config.static_voters.is_empty() {
             others.insert(peers.controller_id(), own);
             return quorum_config

@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 
 use openraft::ServerState;
 
-use crate::quorum::types::{RaftMetrics, TypeConfig, position};
-
-/// An instant on openraft's clock.
-pub type RaftInstant = openraft::alias::InstantOf<TypeConfig>;
+use crate::quorum::types::{RaftInstant, RaftMetrics, position};
 
 /// Tracks when each follower was last caught up.
 #[derive(Debug, Default)]

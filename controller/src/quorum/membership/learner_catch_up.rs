@@ -8,9 +8,9 @@ use ids::ControllerId;
 use openraft::async_runtime::Instant;
 use openraft::type_config::TypeConfigExt;
 
-use super::caught_up::{RaftInstant, last_response_at};
+use super::caught_up::last_response_at;
 use super::encoding::controller_id_of;
-use crate::quorum::types::{LogId, RaftMetrics, TypeConfig, position};
+use crate::quorum::types::{LogId, RaftInstant, RaftMetrics, TypeConfig, position};
 
 /// A learner must still respond this long after a round began.
 const ROUND_MIN: Duration = Duration::from_millis(200);
@@ -33,8 +33,13 @@ struct CatchUpRound {
 }
 
 impl LearnerCatchUp {
-    /// Advances the rounds and returns the members that keep up.
-    pub fn caught_up_members(&mut self, raft_metrics: &RaftMetrics) -> BTreeSet<ControllerId> {
+    /// Advances the rounds and returns the members that keep up. A round may take `allowance` longer if the leader is slow
+    /// itself.
+    pub fn caught_up_members(
+        &mut self,
+        raft_metrics: &RaftMetrics,
+        allowance: Duration,
+    ) -> BTreeSet<ControllerId> {
         let term_and_membership = (
             raft_metrics.current_term,
             *raft_metrics.membership_config.log_id(),
@@ -52,7 +57,7 @@ impl LearnerCatchUp {
             let round = self.rounds.entry(*node).or_insert_with(|| begin(false));
             let has_responded =
                 last_response_at(raft_metrics, *node).is_some_and(|at| round.started_at + ROUND_MIN <= at);
-            if ROUND_TIMEOUT < round.started_at.elapsed() {
+            if ROUND_TIMEOUT + allowance < round.started_at.elapsed() {
                 *round = begin(false);
             } else if has_responded && round.end <= position(*matched) {
                 *round = begin(true);

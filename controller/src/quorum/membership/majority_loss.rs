@@ -93,6 +93,11 @@ impl RaftNode {
             if !reply.cluster_id.is_empty() && reply.cluster_id != own.cluster_id {
                 return Err(format!("controller {id} belongs to cluster {}", reply.cluster_id));
             }
+            if let Some(difference) = probe.foreign_reason {
+                return Err(format!(
+                    "controller {id} belongs to another cluster: {difference}"
+                ));
+            }
             replies.insert(raft_id(id), reply);
         }
         replies.insert(self.peers.me(), own);

@@ -15,14 +15,16 @@ use controller_core::voters::reconcile::{self, ReconcileStep};
 use controller_core::voters::requests::VoterRequest;
 use futures::StreamExt;
 use ids::ControllerId;
+use openraft::async_runtime::Instant;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::Precondition;
+use openraft::type_config::TypeConfigExt;
 use openraft::{ChangeMembers, EntryPayload};
 
 use super::encoding::{self, decode_members, encode_membership};
 use crate::quorum::raft_node::RaftNode;
 use crate::quorum::transport::probe::{ProbeResult, locate_all};
-use crate::quorum::types::{LogId, raft_id};
+use crate::quorum::types::{LogId, RaftInstant, TypeConfig, raft_id};
 
 const RECONCILE_INTERVAL: Duration = Duration::from_millis(200);
 /// A step that takes longer is decided again.
@@ -43,33 +45,45 @@ struct MembershipLogger {
     excluded: BTreeMap<ControllerId, String>,
 }
 
+/// The time since which each member has not responded to this leader.
+#[derive(Default)]
+struct Absences(BTreeMap<ControllerId, RaftInstant>);
+
 impl RaftNode {
     /// Moves actual roles toward desired roles whenever this node leads.
     pub(crate) async fn reconcile_voters(&self) {
         let mut logger = MembershipLogger::default();
+        let mut absences = Absences::default();
         loop {
+            if self.status().leader_term().is_none() {
+                absences = Absences::default();
+            }
             if self.leads_live_quorum(None) && self.is_joint_config() {
                 self.leave_joint_config().await;
             }
-            if self.reconcile_once(&mut logger).await.is_none() {
+            if self.reconcile_once(&mut logger, &mut absences).await.is_none() {
                 tokio::time::sleep(RECONCILE_INTERVAL).await;
             }
         }
     }
 
     /// Applies one step. Returns `None` if no member changed.
-    async fn reconcile_once(&self, logger: &mut MembershipLogger) -> Option<()> {
+    async fn reconcile_once(&self, logger: &mut MembershipLogger, absences: &mut Absences) -> Option<()> {
         let probed = self.probe_members(&self.membership_view()?.0).await;
         // Probing takes time, so refresh the view.
         let (view, membership_log_id) = self.membership_view()?;
-        let view = MembershipView { probed, ..view };
+        let view = MembershipView {
+            probed,
+            absent_for: absences.update(&view),
+            ..view
+        };
         logger.log_excluded(&view);
         let ReconcileStep::SetMember(id, member) = reconcile::next_step(&view)? else {
             self.transfer_leadership(WRITE_TIMEOUT).await;
             return None;
         };
         let written = tokio::time::timeout(
-            WRITE_TIMEOUT,
+            WRITE_TIMEOUT + self.replication_allowance(),
             self.write_member(&view.members, membership_log_id, id, member.clone()),
         )
         .await;
@@ -103,7 +117,11 @@ impl RaftNode {
                 .copied()
                 .filter(|id| self.is_responsive(&current, raft_id(*id)))
                 .collect(),
-            caught_up: self.learner_catch_up.lock().caught_up_members(&current),
+            caught_up: self
+                .learner_catch_up
+                .lock()
+                .caught_up_members(&current, self.replication_allowance()),
+            absent_for: BTreeMap::new(),
             probed: BTreeMap::new(),
             members,
         };
@@ -134,16 +152,17 @@ impl RaftNode {
         probed
     }
 
-    fn to_probed_controller(&self, ProbeResult { address, reply }: ProbeResult) -> Option<ProbedController> {
-        self.peers
-            .accepts_cluster_id(&reply.cluster_id)
-            .then_some(ProbedController {
-                address,
-                directory: reply.directory,
-                is_static_voter: reply.is_listed,
-                auto_join: reply.auto_join,
-                claims_to_be_voter: !reply.pristine && !reply.is_learning,
-            })
+    fn to_probed_controller(&self, probe: ProbeResult) -> Option<ProbedController> {
+        let reply = probe.reply;
+        probe.foreign_reason.is_none().then_some(ProbedController {
+            address: probe.address,
+            is_at_known_address: probe.is_at_known_address,
+            is_duplicate: self.peers.conflicts().is_duplicate(&reply.directory),
+            directory: reply.directory,
+            is_static_voter: reply.is_listed,
+            auto_join: reply.auto_join,
+            claims_to_be_voter: !reply.pristine && !reply.is_learning,
+        })
     }
 
     /// Commits a change to one member, as one log entry.
@@ -249,6 +268,17 @@ impl RaftNode {
         if let Ok(Ok(_)) = tokio::time::timeout(WRITE_TIMEOUT, second).await {
             tracing::info!("completed an interrupted voter change");
         }
+    }
+}
+
+impl Absences {
+    /// Returns how long each unresponsive member has been so.
+    fn update(&mut self, view: &MembershipView) -> BTreeMap<ControllerId, Duration> {
+        let absent = view.members.keys().filter(|id| !view.responsive.contains(id));
+        self.0 = absent
+            .map(|id| (*id, self.0.get(id).copied().unwrap_or_else(TypeConfig::now)))
+            .collect();
+        self.0.iter().map(|(id, since)| (*id, since.elapsed())).collect()
     }
 }
 

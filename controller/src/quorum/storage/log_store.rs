@@ -20,6 +20,7 @@ use tokio::sync::oneshot;
 use super::corruption::operator_hint;
 use super::floor::{FloorFile, StoreFloor};
 use super::log_backend::{COMMITTED, LoadedLog, LogBackend, LogContents, PURGED, VOTE};
+use super::write_times::WriteTimes;
 use super::writer::{StoreChange, StoreWriter, WriteCallback};
 use crate::quorum::types::{
     Entry, LogId, TypeConfig, Vote, decode_entry, decode_log_id, decode_vote, encode_shared,
@@ -74,6 +75,7 @@ struct State {
 pub struct LogStore {
     state: Arc<RwLock<State>>,
     writer: Arc<StoreWriter>,
+    write_times: WriteTimes,
 }
 
 impl LogStore {
@@ -112,6 +114,7 @@ impl LogStore {
         Ok(LogStore {
             state: Arc::new(RwLock::new(state)),
             writer: Arc::new(writer),
+            write_times: WriteTimes::default(),
         })
     }
 
@@ -171,21 +174,28 @@ impl LogStore {
         self.state.read().vote
     }
 
+    /// Returns the timing of this store's writes.
+    pub(crate) fn write_times(&self) -> &WriteTimes {
+        &self.write_times
+    }
+
     /// Queues a change without updating the in-memory state.
     pub(crate) fn queue(&self, change: StoreChange, done: WriteCallback) {
-        self.writer.write(change, done);
+        self.writer.write(change, self.write_times.timed(done));
     }
 
     async fn write_and_wait(&self, change: StoreChange) -> io::Result<()> {
         let (tx, rx) = oneshot::channel();
-        self.writer.write(
+        self.queue(
             change,
             Box::new(move |result| {
                 // The receiver is gone only if its task was dropped. The change is applied regardless.
                 let _ = tx.send(result);
             }),
         );
-        rx.await
+        self.write_times
+            .blocking(rx)
+            .await
             .unwrap_or_else(|_| Err(io::Error::other("the metadata log writer has stopped")))
     }
 }
@@ -310,7 +320,13 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        self.write_and_wait(StoreChange::Vote(*vote)).await?;
+        // The term and the candidate must be durable, but the candidate's victory need not be: a member that forgets it
+        // still votes for nobody else in that term. Waiting would keep a new leader from sending its first heartbeats.
+        let is_victory = |cast: Vote| cast.leader_id == vote.leader_id && !cast.committed && vote.committed;
+        match self.vote().is_some_and(is_victory) {
+            true => self.writer.write_hint(StoreChange::Vote(*vote)),
+            false => self.write_and_wait(StoreChange::Vote(*vote)).await?,
+        }
         self.state.write().vote = Some(*vote);
         Ok(())
     }
@@ -343,7 +359,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
                 state.entries.insert(entry.log_id.index, entry);
             }
         }
-        self.writer.write(
+        self.queue(
             StoreChange::Append(encoded),
             Box::new(|result| callback.io_completed(result)),
         );

@@ -22,4 +22,5 @@ pub(super) mod state_machine;
 mod store_tests;
 #[cfg(test)]
 mod suite_tests;
+pub(super) mod write_times;
 pub(super) mod writer;

@@ -64,6 +64,8 @@ pub struct AddressBook {
     confirmed: BTreeMap<ControllerId, String>,
     /// Controllers with a new address that has not been probed.
     to_probe: BTreeSet<ControllerId>,
+    /// The address that another controller last reported for this controller's ID, if it is not this controller's.
+    own_id_address: Option<String>,
     /// The feature levels that each controller last reported.
     supported_features: BTreeMap<ControllerId, SupportedFeatures>,
 }
@@ -78,6 +80,7 @@ impl AddressBook {
             learned: BTreeSet::new(),
             confirmed: BTreeMap::from([(me, quorum_config.advertised_address.clone())]),
             to_probe: BTreeSet::new(),
+            own_id_address: None,
             supported_features: BTreeMap::new(),
         }
     }
@@ -108,6 +111,9 @@ impl AddressBook {
     /// Records an address that a third controller reports, without scheduling a probe. Returns false if nothing was
     /// added.
     pub fn learn_indirectly(&mut self, id: ControllerId, address: &str) -> bool {
+        if id == self.me && !address.is_empty() && self.address(id).is_some_and(|own| own != address) {
+            self.own_id_address = Some(address.to_owned());
+        }
         let is_useful =
             0 <= id.0 && id != self.me && !address.is_empty() && self.learned.len() < LEARNED_ADDRESSES_MAX;
         is_useful && self.learned.insert((id, address.to_owned()))
@@ -176,6 +182,16 @@ impl AddressBook {
         let all = self.members.keys().chain(self.static_voters.keys()).copied();
         all.filter(|id| self.members.get(id).is_none_or(&predicate))
             .collect()
+    }
+
+    /// Removes and returns the other address that was reported for this controller's ID.
+    pub fn take_own_id_address(&mut self) -> Option<String> {
+        self.own_id_address.take()
+    }
+
+    /// Schedules a probe of all of a controller's addresses.
+    pub fn schedule_probe(&mut self, id: ControllerId) {
+        self.to_probe.insert(id);
     }
 
     /// Removes and returns the controllers that need a probe.

@@ -1,18 +1,23 @@
 //! The append stream to one peer. Responses arrive in request order.
 //!
-//! openraft abandons a heartbeat after one interval, but the stream stays open. Opening a new stream takes a round
+//! The leader stops waiting for a heartbeat after one interval, but the stream stays open. Opening a new stream takes a round
 //! trip, so if a round trip took half an interval, on busy or distant machines, no heartbeat would ever be sent. Must
 //! not resend anything: openraft does.
+
+use std::collections::VecDeque;
 
 use futures::future::TryFutureExt;
 use futures::stream::{BoxStream, StreamExt};
 use millrace_proto::v1::quorum_client::QuorumClient;
 use millrace_proto::v1::{Addressed, Answer};
+use openraft::type_config::TypeConfigExt;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tonic::transport::Channel;
+
+use crate::quorum::types::{RaftInstant, TypeConfig};
 
 /// The maximum number of requests in flight on a stream. A peer with more is not keeping up, and its backlog must stay
 /// small.
@@ -23,8 +28,8 @@ pub struct AppendStream {
     requests: mpsc::Sender<Addressed>,
     /// The lock only makes the stream `Sync`; it is never contended.
     responses: Mutex<BoxStream<'static, Result<Answer, Status>>>,
-    /// Requests without a response, including abandoned ones.
-    in_flight: usize,
+    /// The send time of each request without a response, including abandoned ones.
+    in_flight: VecDeque<RaftInstant>,
 }
 
 impl AppendStream {
@@ -45,7 +50,7 @@ impl AppendStream {
         AppendStream {
             requests,
             responses: Mutex::new(responses),
-            in_flight: 0,
+            in_flight: VecDeque::new(),
         }
     }
 
@@ -55,22 +60,53 @@ impl AppendStream {
     /// # Errors
     /// The reason why there is no response. The stream is unusable afterwards.
     pub async fn call(&mut self, message: Addressed) -> Result<Answer, Status> {
-        if IN_FLIGHT_MAX <= self.in_flight {
+        self.send(message)?;
+        loop {
+            let (_, response) = self.receive().await?;
+            if self.in_flight.is_empty() {
+                return Ok(response);
+            }
+        }
+    }
+
+    /// Sends a request without waiting for its response.
+    ///
+    /// # Errors
+    /// The stream is full or closed.
+    pub fn send(&mut self, message: Addressed) -> Result<(), Status> {
+        if self.is_full() {
             return Err(Status::deadline_exceeded(
                 "too many append requests are awaiting a response",
             ));
         }
         let sent = self.requests.try_send(message);
         sent.map_err(|_| Status::unavailable("the append stream is closed"))?;
-        self.in_flight += 1;
-        loop {
-            let next = self.responses.get_mut().next().await;
-            let response = next.unwrap_or_else(|| Err(Status::unavailable("the append stream ended")))?;
-            self.in_flight -= 1;
-            if self.in_flight == 0 {
-                return Ok(response);
-            }
-        }
+        self.in_flight.push_back(TypeConfig::now());
+        Ok(())
+    }
+
+    /// Waits for the next response, and returns it with the time at which its request was sent.
+    ///
+    /// # Errors
+    /// The reason why there is no response. The stream is unusable afterwards.
+    pub async fn receive(&mut self) -> Result<(RaftInstant, Answer), Status> {
+        let next = self.responses.get_mut().next().await;
+        let response = next.unwrap_or_else(|| Err(Status::unavailable("the append stream ended")))?;
+        let sent_at = self.in_flight.pop_front();
+        Ok((
+            sent_at.ok_or_else(|| Status::internal("the response has no request"))?,
+            response,
+        ))
+    }
+
+    /// Returns true if no request can be sent until a response arrives.
+    pub fn is_full(&self) -> bool {
+        IN_FLIGHT_MAX <= self.in_flight.len()
+    }
+
+    /// Returns the send time of the oldest request without a response.
+    pub fn oldest_in_flight(&self) -> Option<RaftInstant> {
+        self.in_flight.front().copied()
     }
 }
 
@@ -108,7 +144,7 @@ mod tests {
     fn response(number: u8) -> Result<Answer, Status> {
         Ok(Answer {
             payload: vec![number].into(),
-            misdirected: None,
+            ..Answer::default()
         })
     }
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use millrace_proto::v1::quorum_client::QuorumClient;
-use millrace_proto::v1::{Acknowledged, Addressed, Answer, SnapshotChunk};
+use millrace_proto::v1::{Addressed, Answer, SnapshotChunk};
 use net::ChannelTimeouts;
 use openraft::OptionalSend;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -30,19 +30,26 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 use super::append_stream::AppendStream;
+use super::heartbeat_lease::HeartbeatLease;
 use super::peers::PeerRegistry;
+use crate::quorum::election::backoff::ElectionBackoff;
 use crate::quorum::membership::encoding;
+use crate::quorum::pauses::ALLOWANCE_MAX;
+use crate::quorum::runtime::SYNCED_RESPONSE_TIMEOUT;
 use crate::quorum::storage::snapshots::{SnapshotFile, SnapshotStore};
-use crate::quorum::types::{Peer, TypeConfig, Vote, encode_snapshot_meta, encode_vote, position};
+use crate::quorum::types::{Peer, TypeConfig, Vote, encode_snapshot_meta, encode_vote};
 
 /// The maximum message size. A batch is at most 4 MiB.
 pub const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
 const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
-/// A follower that does not respond to an append within this time is not keeping up.
-const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 const CHANNEL_TIMEOUTS: ChannelTimeouts = ChannelTimeouts {
     connect: Duration::from_millis(500),
     keep_alive: Some(Duration::from_secs(1)),
+};
+/// A starved process would otherwise close healthy connections after its own pauses.
+const STARVED_CHANNEL_TIMEOUTS: ChannelTimeouts = ChannelTimeouts {
+    connect: ALLOWANCE_MAX,
+    keep_alive: Some(ALLOWANCE_MAX),
 };
 /// A snapshot of hundreds of MiB is slow to send, but aborting it would delay the follower even more.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -58,6 +65,9 @@ enum ChannelKind {
     Heartbeat,
     Snapshot,
 }
+
+/// The purpose, the address and the keep-alive timeout of a channel.
+type ChannelKey = (ChannelKind, String, Option<Duration>);
 
 /// Counters of the traffic to and from other controllers.
 #[derive(Debug, Default)]
@@ -95,7 +105,8 @@ pub struct RaftNetwork {
     peers: Arc<PeerRegistry>,
     snapshots: SnapshotStore,
     traffic: Arc<TrafficStats>,
-    channels: Arc<Mutex<HashMap<(ChannelKind, String), Channel>>>,
+    backoff: Arc<ElectionBackoff>,
+    channels: Arc<Mutex<HashMap<ChannelKey, Channel>>>,
 }
 
 impl RaftNetwork {
@@ -104,11 +115,13 @@ impl RaftNetwork {
         peers: Arc<PeerRegistry>,
         snapshots: SnapshotStore,
         traffic: Arc<TrafficStats>,
+        backoff: Arc<ElectionBackoff>,
     ) -> RaftNetwork {
         RaftNetwork {
             peers,
             snapshots,
             traffic,
+            backoff,
             channels: Arc::default(),
         }
     }
@@ -120,15 +133,20 @@ impl RaftNetwork {
             channel_kind,
             network: self.clone(),
             stream: None,
+            lease: HeartbeatLease::default(),
         }
     }
 
     /// Returns a channel that connects lazily and after every disconnect, resolving the name each time.
     fn channel(&self, channel_kind: ChannelKind, address: &str) -> Channel {
         let mut channels = self.channels.lock();
-        let dialled = || self.peers.dialer()(address, CHANNEL_TIMEOUTS);
+        let timeouts = match self.peers.pauses().allowance().is_zero() {
+            true => CHANNEL_TIMEOUTS,
+            false => STARVED_CHANNEL_TIMEOUTS,
+        };
+        let dialled = || self.peers.dialer()(address, timeouts);
         channels
-            .entry((channel_kind, address.to_owned()))
+            .entry((channel_kind, address.to_owned(), timeouts.keep_alive))
             .or_insert_with(dialled)
             .clone()
     }
@@ -158,19 +176,28 @@ impl RaftNetworkFactory<TypeConfig> for RaftNetwork {
 
 /// A client for one peer and one kind of traffic.
 pub struct PeerClient {
-    target: u64,
-    peer: Peer,
+    pub(super) target: u64,
+    pub(super) peer: Peer,
     channel_kind: ChannelKind,
     network: RaftNetwork,
     /// `None` before the first append and after a failure.
-    stream: Option<AppendStream>,
+    pub(super) stream: Option<AppendStream>,
+    pub(super) lease: HeartbeatLease,
 }
 
-type RpcError = RPCError<TypeConfig>;
+pub(super) type RpcError = RPCError<TypeConfig>;
 
 impl PeerClient {
+    pub(super) fn peers(&self) -> &PeerRegistry {
+        &self.network.peers
+    }
+
+    pub(super) fn is_for_heartbeats(&self) -> bool {
+        self.channel_kind == ChannelKind::Heartbeat
+    }
+
     /// Returns a client for the peer's current address. The membership identifies the intended directory.
-    fn client(&self) -> Result<QuorumClient<Channel>, RpcError> {
+    pub(super) fn client(&self) -> Result<QuorumClient<Channel>, RpcError> {
         let id = encoding::controller_id_of(self.target)
             .ok_or_else(|| unreachable("the quorum member is vacant"))?;
         let known = self.network.peers.address_book().address(id).cloned();
@@ -178,7 +205,11 @@ impl PeerClient {
         Ok(client(self.network.channel(self.channel_kind, address)))
     }
 
-    fn encode_request<T: Serialize>(&self, tag: Option<u8>, message: &T) -> Result<Addressed, RpcError> {
+    pub(super) fn encode_request<T: Serialize>(
+        &self,
+        tag: Option<u8>,
+        message: &T,
+    ) -> Result<Addressed, RpcError> {
         let mut payload: Vec<u8> = tag.into_iter().collect();
         payload.extend(postcard::to_allocvec(message).map_err(|error| network_error(&error))?);
         self.network.traffic.requests.record(&payload);
@@ -188,7 +219,7 @@ impl PeerClient {
             .envelope(self.target, &self.peer.directory, payload))
     }
 
-    fn decode_response<T: DeserializeOwned>(&self, response: Answer) -> Result<T, RpcError> {
+    pub(super) fn decode_response<T: DeserializeOwned>(&self, response: Answer) -> Result<T, RpcError> {
         self.network.traffic.responses.record(&response.payload);
         if let Some(reason) = response.misdirected {
             return Err(unreachable(&reason));
@@ -197,25 +228,9 @@ impl PeerClient {
     }
 
     /// Reports a failed call and converts its status.
-    fn call_failed(&self, status: &Status) -> RpcError {
+    pub(super) fn call_failed(&self, status: &Status) -> RpcError {
         self.network.peers.report_failure(&self.target, status);
         unreachable(&status.to_string())
-    }
-
-    async fn append(&mut self, rpc: &AppendEntriesRequest<TypeConfig>) -> Result<Answer, RpcError> {
-        let stream = match self.stream.take() {
-            Some(open) => open,
-            None => AppendStream::open(self.client()?),
-        };
-        let message = self.encode_request(None, rpc)?;
-        let stream = self.stream.insert(stream);
-        // openraft's own timeout, one heartbeat interval, would always abort a large message to a loaded machine.
-        let result = tokio::time::timeout(RESPONSE_TIMEOUT, stream.call(message)).await;
-        let result = result.unwrap_or_else(|_| Err(Status::deadline_exceeded("the request timed out")));
-        result.map_err(|status| {
-            self.stream = None;
-            self.call_failed(&status)
-        })
     }
 
     async fn send_snapshot(
@@ -286,23 +301,23 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
-        _option: RPCOption,
+        option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
-        let response = self.append(&rpc).await?;
+        let result = match self.channel_kind {
+            ChannelKind::Heartbeat => self.heartbeat(&rpc, option.hard_ttl()).await,
+            ChannelKind::Replication | ChannelKind::Snapshot => self.replicate(&rpc).await.map(Some),
+        };
         // Another node may have the peer's old address by now.
-        let result = self
-            .decode_response(response)
-            .inspect_err(|_| self.stream = None)?;
-        self.record_acknowledged(&rpc, &result);
-        Ok(result)
+        let response = result.inspect_err(|_| self.stream = None)?;
+        response.ok_or_else(|| unreachable("the heartbeat timed out"))
     }
 
     async fn vote(
         &mut self,
         rpc: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.request_vote(REAL_VOTE, &rpc, &option).await
+        self.request_vote(REAL_VOTE, &rpc, SYNCED_RESPONSE_TIMEOUT).await
     }
 
     async fn pre_vote(
@@ -310,7 +325,12 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.request_vote(PRE_VOTE, &rpc, &option).await
+        if !self.network.backoff.allows_pre_vote() {
+            return Err(unreachable("this controller is backing off"));
+        }
+        // A pre-vote needs no sync, but either side may be starved.
+        self.request_vote(PRE_VOTE, &rpc, option.soft_ttl() + ALLOWANCE_MAX)
+            .await
     }
 
     async fn full_snapshot(
@@ -344,47 +364,22 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
 }
 
 impl PeerClient {
-    /// Records what the target has durably acknowledged.
-    fn record_acknowledged(
-        &self,
-        rpc: &AppendEntriesRequest<TypeConfig>,
-        response: &AppendEntriesResponse<TypeConfig>,
-    ) {
-        let sent = rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id);
-        let matched = match response {
-            AppendEntriesResponse::Success => sent,
-            AppendEntriesResponse::PartialSuccess(matched) => *matched,
-            AppendEntriesResponse::Conflict | AppendEntriesResponse::HigherVote(_) => None,
-        };
-        if matched.is_some() {
-            let log_end = position(matched);
-            let acknowledged = Acknowledged {
-                term: rpc.vote.leader_id.term,
-                log_end,
-                committed_end: log_end.min(position(rpc.leader_commit)),
-            };
-            self.network
-                .peers
-                .record_acknowledged(self.target, &self.peer.directory, acknowledged);
-        }
-    }
-
     async fn request_vote(
         &mut self,
         kind: u8,
         rpc: &VoteRequest<TypeConfig>,
-        option: &RPCOption,
+        timeout: Duration,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let message = self.encode_request(Some(kind), rpc)?;
         let mut client = self.client()?;
-        let response = tokio::time::timeout(option.soft_ttl(), client.vote(message)).await;
+        let response = tokio::time::timeout(timeout, client.vote(message)).await;
         let response = response.map_err(|_| unreachable("the request timed out"))?;
         let response = response.map_err(|status| self.call_failed(&status))?;
         self.decode_response(response.into_inner())
     }
 }
 
-fn unreachable(reason: &str) -> RpcError {
+pub(super) fn unreachable(reason: &str) -> RpcError {
     RPCError::Unreachable(Unreachable::from_string(reason))
 }
 

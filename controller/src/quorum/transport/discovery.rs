@@ -11,7 +11,8 @@ use millrace_proto::{convert, v1};
 use openraft::async_runtime::{Instant, WatchReceiver};
 use openraft::type_config::TypeConfigExt;
 
-use super::probe::{locate_all, probe_bootstrap_servers};
+use super::conflicts::{Claimant, Conflict};
+use super::probe::{locate_all, probe_bootstrap_servers, probe_own_id};
 use crate::quorum::election::rollback_check::RollbackCheck;
 use crate::quorum::membership::encoding::decode_members;
 use crate::quorum::raft_node::RaftNode;
@@ -49,10 +50,15 @@ impl RaftNode {
             }
             let mut probes = locate_all(&self.peers, targets);
             while let Some((id, probe)) = probes.next().await {
+                let probe = probe.filter(|probe| probe.foreign_reason.is_none());
                 self.record_probe(id, probe.as_ref().map(|probe| &probe.reply))
                     .await;
             }
             self.vote_guard.update(RollbackCheck::finish_discovery);
+            self.peers.cluster_choice().finish_round();
+            if self.store.is_uninitialized() {
+                probe_own_id(&self.peers).await;
+            }
             tokio::time::sleep(PROBE_INTERVAL).await;
         }
     }
@@ -65,13 +71,40 @@ impl RaftNode {
     fn has_leader(&self) -> bool {
         let last_contact = *self.last_leader_contact.lock();
         last_contact.is_some_and(|at| at.elapsed() < self.timing.election_timeout_max)
+            || self.backoff.is_lease_extended()
             || self.leads_live_quorum(None)
+    }
+
+    /// Learns the address of a controller that probes this one, and checks whether it duplicates a member's ID.
+    pub(crate) fn record_prober(&self, request: &v1::ProbeRequest) {
+        let (id, mut address_book) = (ControllerId(request.sender), self.peers.address_book());
+        address_book.learn(id, &request.address);
+        let member = address_book.member(id).map(|member| member.directory.clone());
+        let Some(directory) = member.filter(|own| !request.directory.is_empty() && *own != request.directory)
+        else {
+            return;
+        };
+        if id != self.peers.controller_id() {
+            // Every member must know of a duplicate, because any of them may lead when the original restarts.
+            address_book.schedule_probe(id);
+        } else if directory == self.peers.directory() {
+            let address = self.peers.quorum_config().advertised_address.clone();
+            let other = Claimant {
+                address: request.address.clone(),
+                directory: request.directory.clone(),
+            };
+            let member = Claimant { address, directory };
+            self.peers
+                .conflicts()
+                .record(Conflict::Duplicate { id, member, other });
+        }
     }
 
     /// Returns this node's reply to a probe.
     pub(crate) async fn handle_probe(&self, request: &v1::ProbeRequest) -> v1::ProbeReply {
         let current = self.peers.cluster_id().unwrap_or_default();
-        let same_cluster = request.cluster_id.is_empty() || request.cluster_id == current;
+        let same_cluster = (request.cluster_id.is_empty() || request.cluster_id == current)
+            && self.peers.foreign_reason(&current, &request.founding).is_none();
         let sender = raft_id(ControllerId(request.sender.max(0)));
         if same_cluster {
             let levels = convert::controller_features(&request.features);

@@ -9,6 +9,7 @@ use std::io;
 use std::sync::Arc;
 
 use ids::ControllerId;
+use millrace_proto::cluster_identity::ClusterIdentity;
 use millrace_proto::v1;
 use net::{ChannelTimeouts, NodeSecurity};
 use parking_lot::{Mutex, MutexGuard};
@@ -17,7 +18,10 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 use super::address_book::{AddressBook, QuorumConfig};
+use super::conflicts::Conflicts;
+use super::joining::ClusterChoice;
 use crate::caller_identity::CallerIdentity;
+use crate::quorum::pauses::PauseDetector;
 use crate::quorum::types::{raft_id, wire_id};
 
 /// The maximum number of distinct authentication failures to log. Peers could otherwise supply any number.
@@ -54,6 +58,9 @@ pub struct PeerRegistry {
     /// The acknowledgements that this process has received from each peer directory. A directory that later has less
     /// was rolled back.
     acknowledged: Mutex<BTreeMap<(u64, String), v1::Acknowledged>>,
+    conflicts: Mutex<Conflicts>,
+    cluster_choice: Mutex<ClusterChoice>,
+    pauses: Arc<PauseDetector>,
 }
 
 impl PeerRegistry {
@@ -69,6 +76,7 @@ impl PeerRegistry {
             me,
             directory,
             address_book: Mutex::new(AddressBook::new(me, &quorum_config)),
+            cluster_choice: Mutex::new(ClusterChoice::new(&quorum_config)),
             quorum_config,
             cluster_id: watch::Sender::new(cluster_id),
             founding_id: watch::Sender::new(None),
@@ -79,6 +87,8 @@ impl PeerRegistry {
             rejected_senders: Mutex::default(),
             reported_rejections: Mutex::default(),
             acknowledged: Mutex::default(),
+            conflicts: Mutex::default(),
+            pauses: Arc::default(),
         }
     }
 
@@ -131,6 +141,23 @@ impl PeerRegistry {
         self.address_book.lock()
     }
 
+    pub(crate) fn conflicts(&self) -> MutexGuard<'_, Conflicts> {
+        self.conflicts.lock()
+    }
+
+    pub(super) fn cluster_choice(&self) -> MutexGuard<'_, ClusterChoice> {
+        self.cluster_choice.lock()
+    }
+
+    pub(crate) fn pauses(&self) -> &Arc<PauseDetector> {
+        &self.pauses
+    }
+
+    /// Returns a sentence about each foreign controller and each duplicate ID that this node currently finds.
+    pub fn warnings(&self) -> Vec<String> {
+        self.conflicts().warnings()
+    }
+
     /// Returns the known voters and their addresses.
     pub fn voters(&self) -> Vec<v1::ControllerAddress> {
         self.addresses_of(AddressBook::voters)
@@ -150,14 +177,22 @@ impl PeerRegistry {
         which(&known).into_iter().filter_map(named).collect()
     }
 
-    /// Returns true if `cluster_id` is empty or compatible with this node's.
-    pub(crate) fn accepts_cluster_id(&self, cluster_id: &str) -> bool {
-        cluster_id.is_empty()
-            || self
-                .cluster_id
-                .borrow()
-                .as_ref()
-                .is_none_or(|own| own == cluster_id)
+    /// Returns what this node knows about its cluster.
+    pub fn identity(&self) -> ClusterIdentity {
+        ClusterIdentity {
+            cluster_id: self.cluster_id().unwrap_or_default(),
+            founding_id: self.founding_id(),
+        }
+    }
+
+    /// Describes why a controller with these IDs belongs to another cluster, if it does. An empty ID matches any other.
+    pub(crate) fn foreign_reason(&self, cluster_id: &str, founding_id: &str) -> Option<String> {
+        let mut own = self.identity();
+        own.founding_id.take_if(|id| id.is_empty());
+        own.difference(&ClusterIdentity {
+            cluster_id: cluster_id.to_owned(),
+            founding_id: Some(founding_id.to_owned()),
+        })
     }
 
     /// Returns the cluster ID, if known.
@@ -235,6 +270,7 @@ impl PeerRegistry {
             payload: payload.into(),
             acknowledged: self.acknowledged_by(target, directory),
             founding: self.founding_id().unwrap_or_default(),
+            ..v1::Addressed::default()
         }
     }
 

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use controller_core::voters::members::QuorumMember;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use futures::{Stream, StreamExt};
@@ -15,6 +16,7 @@ use millrace_proto::{convert, v1};
 use net::ChannelTimeouts;
 use tonic::Status;
 
+use super::conflicts::{Claimant, Conflict};
 use super::peers::{Dialer, PeerRegistry};
 use crate::quorum::storage::open::RaftStorage;
 
@@ -31,6 +33,29 @@ const ATTEMPTS: usize = 3;
 pub struct ProbeResult {
     pub address: String,
     pub reply: v1::ProbeReply,
+    /// Set if the controller belongs to another cluster.
+    pub foreign_reason: Option<String>,
+    /// True if the process responds at the address that the membership or this node's configuration has for its ID.
+    pub is_at_known_address: bool,
+}
+
+impl ProbeResult {
+    /// Wraps a reply from this node's cluster.
+    pub fn new(address: String, reply: v1::ProbeReply) -> ProbeResult {
+        ProbeResult {
+            address,
+            reply,
+            foreign_reason: None,
+            is_at_known_address: false,
+        }
+    }
+
+    fn claimant(&self) -> Claimant {
+        Claimant {
+            address: self.address.clone(),
+            directory: self.reply.directory.clone(),
+        }
+    }
 }
 
 /// Returns true if a controller leads a majority that does not include this node. Only then may this node replace a
@@ -39,7 +64,7 @@ pub async fn peers_have_leader(peers: &PeerRegistry) -> bool {
     probe_bootstrap_servers(peers).await;
     let others = peers.address_book().others();
     let leads = |(_, probe): (_, Option<ProbeResult>)| async {
-        probe.is_some_and(|probe| probe.reply.leads_live_quorum)
+        probe.is_some_and(|probe| probe.foreign_reason.is_none() && probe.reply.leads_live_quorum)
     };
     locate_all(peers, others).any(leads).await
 }
@@ -60,10 +85,11 @@ pub async fn detect_rollback(peers: &PeerRegistry, storage: &RaftStorage) -> Opt
         while let Some((id, probe)) = probes.next().await {
             let Some(probe) = probe else { continue };
             responded.insert(id);
-            if let Some(reason) = probe
-                .reply
-                .acknowledged
-                .and_then(|acknowledged| current.rollback_reason(&acknowledged))
+            if probe.foreign_reason.is_none()
+                && let Some(reason) = probe
+                    .reply
+                    .acknowledged
+                    .and_then(|acknowledged| current.rollback_reason(&acknowledged))
             {
                 return Some(reason);
             }
@@ -78,7 +104,9 @@ pub async fn probe_directory(dial: &Dialer, me: ControllerId, address: &str) -> 
         sender: me.0,
         ..v1::ProbeRequest::default()
     };
-    let reply = send_probe(anonymous, dial, address).await.ok()?;
+    let reply = send_probe(anonymous, dial, address, RESPONSE_TIMEOUT)
+        .await
+        .ok()?;
     (reply.id == me.0).then_some(reply.directory)
 }
 
@@ -86,6 +114,15 @@ pub async fn probe_directory(dial: &Dialer, me: ControllerId, address: &str) -> 
 pub async fn probe_bootstrap_servers(peers: &PeerRegistry) -> Vec<Option<ProbeResult>> {
     let servers = peers.quorum_config().other_bootstrap_servers();
     join_all(servers.map(|server| probe(peers, None, server))).await
+}
+
+/// Probes the address that the quorum has for this controller's ID, if it is another. If a voter runs there, both
+/// processes learn of the duplicate.
+pub async fn probe_own_id(peers: &PeerRegistry) {
+    let address = peers.address_book().take_own_id_address();
+    if let Some(address) = address {
+        probe(peers, Some(peers.controller_id()), &address).await;
+    }
 }
 
 /// Locates these controllers concurrently, and yields each result as soon as it is available.
@@ -98,40 +135,86 @@ pub fn locate_all(
 }
 
 /// Probes every known address of a controller. If several processes respond with its ID, prefers the one in the
-/// membership. Among its addresses, prefers the configured one, then the one that it advertises.
+/// membership, then the one at the member's address. Among its addresses, prefers the configured one, then the one that
+/// it advertises.
 async fn locate(peers: &PeerRegistry, id: ControllerId) -> Option<ProbeResult> {
     let addresses: BTreeSet<String> = peers.address_book().addresses(id).cloned().collect();
     let responses = join_all(addresses.iter().map(|address| probe(peers, Some(id), address))).await;
-    let responses: Vec<ProbeResult> = responses
+    let mut responses: Vec<ProbeResult> = responses
         .into_iter()
         .flatten()
         .filter(|probed| probed.reply.id == id.0)
         .collect();
     let mut address_book = peers.address_book();
     for address in addresses {
-        if !responses.iter().any(|probed| probed.address == address) {
+        if !responses
+            .iter()
+            .any(|probed| probed.address == address && probed.foreign_reason.is_none())
+        {
             address_book.forget_address(id, address);
         }
     }
+    let (member, listed) = (
+        address_book.member(id).cloned(),
+        peers.quorum_config().static_voters.get(&id),
+    );
+    let known = [listed, member.as_ref().map(|member| &member.address)];
+    let at_known = responses
+        .iter()
+        .filter(|probed| known.contains(&Some(&probed.address)));
+    let at_known: Vec<String> = at_known.map(|probed| probed.reply.directory.clone()).collect();
+    for probed in &mut responses {
+        probed.is_at_known_address = at_known.contains(&probed.reply.directory);
+    }
     let matches_member = |probed: &ProbeResult| {
-        address_book
-            .member(id)
+        member
+            .as_ref()
             .is_none_or(|member| member.directory == probed.reply.directory)
     };
-    let best = responses.into_iter().max_by_key(|probed| {
-        let is_listed = peers.quorum_config().static_voters.get(&id) == Some(&probed.address);
-        let belongs = peers.accepts_cluster_id(&probed.reply.cluster_id);
+    responses.sort_by_key(|probed| {
         (
-            belongs,
+            probed.foreign_reason.is_none(),
             matches_member(probed),
-            is_listed,
+            probed.is_at_known_address,
+            listed == Some(&probed.address),
             probed.address == probed.reply.address,
         )
-    })?;
-    if matches_member(&best) {
+    });
+    let best = responses.pop()?;
+    if matches_member(&best) && best.foreign_reason.is_none() {
         address_book.confirm_address(id, best.address.clone());
     }
+    record_rivals(peers, member.as_ref(), &best, &responses);
     Some(best)
+}
+
+/// Records the processes that compete for the ID of `best`, the preferred response.
+fn record_rivals(
+    peers: &PeerRegistry,
+    member: Option<&QuorumMember>,
+    best: &ProbeResult,
+    others: &[ProbeResult],
+) {
+    let Some(member) = member.filter(|_| best.foreign_reason.is_none()) else {
+        return;
+    };
+    let (id, mut conflicts) = (ControllerId(best.reply.id), peers.conflicts());
+    if best.reply.directory == member.directory || best.is_at_known_address {
+        let is_rival = |other: &&ProbeResult| {
+            other.foreign_reason.is_none() && other.reply.directory != best.reply.directory
+        };
+        for other in others.iter().filter(is_rival) {
+            let (member, other) = (best.claimant(), other.claimant());
+            conflicts.record(Conflict::Duplicate { id, member, other });
+        }
+    } else if member.is_or_will_be_voter() && best.reply.pristine {
+        let member = Claimant {
+            address: member.address.clone(),
+            directory: member.directory.clone(),
+        };
+        let other = best.claimant();
+        conflicts.record(Conflict::Successor { id, member, other });
+    }
 }
 
 /// Probes an address and learns the peers in the reply. Authentication failures are logged here, because a starting
@@ -143,13 +226,26 @@ async fn probe(peers: &PeerRegistry, expected: Option<ControllerId>, address: &s
         directory: peers.directory().to_owned(),
         address: peers.quorum_config().advertised_address.clone(),
         features: convert::supported_features(),
+        founding: peers.founding_id().unwrap_or_default(),
     };
-    let responded = send_probe(request, peers.dialer(), address).await;
+    let timeout = RESPONSE_TIMEOUT + peers.pauses().allowance();
+    let responded = send_probe(request, peers.dialer(), address, timeout).await;
     let name = expected.map_or_else(|| address.to_owned(), |id| id.to_string());
     let reply = responded
         .map_err(|status| peers.report_failure(&name, &status))
+        .inspect_err(|()| peers.cluster_choice().record(address, None))
         .ok()?;
-    if peers.accepts_cluster_id(&reply.cluster_id) {
+    let foreign_reason = peers.foreign_reason(&reply.cluster_id, reply.founding());
+    peers
+        .cluster_choice()
+        .record(address, foreign_reason.is_none().then_some(&reply));
+    if let Some(difference) = foreign_reason.clone() {
+        let address = address.to_owned();
+        peers
+            .conflicts()
+            .record(Conflict::Foreign { address, difference });
+    } else {
+        record_own_duplicate(peers, address, &reply);
         let mut address_book = peers.address_book();
         address_book.set_supported_features(
             ControllerId(reply.id),
@@ -164,17 +260,42 @@ async fn probe(peers: &PeerRegistry, expected: Option<ControllerId>, address: &s
             address_book.learn_indirectly(ControllerId(voter.id), &voter.address);
         }
     }
-    let address = address.to_owned();
-    Some(ProbeResult { address, reply })
+    Some(ProbeResult {
+        foreign_reason,
+        ..ProbeResult::new(address.to_owned(), reply)
+    })
+}
+
+/// Warns the operator of this process if a voter already has its ID.
+fn record_own_duplicate(peers: &PeerRegistry, address: &str, reply: &v1::ProbeReply) {
+    let id = peers.controller_id();
+    let is_member = peers
+        .address_book()
+        .member(id)
+        .is_some_and(|member| member.directory == peers.directory());
+    if reply.id == id.0 && reply.directory != peers.directory() && reply.last.is_some() && !is_member {
+        let member = Claimant {
+            address: address.to_owned(),
+            directory: reply.directory.clone(),
+        };
+        let other = Claimant {
+            address: peers.quorum_config().advertised_address.clone(),
+            directory: peers.directory().to_owned(),
+        };
+        peers
+            .conflicts()
+            .record(Conflict::Duplicate { id, member, other });
+    }
 }
 
 async fn send_probe(
     request: v1::ProbeRequest,
     dial: &Dialer,
     address: &str,
+    timeout: Duration,
 ) -> Result<v1::ProbeReply, Status> {
     let mut client = QuorumClient::new(dial(address, CHANNEL_TIMEOUTS));
-    let response = tokio::time::timeout(RESPONSE_TIMEOUT, client.probe(request)).await;
+    let response = tokio::time::timeout(timeout, client.probe(request)).await;
     let late = |_| Status::deadline_exceeded("the probe timed out");
     Ok(response.map_err(late)??.into_inner())
 }

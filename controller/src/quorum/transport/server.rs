@@ -7,27 +7,23 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use bytes::Bytes;
 use futures::stream::{BoxStream, StreamExt};
 use host::OpenMode;
-use ids::ControllerId;
 use millrace_proto::v1;
 use millrace_proto::v1::quorum_server::{Quorum as QuorumRpc, QuorumServer};
 use openraft::Snapshot;
-use openraft::errors::RaftError;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::append_stream::IN_FLIGHT_MAX;
 use super::client::{MESSAGE_BYTES_MAX, PRE_VOTE, REAL_VOTE};
+use super::heartbeat_lease::wire_millis;
 use crate::caller_identity::CallerIdentity;
 use crate::quorum::raft_node::RaftNode;
 use crate::quorum::storage::snapshots::SnapshotFile;
-use crate::quorum::types::{
-    SnapshotMeta, TypeConfig, Vote, corrupt_data, decode_snapshot_meta, decode_vote, position,
-};
+use crate::quorum::types::{SnapshotMeta, TypeConfig, Vote, corrupt_data, decode_snapshot_meta, decode_vote};
 
 const VOTE_BYTES: usize = 17;
 
@@ -69,6 +65,11 @@ fn verify_envelope(
         .peers
         .verify_sender(caller, message.sender)
         .map_err(|reason| misdirected(&reason))?;
+    if quorum.store.is_uninitialized()
+        && let Some(reason) = quorum.peers.cluster_choice().rejection_reason(message)
+    {
+        return Err(misdirected(&reason));
+    }
     if let Some(reason) = quorum.peers.rejection_reason(message) {
         return Err(misdirected(&reason));
     }
@@ -80,8 +81,8 @@ fn verify_envelope(
 
 fn misdirected(reason: &str) -> v1::Answer {
     v1::Answer {
-        payload: Bytes::new(),
         misdirected: Some(reason.to_owned()),
+        ..v1::Answer::default()
     }
 }
 
@@ -103,7 +104,7 @@ where
     let payload = postcard::to_allocvec(&value).map_err(|error| Status::internal(error.to_string()))?;
     Ok(v1::Answer {
         payload: payload.into(),
-        misdirected: None,
+        ..v1::Answer::default()
     })
 }
 
@@ -112,40 +113,37 @@ async fn handle_append(
     caller: &CallerIdentity,
     message: &v1::Addressed,
 ) -> Result<v1::Answer, Status> {
-    match decode_request::<AppendEntriesRequest<TypeConfig>>(quorum, caller, message, 0) {
-        Ok(request) => respond(quorum, append(quorum, request)).await,
-        Err(refused) => Ok(refused),
-    }
+    let request = match decode_request::<AppendEntriesRequest<TypeConfig>>(quorum, caller, message, 0) {
+        Ok(request) => request,
+        Err(refused) => return Ok(refused),
+    };
+    let extension = quorum.extend_lease(message, &request);
+    Ok(v1::Answer {
+        lease_extension_ms: wire_millis(extension),
+        ..respond(quorum, quorum.append(message, request)).await?
+    })
 }
 
-/// Appends a leader's entries. Once the member has all committed entries, its rollback check passes.
-async fn append(
+/// Returns the reason why a vote request must not reach openraft now, if there is one.
+fn vote_withheld(
     quorum: &RaftNode,
-    request: AppendEntriesRequest<TypeConfig>,
-) -> Result<AppendEntriesResponse<TypeConfig>, RaftError<TypeConfig>> {
-    let committed_end = position(request.leader_commit);
-    let sent_end = position(
-        request
-            .entries
-            .last()
-            .map(|entry| entry.log_id)
-            .or(request.prev_log_id),
-    );
-    let response = quorum.raft.append_entries(request).await?;
-    if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
-        quorum.record_leader_contact();
+    rpc: &VoteRequest<TypeConfig>,
+    kind: Option<&u8>,
+) -> Option<&'static str> {
+    if rpc.leadership_transfer {
+        // The target of a transfer has everything that the old leader had, and that leader gave up its lease.
+        None
+    } else if !quorum.may_vote_for(rpc.last_log_id) {
+        Some(
+            "this controller has just started and cannot vote until it knows whether another controller has a newer log",
+        )
+    } else if quorum.backoff.is_lease_extended() {
+        Some("this controller has extended its leader's lease")
+    } else if kind == Some(&PRE_VOTE) && !quorum.backoff.allows_pre_vote() {
+        Some("this controller is waiting for a leader's first message")
+    } else {
+        None
     }
-    if matches!(response, AppendEntriesResponse::Success) && committed_end <= sent_end {
-        quorum.record_caught_up();
-    }
-    let is_accepted = matches!(
-        response,
-        AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_)
-    );
-    if is_accepted && committed_end <= quorum.store.next_index() {
-        quorum.vote_guard.mark_verified();
-    }
-    Ok(response)
 }
 
 #[tonic::async_trait]
@@ -173,10 +171,7 @@ impl QuorumRpc for QuorumService {
             Err(refused) => return Ok(Response::new(refused)),
         };
         let (quorum, raft) = (&self.quorum, &self.quorum.raft);
-        // The target of a leadership transfer has everything that the old leader had.
-        if !rpc.leadership_transfer && !quorum.may_vote_for(rpc.last_log_id) {
-            let reason = "this controller has just started and cannot vote until it knows whether another \
-                 controller has a newer log";
+        if let Some(reason) = vote_withheld(quorum, &rpc, message.payload.first()) {
             return Err(Status::unavailable(reason));
         }
         let response = match message.payload.first() {
@@ -239,11 +234,11 @@ impl QuorumRpc for QuorumService {
         let (caller, requested) = (CallerIdentity::from_request(&request), request.into_inner());
         let peers = &self.quorum.peers;
         if caller.verify_controller(requested.sender).is_ok()
-            && peers.accepts_cluster_id(&requested.cluster_id)
+            && peers
+                .foreign_reason(&requested.cluster_id, &requested.founding)
+                .is_none()
         {
-            peers
-                .address_book()
-                .learn(ControllerId(requested.sender), &requested.address);
+            self.quorum.record_prober(&requested);
         }
         let refused = peers.verify_sender(&caller, requested.sender);
         refused.map_err(Status::permission_denied)?;

@@ -1,10 +1,12 @@
 //! `cargo show hosts`: host faults lose no client data. Three replicas run under idempotent load while a disk fills, a
-//! disk fails a write, file descriptors run out, and all brokers stop at once.
+//! disk fails a write, file descriptors run out, and all brokers stop at once. Slow controller disks and starved
+//! processors must not stop the cluster either.
 
 mod descriptors;
 mod disks;
 mod fault_run;
 mod mutants;
+mod overload;
 pub(super) mod reading;
 pub(super) mod record_audit;
 mod shutdowns;
@@ -29,5 +31,6 @@ pub fn run_suite(report: &mut Report) {
     disks::checks(report);
     descriptors::checks(report);
     shutdowns::checks(report);
+    overload::checks(report);
     mutants::checks(report);
 }

@@ -1,0 +1,78 @@
+//! The Tokio runtime for openraft, with a lower bound on openraft's timeouts.
+//!
+//! openraft abandons a vote request after the minimum election timeout, and has no setting for that. A voter must sync
+//! its vote before it responds, so voters with slow disks could never elect a leader. With the bound, the shorter
+//! timeouts in `transport::client` decide. This module must not change sleeps or deadlines, which drive elections.
+
+use std::time::Duration;
+
+use openraft::impls::TokioRuntime;
+use openraft::{AsyncRuntime, OptionalSend};
+
+/// The longest wait for a response that needs a sync. A write takes up to three syncs and may queue behind another, so
+/// this allows for syncs of two seconds.
+pub const SYNCED_RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// [`TokioRuntime`], except that no timeout is shorter than [`SYNCED_RESPONSE_TIMEOUT`].
+#[derive(Debug)]
+pub struct LongTimeoutRuntime(TokioRuntime);
+
+impl AsyncRuntime for LongTimeoutRuntime {
+    type JoinError = <TokioRuntime as AsyncRuntime>::JoinError;
+    type JoinHandle<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::JoinHandle<T>;
+    type Sleep = <TokioRuntime as AsyncRuntime>::Sleep;
+    type Instant = <TokioRuntime as AsyncRuntime>::Instant;
+    type TimeoutError = <TokioRuntime as AsyncRuntime>::TimeoutError;
+    type Timeout<R, T: Future<Output = R> + OptionalSend> = <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
+    type ThreadLocalRng = <TokioRuntime as AsyncRuntime>::ThreadLocalRng;
+    type Mpsc = <TokioRuntime as AsyncRuntime>::Mpsc;
+    type Watch = <TokioRuntime as AsyncRuntime>::Watch;
+    type Oneshot = <TokioRuntime as AsyncRuntime>::Oneshot;
+    type Mutex<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::Mutex<T>;
+
+    fn timeout<R, F: Future<Output = R> + OptionalSend>(
+        duration: Duration,
+        future: F,
+    ) -> Self::Timeout<R, F> {
+        TokioRuntime::timeout(duration.max(SYNCED_RESPONSE_TIMEOUT), future)
+    }
+
+    fn timeout_at<R, F: Future<Output = R> + OptionalSend>(
+        deadline: Self::Instant,
+        future: F,
+    ) -> Self::Timeout<R, F> {
+        TokioRuntime::timeout_at(deadline, future)
+    }
+
+    fn spawn<T>(future: T) -> Self::JoinHandle<T::Output>
+    where
+        T: Future + OptionalSend + 'static,
+        T::Output: OptionalSend + 'static,
+    {
+        TokioRuntime::spawn(future)
+    }
+
+    fn sleep(duration: Duration) -> Self::Sleep {
+        TokioRuntime::sleep(duration)
+    }
+
+    fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
+        TokioRuntime::sleep_until(deadline)
+    }
+
+    fn is_panic(join_error: &Self::JoinError) -> bool {
+        TokioRuntime::is_panic(join_error)
+    }
+
+    fn thread_rng() -> Self::ThreadLocalRng {
+        TokioRuntime::thread_rng()
+    }
+
+    fn new(threads: usize) -> Self {
+        Self(TokioRuntime::new(threads))
+    }
+
+    fn block_on<F: Future<Output = T>, T>(&mut self, future: F) -> T {
+        self.0.block_on(future)
+    }
+}

@@ -1,0 +1,81 @@
+//! Handles a leader's appends and heartbeats on a follower.
+//!
+//! openraft responds to a heartbeat only after all earlier entries are synced, so slow disks would cost the leader its
+//! lease. This module responds as soon as the heartbeat has renewed the lease. It must not acknowledge an entry early.
+
+use std::time::Duration;
+
+use millrace_proto::v1;
+use openraft::errors::RaftError;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::type_config::TypeConfigExt;
+
+use crate::quorum::raft_node::RaftNode;
+use crate::quorum::runtime::SYNCED_RESPONSE_TIMEOUT;
+use crate::quorum::types::{TypeConfig, position};
+
+/// The time that a heartbeat waits for openraft's own response. A healthy disk syncs within it.
+const HEARTBEAT_SYNC_WAIT: Duration = Duration::from_millis(10);
+
+type AppendRequest = AppendEntriesRequest<TypeConfig>;
+type AppendResult = Result<AppendEntriesResponse<TypeConfig>, RaftError<TypeConfig>>;
+
+impl RaftNode {
+    /// Returns the lease extension that this member promises to the sender. A deposed leader gets none.
+    pub(super) fn extend_lease(&self, envelope: &v1::Addressed, request: &AppendRequest) -> Duration {
+        match self.store.vote() <= Some(request.vote) {
+            true => self
+                .backoff
+                .on_leader_message(Duration::from_millis(envelope.lease_extension_ms.into())),
+            false => Duration::ZERO,
+        }
+    }
+
+    /// Appends a leader's entries. Once the member has all committed entries, its rollback check passes.
+    pub(super) async fn append(&self, envelope: &v1::Addressed, request: AppendRequest) -> AppendResult {
+        let committed_end = position(request.leader_commit);
+        let last_sent = request.entries.last().map(|entry| entry.log_id);
+        let sent_end = position(last_sent.or(request.prev_log_id));
+        let response = match envelope.is_heartbeat && request.entries.is_empty() {
+            true => self.heartbeat(request).await?,
+            false => self.raft.append_entries(request).await?,
+        };
+        if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+            self.record_leader_contact();
+        }
+        if matches!(response, AppendEntriesResponse::Success) && committed_end <= sent_end {
+            self.record_caught_up();
+        }
+        let is_accepted = matches!(
+            response,
+            AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_)
+        );
+        if is_accepted && committed_end <= self.store.next_index() {
+            self.vote_guard.mark_verified();
+        }
+        Ok(response)
+    }
+
+    /// A heartbeat refers only to an entry that this member has already acknowledged, so its response needs no sync.
+    async fn heartbeat(&self, request: AppendRequest) -> AppendResult {
+        let (vote, acknowledged_end, arrived) =
+            (request.vote, position(request.prev_log_id), TypeConfig::now());
+        let mut response = std::pin::pin!(self.raft.append_entries(request));
+        if let Ok(response) = tokio::time::timeout(HEARTBEAT_SYNC_WAIT, &mut response).await {
+            return Ok(response?);
+        }
+        let is_renewed = self
+            .raft
+            .with_raft_state(move |state| {
+                *state.vote_ref() == vote && Some(arrived) <= state.vote_last_modified()
+            })
+            .await?;
+        // A member whose disk hangs must not count toward the leader's majority.
+        let is_writing = self.store.write_times().oldest_pending() < SYNCED_RESPONSE_TIMEOUT;
+        let has_state = self.store.vote() == Some(vote) && acknowledged_end <= self.store.next_index();
+        match is_renewed && is_writing && has_state {
+            true => Ok(AppendEntriesResponse::Success),
+            false => Ok(response.await?),
+        }
+    }
+}
