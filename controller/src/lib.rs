@@ -23,6 +23,7 @@ pub mod metrics;
 #[cfg(feature = "mutants")]
 pub mod mutants;
 pub mod node;
+mod private_data;
 pub mod published;
 pub mod quorum;
 mod restore;

@@ -34,6 +34,7 @@ use crate::inbox::{CommandQueue, DriverInput};
 use crate::initial_credentials::InitialCredentials;
 use crate::metadata_dir::{MetadataDir, MetadataDirError};
 use crate::metrics::{ControllerHealth, ControllerMetrics, register_gauges};
+use crate::private_data;
 use crate::published::PublishedMetadata;
 use crate::quorum::{self, Committed, RaftNode, SnapshotContents, StoreOpenError};
 use crate::restore::{self, RestoreTarget};
@@ -161,13 +162,7 @@ impl ControllerServer {
         let listeners = bind(settings)?;
         let elsewhere = external_address(settings, &listeners).await;
         check_id_is_free(&dial, settings, elsewhere.as_deref()).await?;
-        let directory = MetadataDir::open(
-            platform.disk.clone(),
-            &settings.metadata_dir,
-            settings.node_id,
-            settings.cluster_id.as_deref(),
-            platform.entropy.as_ref(),
-        )?;
+        let directory = open_directory(settings, &platform)?;
         let open_error = |reason| StartError::MetadataLog(settings.metadata_dir.clone(), reason);
         let mut recovery = StartupRecovery::new(settings, platform.disk.clone(), directory, dial);
         let (storage, listeners) = match recovery.inspect().await.map_err(open_error)? {
@@ -250,6 +245,19 @@ impl ControllerServer {
         self.tasks.iter().for_each(JoinHandle::abort);
         self.quorum.stop().await;
     }
+}
+
+/// Locks the data directory and, once it is known to belong to this node, makes its metadata private.
+fn open_directory(settings: &ControllerSettings, platform: &Platform) -> Result<MetadataDir, StartError> {
+    let directory = MetadataDir::open(
+        platform.disk.clone(),
+        &settings.metadata_dir,
+        settings.node_id,
+        settings.cluster_id.as_deref(),
+        platform.entropy.as_ref(),
+    )?;
+    private_data::restrict(platform.disk.as_ref(), directory.path());
+    Ok(directory)
 }
 
 /// The metrics and health endpoint of this node.

@@ -21,6 +21,7 @@ pub fn run(config: NodeConfig) -> ExitReason {
     {
         return ExitReason::StartupFailed(vec![format!("MILLRACE_MUTANT={name}: unknown mutant")]);
     }
+    host::create_files_as_private();
     if let Err(error) = host::raise_fd_limit() {
         tracing::warn!(%error, "cannot raise the open file limit");
     }

@@ -10,6 +10,7 @@ mod cluster;
 mod identity;
 mod logs;
 mod metrics;
+mod private_files;
 mod sasl;
 mod start;
 mod support;

@@ -70,7 +70,7 @@ fn keep_old_log(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     if present.is_empty() {
         return Ok(());
     }
-    let kept_as = create_backup_dir(disk, dir, "replaced")?;
+    let kept_as = create_backup_dir(disk, dir, super::REPLACED_DIR_PREFIX)?;
     for name in present {
         disk.rename(&dir.join(name), &kept_as.join(name))?;
     }

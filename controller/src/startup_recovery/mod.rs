@@ -24,6 +24,10 @@ use crate::quorum::{self, Dialer, PeerRegistry, QuorumConfig, RaftStorage, Stora
 
 /// The metadata log's directory, named after Kafka's metadata partition.
 pub const LOG_DIR: &str = "__cluster_metadata-0";
+/// The name of a directory with a damaged log, before its number.
+pub const DAMAGED_DIR_PREFIX: &str = "damaged-";
+/// The start of the name of a directory with a log that a restore replaced.
+pub const REPLACED_DIR_PREFIX: &str = "replaced-";
 /// The store floor, which records the minimum that the log must contain.
 const FLOOR_FILE: &str = "metadata.floor";
 /// The time that the other controllers have to elect a leader, in case all started together.
@@ -217,7 +221,7 @@ impl<'a> StartupRecovery<'a> {
     /// [`RecoveryError`].
     pub fn reinitialize(&mut self, entropy: &dyn Entropy) -> Result<RaftStorage, RecoveryError> {
         let (disk, dir) = (self.disk.as_ref(), self.directory.path().to_owned());
-        let backup_dir = create_backup_dir(disk, &dir, "damaged")?;
+        let backup_dir = create_backup_dir(disk, &dir, DAMAGED_DIR_PREFIX)?;
         // Assign the new ID first: an empty store with the old ID could vote twice in a term.
         self.directory.assign_new_id(&backup_dir, entropy)?;
         for name in [LOG_DIR, FLOOR_FILE] {
@@ -301,11 +305,11 @@ fn has_content(disk: &dyn Disk, path: &Path) -> io::Result<bool> {
     Ok(disk.exists(path)? && !disk.open(path, OpenMode::Read)?.is_empty()?)
 }
 
-/// Creates a new `<prefix>-N` directory.
+/// Creates a new directory whose name is `prefix` and a number.
 fn create_backup_dir(disk: &dyn Disk, dir: &Path, prefix: &str) -> io::Result<PathBuf> {
     let mut number = 1;
     loop {
-        let backup_dir = dir.join(format!("{prefix}-{number}"));
+        let backup_dir = dir.join(format!("{prefix}{number}"));
         if !disk.exists(&backup_dir)? {
             disk.create_dir_all(&backup_dir)?;
             return Ok(backup_dir);

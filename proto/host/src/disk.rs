@@ -174,6 +174,12 @@ pub trait Disk: Debug + Send + Sync + 'static {
     /// `WouldBlock` if another process, or another guard in this one, holds the lock.
     fn lock(&self, path: &Path) -> io::Result<LockGuard>;
 
+    /// Removes the permissions of the group and of other users from `path`, if it exists, and from everything below it.
+    /// Symbolic links below it are not followed. Does nothing on a disk without permissions.
+    fn make_private(&self, _path: &Path) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Reads a whole file.
     ///
     /// # Errors

@@ -38,7 +38,7 @@ pub use lock_file::is_same_file;
 pub use memory::memory_limit;
 pub use named_file::{PathKind, open_sequential, path_kind, publish_private_file};
 pub use os_disk::OsDisk;
-pub use private_file::{replace_private_file, set_owner};
+pub use private_file::{create_files_as_private, replace_private_file, set_owner};
 pub use process::{
     ProcessUsage, disable_huge_pages, ignores_signal, lower_thread_priority, process_usage, restart_process,
 };

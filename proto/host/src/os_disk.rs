@@ -212,6 +212,10 @@ impl Disk for OsDisk {
         Ok(metadata.f_blocks.saturating_mul(metadata.f_frsize))
     }
 
+    fn make_private(&self, path: &Path) -> io::Result<()> {
+        crate::private_file::make_private(path)
+    }
+
     fn lock(&self, path: &Path) -> io::Result<LockGuard> {
         lock_file::try_lock(path).map(LockGuard::new)
     }
