@@ -18,6 +18,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use host::Clock;
 use ids::{BrokerId, MetadataOffset, Moment, Term};
+use metadata::config::OverriddenKeys;
 use metadata::feature_update::is_downgrade;
 use metadata::image::Image;
 use metadata::record::Record;
@@ -57,6 +58,7 @@ pub struct DriverTask {
     leader_term: Option<Term>,
     /// The newest acknowledgement passed to the driver.
     last_acknowledged: Option<Moment>,
+    overridden_keys: OverriddenKeys,
 }
 
 /// The shared state that the driver task updates.
@@ -97,6 +99,7 @@ impl DriverTask {
             last_leader_term: None,
             leader_term: None,
             last_acknowledged: None,
+            overridden_keys: OverriddenKeys::default(),
         }
     }
 
@@ -297,6 +300,7 @@ impl DriverTask {
             Effect::Activated { term } => {
                 tracing::info!(%term, "active");
                 self.active.send_replace(Some(term));
+                self.warn_of_overridden_keys(&self.published.image());
             }
             Effect::Deactivated { term } => {
                 tracing::info!(%term, "no longer the active controller");
@@ -368,6 +372,9 @@ impl DriverTask {
                 if self.active.borrow().is_some() {
                     self.metrics.record_delta(&published.delta);
                     log_changes::log_delta(&self.published.image(), &published.delta);
+                    if !published.delta.configs.is_empty() || !published.delta.brokers.is_empty() {
+                        self.warn_of_overridden_keys(&publication.image);
+                    }
                 }
                 let (before, after) = (self.published.image(), &publication.image);
                 if is_downgrade(&before, after) {
@@ -390,6 +397,16 @@ impl DriverTask {
             ReplayOutcome::Skipped(reason) => {
                 tracing::debug!(why = ?reason, base_offset = %published.batch.base_offset, "batch skipped");
             }
+        }
+    }
+
+    /// Only the active controller warns, because a starting controller replays overrides that were removed long ago.
+    fn warn_of_overridden_keys(&mut self, image: &Image) {
+        for warning in self
+            .overridden_keys
+            .new_warnings(self.driver.node_config(), image)
+        {
+            tracing::warn!("{warning}");
         }
     }
 

@@ -372,6 +372,7 @@ impl Components<'_> {
             clock: self.platform.clock.clone(),
             quarantine: Arc::default(),
             suspected_brokers: Arc::default(),
+            static_min_isr: self.config.min_isr(),
             progress_interval: settings::progress_interval(self.settings),
             tls_configs: self.security.tls_configs.clone(),
             denials: self.monitoring.metrics.denials.clone(),

@@ -28,6 +28,9 @@ pub fn run(config: NodeConfig) -> ExitReason {
     for warning in config.warnings() {
         tracing::warn!("{warning}");
     }
+    for warning in metadata::config::other_role_warnings(&config) {
+        tracing::warn!("{warning}");
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()

@@ -430,6 +430,9 @@ pub struct StatusReply {
     /// As in `Hello`.
     #[prost(string, optional, tag = "21")]
     pub founding: ::core::option::Option<::prost::alloc::string::String>,
+    /// min.insync.replicas in this controller's static configuration. Absent from older releases.
+    #[prost(uint32, optional, tag = "25")]
+    pub min_insync_replicas: ::core::option::Option<u32>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct VoterStatus {
@@ -915,6 +918,9 @@ pub struct Register {
     /// The broker's lineage. Its logs do not belong to a cluster whose history is shorter or different.
     #[prost(message, optional, tag = "10")]
     pub followed: ::core::option::Option<Followed>,
+    /// min.insync.replicas in the broker's static configuration. Absent from older releases.
+    #[prost(uint32, optional, tag = "25")]
+    pub min_insync_replicas: ::core::option::Option<u32>,
     /// Replaces `followed`.
     #[prost(message, optional, tag = "40")]
     pub lineage: ::core::option::Option<Lineage>,
@@ -1788,6 +1794,9 @@ pub struct ElectionResult {
     pub partition: ::core::option::Option<NamedPartition>,
     #[prost(message, optional, tag = "2")]
     pub refused: ::core::option::Option<Refusal>,
+    /// The election was rejected only because it waits for a starting broker, and should be requested again.
+    #[prost(bool, tag = "25")]
+    pub is_waiting: bool,
 }
 /// An ACL. The numeric fields are Kafka's codes, as the client sent them.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2083,6 +2092,9 @@ pub struct PreviewElectionReply {
     /// The result as a human-readable sentence.
     #[prost(string, tag = "5")]
     pub verdict: ::prost::alloc::string::String,
+    /// The brokers that are starting. The election waits for them, because they may have a better log.
+    #[prost(int32, repeated, tag = "25")]
+    pub starting: ::prost::alloc::vec::Vec<i32>,
 }
 /// A replica considered for election. For a broker that cannot lead, the offsets are the last ones that it reported.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -180,6 +180,7 @@ impl FakeController {
                     isr: vec![leader],
                     elr: vec![],
                     last_known_leader: None,
+                    last_unclean_epoch: None,
                     adding_replicas: vec![],
                     removing_replicas: vec![],
                     leader: Some(leader),
@@ -229,6 +230,7 @@ impl FakeController {
                 .collect(),
             fenced: true,
             in_controlled_shutdown: false,
+            static_min_isr: None,
         })]);
         epoch
     }

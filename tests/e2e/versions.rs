@@ -1,11 +1,26 @@
 //! Feature levels, safe elections, metadata history and `explain`. The upgrade from an older release is in `cargo show
 //! versions`.
 
-use tests::scenarios::versions::{dry_runs, explained, history, leaders, levels, store};
+use tests::scenarios::versions::{dry_runs, explained, history, leaders, levels, min_isr, store};
 
 #[test]
 fn feature_level_is_validated_finalized_used_and_lowered() {
     levels::upgrade_and_downgrade().unwrap();
+}
+
+#[test]
+fn enabling_the_elr_keeps_the_highest_min_isr_and_reports_it() {
+    min_isr::upgrade_keeps_the_highest_value().unwrap();
+}
+
+#[test]
+fn a_new_cluster_takes_min_isr_from_the_brokers_files() {
+    min_isr::new_cluster_takes_the_highest_value().unwrap();
+}
+
+#[test]
+fn records_lost_in_an_unclean_election_are_counted_after_a_crash() {
+    leaders::loss_is_counted_after_a_crash().unwrap();
 }
 
 #[test]

@@ -34,4 +34,5 @@ pub mod shard;
 #[cfg(test)]
 mod testing;
 pub mod transaction;
+pub mod truncation_loss;
 pub mod witness;

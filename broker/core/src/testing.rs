@@ -81,6 +81,7 @@ pub fn partition_state(leader: Option<i32>, replicas: &[i32]) -> Partition {
         isr: brokers(replicas),
         elr: Vec::new(),
         last_known_leader: None,
+        last_unclean_epoch: None,
         adding_replicas: Vec::new(),
         removing_replicas: Vec::new(),
         leader: leader.map(BrokerId),
@@ -134,6 +135,7 @@ fn registered(id: i32, epoch: BrokerEpoch) -> BrokerRegistered {
         directories: Vec::new(),
         fenced: false,
         in_controlled_shutdown: false,
+        static_min_isr: None,
     }
 }
 

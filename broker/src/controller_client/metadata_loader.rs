@@ -12,6 +12,7 @@ use broker_core::metadata_loader::{
 use broker_core::{replica_changes, rollback};
 use ids::{ControllerId, MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
+use metadata::config::OverriddenKeys;
 use metadata::image::Image;
 use metadata::record::Record;
 use metadata::snapshot::SnapshotHeader;
@@ -47,6 +48,7 @@ pub struct MetadataStream {
     incoming: UnboundedReceiver<Incoming>,
     stream: Option<JoinHandle<()>>,
     is_first_image: bool,
+    overridden_keys: OverriddenKeys,
 }
 
 impl MetadataStream {
@@ -70,6 +72,7 @@ impl MetadataStream {
             incoming,
             stream: None,
             is_first_image: true,
+            overridden_keys: OverriddenKeys::default(),
         }
     }
 
@@ -169,6 +172,16 @@ impl MetadataStream {
         }));
     }
 
+    /// Waits for the broker's first registration, because it may raise the cluster-wide `min.insync.replicas`.
+    fn warn_of_overridden_keys(&mut self, before: &Image, after: &Image) {
+        let is_registered = |image: &Image| image.brokers.contains_key(&self.node.id);
+        if is_registered(after) && !(is_registered(before) && before.configs.ptr_eq(&after.configs)) {
+            for warning in self.overridden_keys.new_warnings(&self.node.config, after) {
+                tracing::warn!("{warning}");
+            }
+        }
+    }
+
     fn publish(&mut self, before: &Arc<Image>, after: &Arc<Image>) {
         if std::mem::take(&mut self.is_first_image) {
             self.node.rename_stray_logs(after);
@@ -183,6 +196,7 @@ impl MetadataStream {
         if !before.configs.ptr_eq(&after.configs) {
             self.node.update_throttles(after);
         }
+        self.warn_of_overridden_keys(before, after);
         let configured = configured_min_isr(&self.node.config);
         let mut actions_by_lane: Vec<Vec<replica_changes::ReplicaChange>> =
             vec![Vec::new(); self.lanes.len()];

@@ -45,6 +45,9 @@ pub fn run(config: NodeConfig) -> ExitReason {
     for warning in config.warnings() {
         warn!("{warning}");
     }
+    for warning in metadata::config::other_role_warnings(&config) {
+        warn!("{warning}");
+    }
     warn_if_brokers_anonymous(&settings);
     if let ReplicaSelector::Unknown(class) = &settings.replica_selector {
         let known = ReplicaSelector::RACK_AWARE;

@@ -190,6 +190,15 @@ pub enum Refusal {
     /// R3.70.
     #[error("no replica can become leader: {0}")]
     EligibleLeadersNotAvailable(String),
+    /// An unclean election was requested while it waits for a starting broker.
+    #[error(
+        "broker {broker} is starting and may have a better log of {partition}; retry when it serves, or after \
+         unclean.leader.election.wait.ms"
+    )]
+    BrokerStarting {
+        partition: PartitionName,
+        broker: BrokerId,
+    },
     /// R3.70.
     #[error("{0} does not need a leader election")]
     ElectionNotNeeded(PartitionName),

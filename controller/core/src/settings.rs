@@ -18,6 +18,8 @@ pub struct Settings {
     pub disconnect_grace: Duration,
     /// `broker.session.silence.ms`; `None` if witnesses are disabled.
     pub witness_silence_timeout: Option<Duration>,
+    /// `unclean.leader.election.wait.ms`: the maximum time that an unclean election waits for a starting broker.
+    pub unclean_election_wait: Duration,
     /// `broker.heartbeat.interval.ms`.
     pub heartbeat_interval: Duration,
     /// `metadata.max.idle.interval.ms`: a no-op is written after this much idle time; `None` disables it.
@@ -51,6 +53,7 @@ impl Settings {
             session_timeout: config.session_timeout,
             disconnect_grace: config.disconnect_grace,
             witness_silence_timeout: config.witness_timeout,
+            unclean_election_wait: config.unclean_election_wait,
             heartbeat_interval: config.heartbeat_interval,
             idle_interval: config.idle_interval,
             quorum_lease: config.election.max,
@@ -63,13 +66,5 @@ impl Settings {
             topics: config.topics.clone(),
             node,
         }
-    }
-
-    /// Returns the `min.insync.replicas` of this controller's configuration, which is the initial value when ELR is
-    /// enabled (R3.37).
-    pub(crate) fn min_isr(&self) -> u32 {
-        let minimum = self.node.integer(metadata::feature::MIN_ISR_CONFIG);
-        u32::try_from(minimum)
-            .expect("the config catalogue limits min.insync.replicas to a small positive number")
     }
 }

@@ -389,6 +389,7 @@ impl v1::admin_server::Admin for AdminService {
             ..Default::default()
         };
         let result = |outcome: ElectionOutcome| v1::ElectionResult {
+            is_waiting: matches!(outcome.refusal, Some(Refusal::BrokerStarting { .. })),
             partition: Some(v1::NamedPartition {
                 topic: outcome.topic,
                 partition: outcome.partition,

@@ -33,6 +33,8 @@ pub struct ServiceContext {
     pub quarantine: Arc<Mutex<Option<String>>>,
     /// Brokers that show signs of failure.
     pub suspected_brokers: Arc<Mutex<Vec<BrokerId>>>,
+    /// `min.insync.replicas` in this controller's static configuration.
+    pub static_min_isr: u32,
     /// The interval of progress events to followers.
     pub progress_interval: Duration,
     /// The keys and certificates of this controller.

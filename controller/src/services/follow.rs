@@ -103,6 +103,7 @@ fn status(context: &ServiceContext) -> v1::StatusReply {
         others: peers.others(),
         removed,
         features: millrace_proto::convert::supported_features(),
+        min_insync_replicas: Some(context.static_min_isr),
         quarantine: context.quarantine.lock().clone(),
         warnings: peers.warnings(),
         founding: peers.founding_id(),

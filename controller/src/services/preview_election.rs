@@ -31,6 +31,7 @@ impl AdminService {
                 reply.chosen = election.chosen.map(|id| id.0);
                 reply.given_up = election.records_lost();
                 reply.verdict = election.to_string();
+                reply.starting = election.starting.iter().map(|id| id.0).collect();
             }
             Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
             Err(refusal) => reply.refusal = self.encode_refusal(&refusal),

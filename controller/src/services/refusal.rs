@@ -71,7 +71,9 @@ fn refusal_kind(refusal: &Refusal) -> Kind {
         Refusal::NewLeaderElected { .. } => Kind::NewLeaderElected,
         Refusal::ProducerIdsExhausted => Kind::ProducerIdsExhausted,
         Refusal::PreferredLeaderNotAvailable(_) => Kind::PreferredLeaderNotAvailable,
-        Refusal::EligibleLeadersNotAvailable(_) => Kind::EligibleLeadersNotAvailable,
+        Refusal::EligibleLeadersNotAvailable(_) | Refusal::BrokerStarting { .. } => {
+            Kind::EligibleLeadersNotAvailable
+        }
         Refusal::ElectionNotNeeded(_) => Kind::ElectionNotNeeded,
         Refusal::InvalidUpdateVersion(_) => Kind::InvalidUpdateVersion,
         Refusal::ClusterAuthorizationFailed(_) => Kind::ClusterAuthorizationFailed,

@@ -30,6 +30,9 @@ use crate::caller_identity::CallerIdentity;
 /// The maximum number of responses buffered for a slow broker.
 const RESPONSE_QUEUE_CAPACITY: usize = 16;
 
+/// The highest valid `min.insync.replicas`. A reported value may be written to the cluster's configuration.
+const MIN_ISR_MAX: u32 = i32::MAX.unsigned_abs();
+
 /// The gRPC service for broker sessions.
 pub struct SessionService(pub Arc<ServiceContext>);
 
@@ -237,6 +240,9 @@ fn register_broker(message: v1::Register) -> Result<RegisterBroker, MalformedFie
         endpoints: endpoints?,
         features: features?,
         rack: message.rack,
+        static_min_isr: message
+            .min_insync_replicas
+            .filter(|count| (1..=MIN_ISR_MAX).contains(count)),
         directories: ids("directories", &message.directories, DirectoryId)?,
         previous_epoch: message.previous_epoch.map(BrokerEpoch),
         unserved_incarnations: ids("unserved", &message.unserved, IncarnationId)?,

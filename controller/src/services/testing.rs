@@ -58,6 +58,7 @@ pub async fn test_context(
         entropy,
         clock,
         quarantine: Arc::new(Mutex::new(None)),
+        static_min_isr: 1,
         progress_interval: Duration::from_secs(1),
         tls_configs: Vec::new(),
         inventories: Default::default(),

@@ -70,6 +70,7 @@ async fn register(inbox: &CommandQueue, node: NodeIndex) -> Option<BrokerEpoch> 
         directories: vec![DirectoryId(id(1_000 + number))],
         previous_epoch: None,
         unserved_incarnations: Vec::new(),
+        static_min_isr: Some(1),
     };
     match submit(inbox, Command::RegisterBroker(command))
         .await

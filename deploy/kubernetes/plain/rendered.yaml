@@ -500,7 +500,6 @@ spec:
             - "--set=metrics.listener=[::]:9404"
             - "--set=min.insync.replicas=2"
             - "--set=node.id=900$(ORDINAL)"
-            - "--set=offsets.topic.replication.factor=3"
             - "--set=process.roles=controller"
             - "--set=ssl.allow.san.changes=true"
             - "--set=ssl.keystore.location=/etc/millrace/tls"

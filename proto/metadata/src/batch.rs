@@ -33,6 +33,8 @@ pub struct Provenance {
     pub request_id: String,
     /// Milliseconds since 1970 on the deciding controller. Never read by a decision.
     pub wall_time_ms: i64,
+    /// The amount by which that controller's wall clock jumped since its previous change, or 0.
+    pub clock_jump_ms: i64,
 }
 
 impl MetadataBatch {

@@ -9,6 +9,7 @@ use crate::feature::{
     format_level,
 };
 use crate::image::Image;
+use crate::min_isr;
 use crate::reassignment_keys::{ALL, CORDONED_LOG_DIRS};
 use crate::record::{ConfigResource, LevelRange, Record};
 use crate::snapshot::snapshot_records;
@@ -30,7 +31,8 @@ impl fmt::Display for Blocker {
     }
 }
 
-/// Returns every registered broker, including fenced ones, and every controller that does not support a level.
+/// Returns every registered broker, including fenced ones, and every controller that does not support a level. A
+/// broker whose `min.insync.replicas` is unknown blocks the ELR, because enabling it could lower that value.
 #[must_use]
 pub fn blockers(image: &Image, controllers: &ControllerFeatures, name: &str, level: i16) -> Vec<Blocker> {
     let unsupported_reason = |ranges: &SupportedFeatures| {
@@ -68,8 +70,17 @@ pub fn blockers(image: &Image, controllers: &ControllerFeatures, name: &str, lev
         };
         Some((format!("controller {id}"), reason))
     });
+    let unknown = min_isr::by_broker(image).filter(|(_, value)| value.is_none() && enables_elr(name, level));
+    let unknown = unknown.map(|(id, _)| {
+        let reason = format!(
+            "has not reported its {MIN_ISR_CONFIG}, which this upgrade could lower: restart it with this \
+             release, or choose the value with `millrace config set brokers {MIN_ISR_CONFIG}=N`"
+        );
+        (format!("broker {id}"), reason)
+    });
     brokers
         .chain(controllers)
+        .chain(unknown)
         .map(|(node, reason)| Blocker { node, reason })
         .collect()
 }
@@ -145,28 +156,19 @@ pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeL
         .collect()
 }
 
-/// Returns the records that set a level. Enabling the ELR needs a single cluster-wide `min.insync.replicas`; `min_isr`
-/// is used unless one is set (R3.37).
+/// Returns true if setting this level enables the ELR, which needs a single cluster-wide `min.insync.replicas` (R3.37).
 #[must_use]
-pub fn feature_update_records(image: &Image, name: &str, level: i16, min_isr: u32) -> Vec<Record> {
-    let mut records = Vec::new();
-    if name == ELIGIBLE_LEADER_REPLICAS && 0 < level {
-        let has_one = |resource: &ConfigResource| image.config(resource, MIN_ISR_CONFIG).is_some();
-        if !has_one(&ConfigResource::ClusterDefault) {
-            let min_isr = Some(min_isr.to_string());
-            records.push(config_record(
-                ConfigResource::ClusterDefault,
-                MIN_ISR_CONFIG,
-                min_isr,
-            ));
-        }
-        let broker_overrides = image
-            .configs
-            .keys()
-            .filter(|it| matches!(it, ConfigResource::Broker(_)) && has_one(it));
-        records
-            .extend(broker_overrides.map(|resource| config_record(resource.clone(), MIN_ISR_CONFIG, None)));
-    }
+pub fn enables_elr(name: &str, level: i16) -> bool {
+    name == ELIGIBLE_LEADER_REPLICAS && 0 < level
+}
+
+/// Returns the records that set a level. `controller_min_isr` is the active controller's static `min.insync.replicas`.
+#[must_use]
+pub fn feature_update_records(image: &Image, name: &str, level: i16, controller_min_isr: u32) -> Vec<Record> {
+    let mut records = match enables_elr(name, level) {
+        true => min_isr::records_for_elr(image, controller_min_isr),
+        false => Vec::new(),
+    };
     let name = name.to_owned();
     records.push(Record::FeatureLevelSet { name, level });
     records

@@ -62,6 +62,8 @@ pub struct Broker {
     pub features: Vec<(String, LevelRange)>,
     /// `broker.rack`.
     pub rack: Option<String>,
+    /// `min.insync.replicas` in the broker's static configuration; `None` if an older release did not record it.
+    pub static_min_isr: Option<u32>,
     /// Online log directories.
     pub directories: Vec<DirectoryId>,
     /// The directories that get no new replicas, as the broker last reported (R3.83).

@@ -18,6 +18,7 @@ pub mod feature_update;
 pub mod history;
 pub mod image;
 pub mod inventory;
+pub mod min_isr;
 pub mod mutant_macro;
 #[cfg(feature = "mutants")]
 pub mod mutants;

@@ -23,6 +23,8 @@ pub struct Partition {
     pub recovery: LeaderRecovery,
     pub leader_epoch: LeaderEpoch,
     pub epoch: PartitionEpoch,
+    /// The leader epoch that began with the latest unclean election. Replay derives it, and snapshots keep it.
+    pub last_unclean_epoch: Option<LeaderEpoch>,
 }
 
 impl Partition {

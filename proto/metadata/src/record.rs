@@ -184,6 +184,8 @@ pub struct BrokerRegistered {
     pub features: Vec<(String, LevelRange)>,
     /// `broker.rack`.
     pub rack: Option<String>,
+    /// `min.insync.replicas` in the broker's static configuration; `None` if an older release did not record it.
+    pub static_min_isr: Option<u32>,
     /// The log directories that are online.
     pub directories: Vec<DirectoryId>,
     /// New incarnations start fenced (R1.3).

@@ -151,6 +151,7 @@ fn registration_record(id: BrokerId, broker: &Broker) -> Record {
         endpoints: broker.endpoints.clone(),
         features: broker.features.clone(),
         rack: broker.rack.clone(),
+        static_min_isr: broker.static_min_isr,
         directories: broker.directories.clone(),
         fenced: broker.fenced,
         in_controlled_shutdown: broker.in_controlled_shutdown,

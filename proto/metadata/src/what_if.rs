@@ -1,12 +1,13 @@
 //! Previews a feature upgrade by applying and reverting it on a copy of the image.
 
 use crate::delta::Delta;
-use crate::feature::{METADATA_VERSION, RequiredLevel, format_changes, format_level};
+use crate::feature::{METADATA_VERSION, MIN_ISR_CONFIG, RequiredLevel, format_changes, format_level};
 use crate::feature_update::{
-    Blocker, ControllerFeatures, blockers, downgrade_losses, feature_update_records,
+    Blocker, ControllerFeatures, blockers, downgrade_losses, enables_elr, feature_update_records,
 };
 use crate::history::{Path, changes};
 use crate::image::Image;
+use crate::min_isr;
 
 /// The effects of upgrading one feature.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,14 +25,28 @@ pub struct UpgradePreview {
     pub irreversible_changes: Vec<String>,
     /// The kinds of metadata that the upgrade enables. Once written, they block a downgrade.
     pub enables: Vec<&'static str>,
+    /// The cluster-wide `min.insync.replicas` that the upgrade writes, if any.
+    pub min_isr_written: Option<u32>,
 }
 
 impl UpgradePreview {
-    /// Simulates an upgrade to a supported level, followed by a downgrade.
+    /// Simulates an upgrade to a supported level, followed by a downgrade. `controller_min_isr` is the active
+    /// controller's static `min.insync.replicas`, which an older release does not report.
     #[must_use]
-    pub fn new(image: &Image, controllers: &ControllerFeatures, feature: &str, to: i16) -> Self {
+    pub fn new(
+        image: &Image,
+        controllers: &ControllerFeatures,
+        controller_min_isr: Option<u32>,
+        feature: &str,
+        to: i16,
+    ) -> Self {
         let from = image.feature_level(feature);
-        let upgraded = with_level(image, feature, to);
+        let fallback = controller_min_isr.unwrap_or(1);
+        let min_isr_written = min_isr::value_for_elr(image, fallback).filter(|_| enables_elr(feature, to));
+        let mut blockers = blockers(image, controllers, feature, to);
+        blockers.extend((min_isr_written.is_some() && controller_min_isr.is_none()).then(older_controller));
+        let with_level = |image: &Image, level| with_level(image, feature, level, fallback);
+        let upgraded = with_level(image, to);
         let lost = downgrade_losses(&upgraded, feature, from).into_iter();
         let mut downgrade_blockers: Vec<String> =
             lost.map(|loss| format!("the metadata contains {loss}")).collect();
@@ -39,7 +54,7 @@ impl UpgradePreview {
             let changed = |level| format!("the metadata format changes at {}", format_level(feature, level));
             downgrade_blockers.extend(format_changes(from, to).map(changed));
         }
-        let downgraded = with_level(&upgraded, feature, from);
+        let downgraded = with_level(&upgraded, from);
         let left = changes(
             image,
             &downgraded,
@@ -53,7 +68,8 @@ impl UpgradePreview {
             feature: feature.to_owned(),
             from,
             to,
-            blockers: blockers(image, controllers, feature, to),
+            blockers,
+            min_isr_written,
             downgrade_blockers,
             irreversible_changes: left.iter().map(ToString::to_string).collect(),
             enables: RequiredLevel::ALL
@@ -65,10 +81,18 @@ impl UpgradePreview {
     }
 }
 
-fn with_level(image: &Image, feature: &str, level: i16) -> Image {
+fn older_controller() -> Blocker {
+    Blocker {
+        node: "the active controller".to_owned(),
+        reason: format!(
+            "runs an older release, which could lower {MIN_ISR_CONFIG}: restart it with this release"
+        ),
+    }
+}
+
+fn with_level(image: &Image, feature: &str, level: i16, controller_min_isr: u32) -> Image {
     let mut after = image.clone();
-    // The active controller's static `min.insync.replicas` is unknown here, so Kafka's default is used.
-    let records = feature_update_records(image, feature, level, 1);
+    let records = feature_update_records(image, feature, level, controller_min_isr);
     after
         .replay_all(&records)
         .expect("a level that this release supports must replay without error");

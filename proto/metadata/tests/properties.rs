@@ -97,6 +97,7 @@ fn registered(image: &Image, broker: BrokerId, b: u8) -> Record {
         directories: vec![DirectoryId(Uuid(500 + u128::from(b)))],
         fenced: true,
         in_controlled_shutdown: false,
+        static_min_isr: None,
     })
 }
 
@@ -145,6 +146,7 @@ fn partition_created(image: &Image, topic: TopicId, b: u8, c: u8) -> Record {
             replicas,
             elr: vec![],
             last_known_leader: None,
+            last_unclean_epoch: None,
             adding_replicas: vec![],
             removing_replicas: vec![],
             recovery: LeaderRecovery::Recovered,

@@ -23,6 +23,7 @@ fn state() -> Partition {
         isr: vec![BrokerId(1)],
         elr: vec![BrokerId(2)],
         last_known_leader: None,
+        last_unclean_epoch: None,
         adding_replicas: vec![],
         removing_replicas: vec![],
         leader: Some(BrokerId(1)),
@@ -44,6 +45,7 @@ fn registered(epoch: i64, incarnation: u128) -> Record {
         directories: vec![],
         fenced: true,
         in_controlled_shutdown: false,
+        static_min_isr: None,
     })
 }
 

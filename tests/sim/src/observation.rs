@@ -130,6 +130,11 @@ pub enum Observation {
         /// The actual log ends on disk.
         logs: Vec<(BrokerId, LogEndPosition)>,
     },
+    /// An unclean election was held while a replica's broker was registered and starting.
+    ElectedDuringStartup {
+        partition: PartitionId,
+        starting: BrokerId,
+    },
     /// A controller's committed image moved.
     Committed {
         controller: ControllerId,

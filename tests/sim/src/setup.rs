@@ -118,6 +118,7 @@ pub fn controller_settings(plan: &Plan) -> settings::Settings {
         mutation_window: Duration::from_secs(11),
         cluster_id: CLUSTER.to_owned(),
         session_timeout: plan.session_timeout,
+        unclean_election_wait: Duration::from_secs(30),
         disconnect_grace: Duration::from_millis(1000),
         witness_silence_timeout: plan.witnesses.then_some(Duration::from_millis(2300)),
         heartbeat_interval: plan.heartbeat_interval,

@@ -2,12 +2,15 @@
 //!
 //! This module must not choose a leader. The controller chooses leaders.
 
+use std::time::Duration;
+
 use millrace_proto::v1;
 use wire::ErrorCode;
 use wire::messages::elect_leaders::{
     ElectLeadersRequest, ElectLeadersResponse, PartitionResult, ReplicaElectionResult,
 };
 
+use crate::controller_client::forwarding::ForwardError;
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
@@ -15,6 +18,10 @@ const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
 /// First version with an election type. Earlier versions run a preferred leader election.
 const ELECTION_TYPE_MIN_VERSION: i16 = 1;
+/// The pause before an election that waits for a starting broker is requested again.
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
+/// A retry needs this much of the request's timeout, because the controller holds it for up to two seconds.
+const RETRY_TIME_MIN_MS: i32 = 3_000;
 
 /// Handles the request.
 pub async fn handle(ctx: RequestContext, request: ElectLeadersRequest) -> ElectLeadersResponse {
@@ -33,7 +40,7 @@ pub async fn handle(ctx: RequestContext, request: ElectLeadersRequest) -> ElectL
         partitions: requested_partitions(&request).map(|partitions| v1::ElectedPartitions { partitions }),
         timeout_ms: request.timeout_ms,
     };
-    let reply = match ctx.node.forward(command, request.timeout_ms).await {
+    let reply = match forward_until_decided(&ctx, command).await {
         Ok(reply) => reply,
         Err(error) => {
             let code = errors::code_for_forward_error(error);
@@ -71,6 +78,39 @@ pub async fn handle(ctx: RequestContext, request: ElectLeadersRequest) -> ElectL
         replica_election_results: by_topic(results),
         ..Default::default()
     }
+}
+
+/// Forwards the command, and repeats it for the partitions that wait for a starting broker while the timeout allows.
+async fn forward_until_decided(
+    ctx: &RequestContext,
+    command: v1::ElectLeadersRequest,
+) -> Result<v1::ElectLeadersReply, ForwardError> {
+    let (start, kind, timeout_ms) = (ctx.node.now(), command.kind, command.timeout_ms);
+    let mut reply = ctx.node.forward(command, timeout_ms).await?;
+    while reply.elections.iter().any(|it| it.is_waiting) {
+        tokio::time::sleep(RETRY_BACKOFF).await;
+        let elapsed_ms = i32::try_from(ctx.node.now().since(start).as_millis()).unwrap_or(i32::MAX);
+        let remaining_ms = timeout_ms.saturating_sub(elapsed_ms);
+        if remaining_ms < RETRY_TIME_MIN_MS {
+            break;
+        }
+        let waiting = reply.elections.iter().filter(|it| it.is_waiting);
+        let partitions = waiting.filter_map(|it| it.partition.clone()).collect();
+        let retry = v1::ElectLeadersRequest {
+            caller: Some(ctx.caller()),
+            kind,
+            partitions: Some(v1::ElectedPartitions { partitions }),
+            timeout_ms: remaining_ms,
+        };
+        let retried = ctx.node.forward(retry, remaining_ms).await?;
+        if retried.refusal.is_some() {
+            break;
+        }
+        reply.visible_at = retried.visible_at;
+        let waiting = reply.elections.iter_mut().filter(|it| it.is_waiting);
+        waiting.zip(retried.elections).for_each(|(old, new)| *old = new);
+    }
+    Ok(reply)
 }
 
 fn requested_partitions(request: &ElectLeadersRequest) -> Option<Vec<v1::NamedPartition>> {

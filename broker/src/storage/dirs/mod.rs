@@ -233,6 +233,11 @@ impl LogDirs {
         }
     }
 
+    /// Returns true if the previous process closed the directory cleanly.
+    pub fn was_clean(&self, dir: DirIndex) -> bool {
+        self.dirs[dir.0].was_clean
+    }
+
     /// Records that a log was not closed cleanly, so that the next start recovers it.
     pub fn mark_unclean(&self, dir: DirIndex) {
         self.incomplete.lock().insert((dir, "a log"));

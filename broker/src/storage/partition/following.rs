@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use broker_core::fetch::WakeReason;
 use broker_core::offsets::{HighWatermark, LogEnd};
 use broker_core::replica_fetcher::LogWriteOutcome;
+use broker_core::truncation_loss::{LogBeforeTruncation, TruncationLoss};
 use bytes::Bytes;
 use ids::{LeaderEpoch, Offset};
 use partition_log::{AppendError, FollowerAppendInfo, LogFault, SyncAction};
@@ -81,6 +82,7 @@ impl LocalPartition {
                         }
                     }
                 }
+                self.recovered_end = None;
                 self.publish_lag(high_watermark);
                 let effects = self.replica.apply_leader_offsets(high_watermark, log_start);
                 self.apply_effects(shared, waiters, effects);
@@ -101,15 +103,12 @@ impl LocalPartition {
 
     fn truncate(&mut self, shared: &LaneContext, end: Offset) -> Result<(), LogFault> {
         self.checkpoint_truncation(shared, end)?;
-        let committed = self.log.bounds().high_watermark.0;
+        let before = self.before_truncation();
         let truncated = self.log.truncate_to(end);
         // Update the replica's log end offset even if the truncation failed partway.
         let new_end = self.log.log_end();
         self.replica.on_truncated(LogEnd(new_end));
-        if let Ok(records @ 1..) = u64::try_from(committed - new_end.0) {
-            shared.metrics.committed_truncated.inc_by(records);
-            warn!(partition = %self.handle.name, records, from = new_end.0, "truncated committed records that were lost in an unclean leader election");
-        }
+        self.report_loss(shared, &before, new_end);
         let sync = truncated?;
         // Truncation removes whole batches, so the new end may be below `end`.
         self.checkpoint_truncation(shared, new_end)?;
@@ -118,6 +117,36 @@ impl LocalPartition {
         self.publish_high_watermark(self.high_watermark());
         self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
         Ok(())
+    }
+
+    fn before_truncation(&self) -> LogBeforeTruncation {
+        let bounds = self.log.bounds();
+        LogBeforeTruncation {
+            high_watermark: bounds.high_watermark,
+            log_end: bounds.log_end,
+            last_epoch: self
+                .handle
+                .log
+                .epochs()
+                .epoch_for_offset(Offset(bounds.log_end.0 - 1)),
+            recovered_end: self.recovered_end,
+        }
+    }
+
+    fn report_loss(&self, shared: &LaneContext, before: &LogBeforeTruncation, new_end: Offset) {
+        let (partition, from) = (&self.handle.name, new_end.0);
+        match before.loss(new_end, self.replica.assignment().state.last_unclean_epoch) {
+            Some(TruncationLoss::Exactly(records)) => {
+                shared.metrics.committed_truncated.inc_by(records);
+                warn!(%partition, records, from, "truncated committed records that were lost in an unclean leader election");
+            }
+            Some(TruncationLoss::AtMost(records)) => {
+                shared.metrics.committed_truncated.inc_by(records);
+                warn!(%partition, records, from, "truncated committed records that were lost in an unclean leader election; this broker \
+                     crashed, so the count may include records that were never committed");
+            }
+            None => {}
+        }
     }
 
     fn append_fetched(

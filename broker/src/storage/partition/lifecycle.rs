@@ -94,6 +94,7 @@ impl LocalPartition {
             retry_sync_at: None,
             idle_synced_to: ids::Offset::ZERO,
             first_unstable_offset: None,
+            recovered_end: (!shared.dirs.was_clean(dir)).then_some(offsets.end.0),
         };
         local.publish_high_watermark(offsets.high_watermark);
         local.apply_effects(shared, waiters, effects);

@@ -68,6 +68,8 @@ pub struct LocalPartition {
     idle_synced_to: ids::Offset,
     /// The first offset of the oldest open transaction at the last check.
     first_unstable_offset: Option<ids::Offset>,
+    /// The log end offset after a crash, until a leader has sent the high watermark. The checkpointed one may be old.
+    recovered_end: Option<ids::Offset>,
 }
 
 impl LocalPartition {

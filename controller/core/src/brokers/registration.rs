@@ -6,6 +6,7 @@
 use ids::{BrokerEpoch, DirectoryId};
 use metadata::feature::METADATA_VERSION;
 use metadata::image::{Broker, Image};
+use metadata::min_isr;
 use metadata::record::{BrokerRegistered, LevelRange, Record};
 
 use crate::command::{RegisterBroker, Reply};
@@ -168,6 +169,10 @@ fn register_new_incarnation(
 ) -> Decision {
     let epoch = BrokerEpoch(context.image.next_offset.0);
     let mut records = previous_incarnation_records(context, command, existing);
+    if let (None, Some(joining)) = (existing, command.static_min_isr) {
+        let controller = context.settings.node.min_isr();
+        records.extend(min_isr::record_for_new_broker(context.image, controller, joining));
+    }
     records.push(Record::BrokerRegistered(registration_record(command, epoch)));
     let reason = match existing {
         None => "started",
@@ -223,6 +228,7 @@ fn registration_record(command: &RegisterBroker, epoch: BrokerEpoch) -> BrokerRe
         endpoints: command.endpoints.clone(),
         features,
         rack: command.rack.clone(),
+        static_min_isr: command.static_min_isr,
         directories: command.directories.clone(),
         fenced: true,
         in_controlled_shutdown: false,

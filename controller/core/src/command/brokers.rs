@@ -20,6 +20,8 @@ pub struct RegisterBroker {
     pub features: Vec<(String, LevelRange)>,
     /// `broker.rack`.
     pub rack: Option<String>,
+    /// `min.insync.replicas` in the broker's static configuration; `None` if the broker runs an older release.
+    pub static_min_isr: Option<u32>,
     /// The broker's online log directories.
     pub directories: Vec<DirectoryId>,
     /// The epoch in the broker's clean shutdown marker; `None` after an unclean shutdown (R1.15).

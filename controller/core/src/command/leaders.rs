@@ -91,6 +91,8 @@ pub struct UncleanElection {
     pub replicas: Vec<Candidate>,
     /// The elected or previewed leader; `None` if no replica can lead.
     pub chosen: Option<BrokerId>,
+    /// In a preview, the starting brokers that the election would wait for.
+    pub starting: Vec<BrokerId>,
 }
 
 /// One replica in an unclean election.

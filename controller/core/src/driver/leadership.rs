@@ -2,6 +2,7 @@
 
 use ids::{Moment, Term};
 
+use super::clock_jumps::ClockBaseline;
 use super::event::{Effect, LogPosition};
 use super::role::{Role, Stage};
 use super::{Driver, Proposal};
@@ -80,6 +81,7 @@ impl Driver {
         self.last_proposal = now.at;
         self.last_preferred_election = now.at;
         self.deferred_changed_at = now.at;
+        self.clock_baseline = ClockBaseline::at(now);
         effects.push(Effect::Activated { term });
     }
 

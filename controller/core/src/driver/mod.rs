@@ -12,6 +12,7 @@
 //! batch is never proposed twice; only the caller can have a command decided again, by retrying. This module must not
 //! touch a clock, a socket or the quorum: the driver receives events and returns effects.
 
+mod clock_jumps;
 mod commit;
 pub mod event;
 mod heartbeat_replies;
@@ -32,6 +33,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ids::{BrokerId, MetadataOffset, Moment, Term};
 use metadata::batch::Provenance;
+use metadata::config::NodeConfig;
 use metadata::image::Image;
 use metadata::rollback::BrokerLineage;
 
@@ -44,6 +46,7 @@ use crate::requester::Requester;
 use crate::rollback::reset::term_to_reach;
 use crate::settings::Settings;
 use crate::time::Now;
+use clock_jumps::ClockBaseline;
 use event::{CommandId, Effect, Event, LogPosition, TICK_INTERVAL_MS};
 use pending_elections::PendingElections;
 use retries::RetryCache;
@@ -93,6 +96,7 @@ pub struct Driver {
     deferred_changed_at: Moment,
     deferred_tried_at: Moment,
     last_tick: Option<Moment>,
+    clock_baseline: ClockBaseline,
     /// Set when the log cannot be replayed. Nothing is applied or decided after that.
     quarantine: Option<String>,
 }
@@ -166,6 +170,7 @@ impl Driver {
             deferred_changed_at: Moment::default(),
             deferred_tried_at: Moment::default(),
             last_tick: None,
+            clock_baseline: ClockBaseline::default(),
             quarantine: None,
         }
     }
@@ -223,6 +228,12 @@ impl Driver {
     #[must_use]
     pub fn committed(&self) -> &Arc<Image> {
         &self.committed
+    }
+
+    /// Returns this controller's static configuration.
+    #[must_use]
+    pub fn node_config(&self) -> &NodeConfig {
+        &self.settings.node
     }
 
     /// Returns the term in which this node is the active controller, if it is active.

@@ -1,5 +1,5 @@
-//! Delays an unclean election until its candidates have reported their log ends, up to a timeout. This is soft state:
-//! brokers report again after a failover.
+//! Delays an unclean election until its candidates have reported their log ends and its starting brokers serve, each up
+//! to a timeout. This is soft state: brokers report again after a failover.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,8 +8,9 @@ use ids::{Moment, PartitionId};
 use metadata::image::Image;
 
 use crate::command::{Command, ElectLeaders, ElectionType};
+use crate::leaders::startup_wait::{self, StartupWait};
 use crate::leaders::unclean_election;
-use crate::liveness::LogReports;
+use crate::liveness::BrokerLiveness;
 use crate::refusal::PartitionName;
 use crate::settings::Settings;
 
@@ -31,16 +32,31 @@ impl PendingElections {
         &mut self,
         image: &Image,
         settings: &Settings,
-        log_reports: &LogReports,
+        liveness: &mut BrokerLiveness,
         now: Moment,
     ) -> Vec<PartitionId> {
         if std::mem::take(&mut self.is_stale) {
+            liveness
+                .startups
+                .set_electable(startup_wait::electable_partitions(image), now);
             let open = unclean_election::partitions_awaiting_election(image, settings).into_iter();
             self.waiting_since = open
                 .map(|id| (id, self.waiting_since.get(&id).copied().unwrap_or(now)))
                 .collect();
         }
+        let wait = StartupWait {
+            image,
+            settings,
+            liveness,
+            now,
+        };
+        let log_reports = &liveness.log_reports;
         let is_ready = |id: &PartitionId, since: &mut Moment| {
+            if wait.expects_broker(*id) {
+                // The broker gets the full time to report once it serves.
+                *since = now;
+                return false;
+            }
             LOG_REPORT_TIMEOUT <= now.since(*since)
                 || !unclean_election::is_awaiting_reports(image, log_reports, *id)
         };
@@ -54,14 +70,12 @@ impl PendingElections {
     }
 }
 
-/// Returns true if the command should wait for more log reports.
-pub(super) fn must_wait(
-    command: &Command,
-    waited: Duration,
-    image: &Image,
-    log_reports: &LogReports,
-) -> bool {
-    let is_awaited = |id| unclean_election::is_awaiting_reports(image, log_reports, id);
+/// Returns true if the command should wait for more log reports, or for a broker that may be starting. The caller
+/// repeats a request that has to wait longer.
+pub(super) fn must_wait(command: &Command, waited: Duration, wait: &StartupWait<'_>) -> bool {
+    let (image, log_reports) = (wait.image, &wait.liveness.log_reports);
+    let is_awaited =
+        |id| unclean_election::is_awaiting_reports(image, log_reports, id) || wait.expects_broker(id);
     waited < LOG_REPORT_TIMEOUT
         && match command {
             Command::PreviewElection(name) => name.resolve(image).is_ok_and(is_awaited),

@@ -43,7 +43,7 @@ impl Driver {
     }
 
     pub(super) fn propose_bootstrap(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        let records = bootstrap_records(self.settings.min_isr(), &self.settings.initial_levels);
+        let records = bootstrap_records(self.settings.node.min_isr(), &self.settings.initial_levels);
         self.propose_internal(now, records, effects);
     }
 
@@ -123,12 +123,9 @@ impl Driver {
         for request in std::mem::take(&mut self.awaiting_log_reports) {
             self.decide(now, request, effects);
         }
-        let ready = self.pending_elections.take_ready(
-            &self.decided,
-            &self.settings,
-            &self.liveness.log_reports,
-            now.at,
-        );
+        let ready =
+            self.pending_elections
+                .take_ready(&self.decided, &self.settings, &mut self.liveness, now.at);
         if !ready.is_empty() {
             self.run_internal_command(now, &Command::ElectUncleanLeaders(ready), String::new(), effects);
         }

@@ -9,6 +9,7 @@ use metadata::codec::{BATCH_BYTES_MAX, BATCH_RECORDS_MAX};
 use metadata::image::Image;
 use metadata::record::Record;
 
+use super::clock_jumps::ClockBaseline;
 use super::event::{CommandId, Effect};
 use super::pending_elections::must_wait;
 use super::retries::is_atomic;
@@ -16,6 +17,7 @@ use super::{CommandRequest, DeferredReply, Driver, InFlightRequest, Proposal, QU
 use crate::command::{Command, Reply, UncleanElection};
 use crate::decide::decide;
 use crate::decision::{Atomicity, Decision, DecisionContext};
+use crate::leaders::startup_wait::StartupWait;
 use crate::leaders::unclean_election;
 use crate::mutation_quota::MutationQuota;
 use crate::refusal::Refusal;
@@ -41,8 +43,7 @@ impl Driver {
             && must_wait(
                 &request.command,
                 now.at.since(request.arrived),
-                &self.decided,
-                &self.liveness.log_reports,
+                &self.startup_wait(now),
             )
         {
             return self.awaiting_log_reports.push(request);
@@ -113,6 +114,15 @@ impl Driver {
         true
     }
 
+    fn startup_wait(&self, now: Now) -> StartupWait<'_> {
+        StartupWait {
+            image: &self.decided,
+            settings: &self.settings,
+            liveness: &self.liveness,
+            now: now.at,
+        }
+    }
+
     /// Records a heartbeat as contact at its arrival time, whatever the decision is (R1.20).
     fn observe_heartbeat(&mut self, request: &CommandRequest) {
         let Command::Heartbeat(heartbeat) = request.command.as_ref() else {
@@ -126,6 +136,7 @@ impl Driver {
         self.liveness
             .record_heartbeat(broker, epoch, heartbeat.applied_end, request.arrived);
         self.liveness.record_reports(heartbeat);
+        self.liveness.startups.on_heartbeat(heartbeat, request.arrived);
         self.liveness
             .log_reports
             .record(broker, epoch, &heartbeat.log_reports);
@@ -240,7 +251,10 @@ impl Driver {
         let template = MetadataBatch {
             decided_in_term: term,
             base_offset: self.decided.next_offset,
-            provenance: with_reasons(provenance, decision, &unclean),
+            provenance: Provenance {
+                clock_jump_ms: self.clock_baseline.jump_ms(now),
+                ..with_reasons(provenance, decision, &unclean)
+            },
             records: Vec::new(),
         };
         let mut after = self.decided.clone();
@@ -294,6 +308,9 @@ impl Driver {
                 .enter_shutdown(broker, epoch, self.decided.next_offset);
         }
         for record in &decision.records {
+            self.liveness
+                .startups
+                .on_record(record, &self.decided, &self.settings, now.at);
             match record {
                 // A fenced or replaced process no longer holds its ID. A live one gets a new session with its next
                 // heartbeat.
@@ -314,7 +331,11 @@ impl Driver {
                 _ => {}
             }
         }
-        self.pending_elections.is_stale |= decision.records.iter().any(|record| *record != Record::NoOp);
+        if decision.records.iter().any(|record| *record != Record::NoOp) {
+            self.pending_elections.is_stale = true;
+            // The history omits no-ops, so a jump counts as recorded only with a change.
+            self.clock_baseline = ClockBaseline::at(now);
+        }
         if !decision.records.is_empty() {
             self.liveness.ensure_sessions(&self.decided, now.at);
         }

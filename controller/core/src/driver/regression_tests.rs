@@ -17,6 +17,7 @@ fn settings() -> Settings {
         mutation_window: Duration::from_secs(11),
         cluster_id: "stories".to_owned(),
         session_timeout: Duration::from_secs(9),
+        unclean_election_wait: Duration::from_secs(30),
         disconnect_grace: Duration::from_secs(1),
         witness_silence_timeout: None,
         heartbeat_interval: Duration::from_secs(2),

@@ -67,7 +67,7 @@ fn update_supported(
         image,
         name,
         level,
-        context.settings.min_isr(),
+        context.settings.node.min_isr(),
     ));
     Ok(records)
 }

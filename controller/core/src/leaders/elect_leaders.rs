@@ -1,16 +1,16 @@
 //! Leader elections that a client requests (R3.70, R3.71, R3.74).
 
 use metadata::explain::{self, EventIndex};
-use metadata::image::Image;
 use metadata::record::{LeaderChange, PartitionChanged, Record};
 use metadata::security::Operation;
 
 use super::election::{Election, PartitionChangeBuilder};
+use super::startup_wait::StartupWait;
 use super::unclean_election;
 use crate::command::{ElectLeaders, ElectionOutcome, ElectionType, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::election_config::{ElectionConfig, ElectionConfigCache, UncleanPolicy};
-use crate::liveness::LogReports;
+use crate::liveness::BrokerLiveness;
 use crate::refusal::{PartitionName, Refusal};
 use crate::time::check_timeout;
 
@@ -21,7 +21,7 @@ use crate::time::check_timeout;
 /// partitions are in the reply.
 pub fn elect(
     context: &DecisionContext<'_>,
-    log_reports: &LogReports,
+    liveness: &BrokerLiveness,
     command: &ElectLeaders,
 ) -> Result<Decision, Refusal> {
     context.authorize_cluster(Operation::Alter)?;
@@ -31,8 +31,7 @@ pub fn elect(
     let mut outcomes = Vec::new();
     let mut elect_partition = |topic: &str, partition: i32| {
         let elected = elect_one(
-            context.image,
-            log_reports,
+            &StartupWait::new(context, liveness),
             &mut config,
             command.kind,
             &PartitionName(topic.to_owned(), partition),
@@ -85,12 +84,12 @@ pub fn elect(
 }
 
 fn elect_one(
-    image: &Image,
-    log_reports: &LogReports,
+    wait: &StartupWait<'_>,
     config: &mut ElectionConfigCache<'_>,
     kind: ElectionType,
     name: &PartitionName,
 ) -> Result<PartitionChanged, Refusal> {
+    let (image, log_reports) = (wait.image, &wait.liveness.log_reports);
     let id = name.resolve(image)?;
     let topic = &image.topics[&id.topic];
     let partition = &topic.partitions[&id.index];
@@ -111,6 +110,10 @@ fn elect_one(
                 .ok_or_else(|| Refusal::PreferredLeaderNotAvailable(explanation()))
         }
         ElectionType::Unclean if partition.leader.is_none() => {
+            if let Some(&broker) = wait.starting_brokers(id).first() {
+                let partition = name.clone();
+                return Err(Refusal::BrokerStarting { partition, broker });
+            }
             // The requester accepts the data loss, so the topic's configuration is ignored.
             let unclean = UncleanPolicy::Allowed;
             let elected = unclean_election::elect_partition(

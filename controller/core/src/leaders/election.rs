@@ -323,9 +323,11 @@ impl<'a> PartitionChangeBuilder<'a> {
         if let Some(ranking) = &self.ranking {
             return ranking.iter().copied().find(can_lead);
         }
-        let mut candidates = self.replicas.iter().copied().filter(can_lead);
-        let only = candidates.next().filter(|_| candidates.next().is_none());
-        only.filter(|_| only == last_known || self.replicas.len() == 1)
+        // Even the last known leader waits for the comparison: a broker that is starting may have what it lost.
+        self.replicas
+            .iter()
+            .copied()
+            .find(|id| self.replicas.len() == 1 && can_lead(id))
     }
 
     fn electable_last_known_leader(&self) -> Option<BrokerId> {

@@ -9,4 +9,5 @@ pub mod elect_leaders;
 pub mod election;
 pub mod full_disk;
 pub mod preferred;
+pub mod startup_wait;
 pub mod unclean_election;

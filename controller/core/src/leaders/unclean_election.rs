@@ -11,10 +11,11 @@ use metadata::image::{Image, LogEndPosition, Partition};
 use metadata::record::{LeaderChange, LeaderRecovery, PartitionChanged, Record};
 
 use super::election::PartitionChangeBuilder;
+use super::startup_wait::StartupWait;
 use crate::command::{Candidate, Reply, UncleanElection};
 use crate::decision::{Decision, DecisionContext};
 use crate::election_config::{ElectionConfig, ElectionConfigCache, UncleanPolicy};
-use crate::liveness::LogReports;
+use crate::liveness::{BrokerLiveness, LogReports};
 use crate::mutants::{self, Mutant};
 use crate::refusal::{PartitionName, Refusal};
 use crate::settings::Settings;
@@ -76,22 +77,20 @@ pub fn elect(
 /// The partition does not exist, or has a leader.
 pub fn preview(
     context: &DecisionContext<'_>,
-    log_reports: &LogReports,
+    liveness: &BrokerLiveness,
     name: &PartitionName,
 ) -> Result<Decision, Refusal> {
+    let log_reports = &liveness.log_reports;
     let id = name.resolve(context.image)?;
     let state = context.image.partition(id).filter(|state| state.leader.is_none());
     let state = state.ok_or_else(|| Refusal::ElectionNotNeeded(name.clone()))?;
     let chosen = rank_candidates(context.image, log_reports, id, state)
         .first()
         .copied();
-    Ok(Decision::new(Reply::ElectionPreviewed(describe_election(
-        context.image,
-        log_reports,
-        id,
-        state,
-        chosen,
-    ))))
+    Ok(Decision::new(Reply::ElectionPreviewed(UncleanElection {
+        starting: StartupWait::new(context, liveness).starting_brokers(id),
+        ..describe_election(context.image, log_reports, id, state, chosen)
+    })))
 }
 
 /// Returns the change that gives the partition a leader, if the configuration allows one.
@@ -220,5 +219,6 @@ fn describe_election(
         name: PartitionName(topic.unwrap_or_default(), id.index.0),
         replicas: candidates(image, log_reports, id, state).collect(),
         chosen,
+        starting: Vec::new(),
     }
 }

@@ -6,6 +6,7 @@
 mod disconnect_grace;
 mod log_reports;
 mod session;
+mod startups;
 mod witnesses;
 
 use std::collections::BTreeMap;
@@ -22,6 +23,7 @@ use witnesses::WitnessReports;
 
 pub use log_reports::LogReports;
 pub use session::{ExpiredSession, FenceCause, StreamEnd, StreamId};
+pub use startups::{BrokerStartups, StartupEvidence};
 
 /// Sessions of brokers, keyed by broker and epoch (R1.8).
 #[derive(Clone, Debug, Default)]
@@ -33,6 +35,7 @@ pub struct BrokerLiveness {
     pub log_reports: LogReports,
     /// The lowest producer ID that no lost history has used, going by the brokers that were rejected for following one.
     pub producer_id_floor: ProducerId,
+    pub startups: BrokerStartups,
 }
 
 /// The state of the session that holds a broker ID.
@@ -51,7 +54,10 @@ impl BrokerLiveness {
     /// reports (R1.33).
     #[must_use]
     pub fn on_activation(image: &Image, now: Moment) -> Self {
-        let mut liveness = Self::default();
+        let mut liveness = Self {
+            startups: BrokerStartups::on_activation(image, now),
+            ..Self::default()
+        };
         liveness.ensure_sessions(image, now);
         liveness
     }
@@ -136,6 +142,9 @@ impl BrokerLiveness {
         let Some((broker, epoch)) = self.streams.remove(&stream) else {
             return;
         };
+        if end == StreamEnd::Goodbye {
+            self.startups.on_exit(broker, epoch);
+        }
         let Some(session) = self.sessions.get_mut(&broker).filter(|it| it.epoch == epoch) else {
             return;
         };
@@ -240,6 +249,7 @@ impl BrokerLiveness {
     /// Extends all sessions after the driver was paused, because it could not receive heartbeats during that time.
     pub fn driver_lagged(&mut self, lag: Duration, now: Moment) {
         self.disconnects.driver_lagged(now);
+        self.startups.driver_lagged(lag, now);
         for session in self.sessions.values_mut() {
             session.last_contact = session.last_contact.after(lag).min(now);
         }

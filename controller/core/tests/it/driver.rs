@@ -447,6 +447,39 @@ fn provenance_carries_the_wall_time_of_the_decision() {
 }
 
 #[test]
+fn a_jump_of_the_wall_clock_is_recorded_with_the_next_change_only() {
+    let mut fixture = Fixture::new(settings(&[]));
+    fixture.start(&[1]);
+    let mut recorded_jump = |topic: &str, wall_time_ms: i64| {
+        let at = ids::Moment::from_start(Duration::from_secs(1000));
+        let command = Event::Command {
+            id: CommandId(99_999),
+            arrived: at,
+            stream: None,
+            provenance: Provenance::default(),
+            lineage: None,
+            requester: None,
+            command: Box::new(create(topic)),
+        };
+        match fixture
+            .driver
+            .step(controller_core::time::Now { at, wall_time_ms }, command)
+            .first()
+        {
+            Some(Effect::Propose { batch, .. }) => {
+                MetadataBatch::decode(batch).unwrap().provenance.clock_jump_ms
+            }
+            other => panic!("{other:?}"),
+        }
+    };
+    recorded_jump("first", 0);
+
+    let jumps = [("a", 60_000), ("b", 60_400), ("c", 400)].map(|(topic, time)| recorded_jump(topic, time));
+
+    assert_eq!(jumps, [60_000, 0, -60_000]);
+}
+
+#[test]
 fn retried_request_gets_the_original_result() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);

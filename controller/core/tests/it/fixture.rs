@@ -332,6 +332,7 @@ impl Fixture {
             directories,
             previous_epoch: None,
             unserved_incarnations: Vec::new(),
+            static_min_isr: Some(1),
         }
     }
 

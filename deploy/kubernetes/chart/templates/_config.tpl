@@ -82,6 +82,10 @@ advertised.listeners: {{ include "millrace.advertised" $root }}
 {{- if lt $replicas 3 }}
   {{- $given = merge $given (dict "transaction.state.log.replication.factor" (toString $replicas) "transaction.state.log.min.isr" "1") }}
 {{- end }}
+{{- /* Only brokers use these keys, and a controller would warn about them. */}}
+{{- if eq (last .) "controller" }}
+  {{- $given = omit $given "offsets.topic.replication.factor" "transaction.state.log.replication.factor" "transaction.state.log.min.isr" }}
+{{- end }}
 {{- range $key, $value := mergeOverwrite (include "millrace.keys" . | fromYaml) $given }}
 - {{ printf "--set=%s=%s" $key $value | quote }}
 {{- end }}

@@ -212,6 +212,7 @@ impl FieldReader {
             endpoints: endpoints.collect::<Result<_, _>>()?,
             features: features.collect::<Result<_, _>>()?,
             rack: it.rack,
+            static_min_isr: it.static_min_isr,
             directories: self.directories(&it.directories)?,
             fenced: it.fenced,
             in_controlled_shutdown: it.in_controlled_shutdown,
@@ -234,6 +235,9 @@ impl FieldReader {
 
     fn partition_created(self, it: &messages::PartitionCreated) -> Result<PartitionCreated, DecodeError> {
         let optional = |field, id: Option<i32>| id.map(|id| self.broker(field, id)).transpose();
+        let last_unclean_epoch = it
+            .last_unclean_epoch
+            .map(|epoch| self.non_negative_i32("last_unclean_epoch", epoch));
         Ok(PartitionCreated {
             partition: self.partition(&it.topic, it.index)?,
             state: Partition {
@@ -248,6 +252,7 @@ impl FieldReader {
                 recovery: self.recovery(it.recovery)?,
                 leader_epoch: LeaderEpoch(self.non_negative_i32("leader_epoch", it.leader_epoch)?),
                 epoch: PartitionEpoch(self.non_negative_i32("epoch", it.epoch)?),
+                last_unclean_epoch: last_unclean_epoch.transpose()?.map(LeaderEpoch),
             },
         })
     }

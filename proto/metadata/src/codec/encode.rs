@@ -181,6 +181,7 @@ fn broker_registered(it: &BrokerRegistered) -> messages::BrokerRegistered {
         endpoints: endpoints.collect(),
         features: features.collect(),
         rack: it.rack.clone(),
+        static_min_isr: it.static_min_isr,
         directories: directories(&it.directories),
         fenced: it.fenced,
         in_controlled_shutdown: it.in_controlled_shutdown,
@@ -213,6 +214,7 @@ fn partition_created(it: &PartitionCreated) -> messages::PartitionCreated {
         recovery: recovery(state.recovery),
         leader_epoch: state.leader_epoch.0,
         epoch: state.epoch.0,
+        last_unclean_epoch: state.last_unclean_epoch.map(|epoch| epoch.0),
     }
 }
 

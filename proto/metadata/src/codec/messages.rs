@@ -33,6 +33,9 @@ pub(super) struct Provenance {
     pub client_host: String,
     #[prost(string, tag = "6")]
     pub reason: String,
+    /// Older releases skip this field too.
+    #[prost(sint64, tag = "25")]
+    pub clock_jump_ms: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -123,6 +126,9 @@ pub(super) struct BrokerRegistered {
     pub fenced: bool,
     #[prost(bool, tag = "10")]
     pub in_controlled_shutdown: bool,
+    /// Older releases skip this field.
+    #[prost(uint32, optional, tag = "25")]
+    pub static_min_isr: Option<u32>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -197,6 +203,9 @@ pub(super) struct PartitionCreated {
     pub leader_epoch: i32,
     #[prost(int32, tag = "13")]
     pub epoch: i32,
+    /// Older releases skip this field.
+    #[prost(int32, optional, tag = "25")]
+    pub last_unclean_epoch: Option<i32>,
 }
 
 #[derive(Clone, PartialEq, Message)]

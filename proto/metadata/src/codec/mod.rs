@@ -87,6 +87,7 @@ impl MetadataBatch {
                 reason: self.provenance.reason.clone(),
                 request_id: self.provenance.request_id.clone(),
                 wall_time_ms: self.provenance.wall_time_ms,
+                clock_jump_ms: self.provenance.clock_jump_ms,
             }),
             records: records.collect(),
         };
@@ -121,6 +122,7 @@ impl MetadataBatch {
                 reason: provenance.reason,
                 request_id: provenance.request_id,
                 wall_time_ms: provenance.wall_time_ms,
+                clock_jump_ms: provenance.clock_jump_ms,
             },
             records: records
                 .map(|stored| Record::from_encoded(&stored.into()))

@@ -38,6 +38,7 @@ fn registered() -> BrokerRegistered {
         directories: vec![DirectoryId(Uuid(500)), DirectoryId::UNASSIGNED],
         fenced: true,
         in_controlled_shutdown: true,
+        static_min_isr: None,
     }
 }
 
@@ -50,6 +51,7 @@ fn created() -> PartitionCreated {
             isr: vec![BrokerId(1)],
             elr: vec![BrokerId(2)],
             last_known_leader: Some(BrokerId(0)),
+            last_unclean_epoch: None,
             adding_replicas: vec![BrokerId(2)],
             removing_replicas: vec![BrokerId(300)],
             leader: Some(BrokerId(1)),
@@ -333,6 +335,26 @@ fn every_record_encodes_to_its_golden_bytes() {
 }
 
 #[test]
+fn fields_that_older_releases_lack_survive_encoding() {
+    let mut partition = created();
+    partition.state.last_unclean_epoch = Some(LeaderEpoch(3));
+    let broker = BrokerRegistered {
+        static_min_isr: Some(2),
+        ..registered()
+    };
+    let records = [
+        Record::PartitionCreated(partition),
+        Record::BrokerRegistered(broker),
+    ];
+
+    let decoded = records
+        .each_ref()
+        .map(|record| Record::decode(&record.encode()).unwrap());
+
+    assert_eq!(decoded, records);
+}
+
+#[test]
 fn every_type_has_golden_bytes() {
     let covered: std::collections::BTreeSet<u32> = golden()
         .iter()
@@ -351,6 +373,7 @@ fn batch() -> MetadataBatch {
             client_id: "c".to_owned(),
             request_id: "r-1".to_owned(),
             wall_time_ms: 1_700_000_000_000,
+            clock_jump_ms: 0,
             ..Provenance::default()
         },
         records: vec![Record::NoOp, Record::TopicDeleted { topic: topic() }],

@@ -63,6 +63,8 @@ pub struct ControllerSettings {
     pub disconnect_grace: Duration,
     /// `broker.session.silence.ms`; `None` where `broker.session.witnesses.enable` is off.
     pub witness_timeout: Option<Duration>,
+    /// `unclean.leader.election.wait.ms`.
+    pub unclean_election_wait: Duration,
     /// `metadata.max.idle.interval.ms`. `None` disables no-op records.
     pub idle_interval: Option<Duration>,
     /// `leader.imbalance.check.interval.seconds`; `None` where `auto.leader.rebalance.enable` is false.
@@ -145,6 +147,7 @@ impl ControllerSettings {
             disconnect_grace: config.millis("broker.session.disconnect.grace.ms"),
             witness_timeout: (config.boolean("broker.session.witnesses.enable"))
                 .then(|| config.millis("broker.session.silence.ms")),
+            unclean_election_wait: config.millis("unclean.leader.election.wait.ms"),
             idle_interval: nonzero(config.millis("metadata.max.idle.interval.ms")),
             rebalance_interval: config.boolean("auto.leader.rebalance.enable").then(|| {
                 let seconds = config.integer("leader.imbalance.check.interval.seconds");

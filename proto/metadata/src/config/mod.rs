@@ -19,6 +19,7 @@ mod dynamic;
 mod error;
 mod group;
 mod host_port;
+mod ineffective;
 mod initial_credentials;
 mod jaas;
 mod listeners;
@@ -58,6 +59,7 @@ pub use group::{
     validate_subscription,
 };
 pub use host_port::{format_host_port, split_host_port};
+pub use ineffective::{OverriddenKeys, other_role_warnings};
 pub use initial_credentials::{InitialCredential, InitialSecret};
 pub use listeners::{AdvertisedAddress, BrokerListener, ControllerListener, ListenerAddress};
 pub use metrics_listener::MetricsListener;

@@ -401,6 +401,12 @@ impl NodeConfig {
             .unwrap_or_else(|| panic!("the key has no integer value: {key}"))
     }
 
+    /// Returns `min.insync.replicas`.
+    pub fn min_isr(&self) -> u32 {
+        u32::try_from(self.integer("min.insync.replicas"))
+            .expect("the config catalogue limits min.insync.replicas to a positive 32-bit integer")
+    }
+
     /// Returns the value of a boolean key. Panics if the key has another type.
     pub fn boolean(&self, key: &str) -> bool {
         match self.value(key) {

@@ -24,7 +24,8 @@ const HEAD: &str = "# Configuration keys\n\n`millrace keys` prints this page fro
  startup with code 2 if a key is unknown, if a value has the wrong type or is out of range, or if a \
  key\nenables a feature that Millrace does not support yet and cannot safely ignore. Each error is one \
  line with the key, the\nvalue and what is allowed. A key that has no effect causes one warning.\n\nThe \
- Role column shows which nodes use a key. Other nodes accept the key and ignore it.\n";
+ Role column shows which nodes use a key. Other nodes accept the key, ignore it and log a warning. A broker or\nthe active \
+ controller also logs a warning if a dynamic value overrides a different value in its configuration.\n";
 
 /// Returns the configuration reference in Markdown.
 pub fn render_reference_page() -> String {

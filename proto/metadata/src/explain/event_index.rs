@@ -71,6 +71,13 @@ impl EventIndex {
         }
     }
 
+    /// Returns true if the broker's last change of state is its registration, so it has not served since.
+    pub(super) fn is_starting(&self, id: BrokerId) -> bool {
+        let offset = |event| self.last_origin(&event).map(|origin| origin.offset);
+        let registered = offset(Event::Registered(id));
+        registered.is_some() && registered == offset(Event::BrokerState(id))
+    }
+
     pub(super) fn last_origin(&self, event: &Event) -> Option<&Arc<Origin>> {
         self.0.get(event)
     }
@@ -120,4 +127,57 @@ fn partition_events(id: PartitionId, change: &PartitionDelta, events: &mut Vec<E
         .iter()
         .filter(|broker| old.is_in_isr_or_elr(**broker) && !new.is_in_isr_or_elr(**broker));
     events.extend(lost.map(|broker| Event::LostEligibility(id, *broker)));
+}
+
+#[cfg(test)]
+mod tests {
+    use ids::{BrokerEpoch, IncarnationId, Term, Uuid};
+
+    use super::*;
+    use crate::batch::{MetadataBatch, Provenance};
+    use crate::image::Image;
+    use crate::record::{BrokerRegistered, BrokerRegistrationChanged, Record};
+
+    #[test]
+    fn a_broker_is_starting_from_its_registration_until_it_first_serves() {
+        let (broker, epoch) = (BrokerId(7), BrokerEpoch(0));
+        let registered = Record::BrokerRegistered(BrokerRegistered {
+            broker,
+            epoch,
+            registered_at: None,
+            incarnation: IncarnationId(Uuid(900)),
+            endpoints: Vec::new(),
+            features: Vec::new(),
+            rack: None,
+            static_min_isr: None,
+            directories: Vec::new(),
+            fenced: true,
+            in_controlled_shutdown: false,
+        });
+        let fenced = |fenced| {
+            Record::BrokerRegistrationChanged(BrokerRegistrationChanged {
+                broker,
+                epoch,
+                fenced: Some(fenced),
+                in_controlled_shutdown: None,
+                directories: None,
+            })
+        };
+        let (mut image, mut events) = (Image::default(), EventIndex::default());
+
+        let is_starting = [registered, fenced(false), fenced(true)].map(|record| {
+            let batch = MetadataBatch {
+                decided_in_term: Term(1),
+                base_offset: image.next_offset,
+                provenance: Provenance::default(),
+                records: vec![record],
+            };
+            let step = Step::from_batch(&image, &batch).unwrap();
+            events.record_step(&step);
+            image = step.after;
+            events.is_starting(broker)
+        });
+
+        assert_eq!(is_starting, [true, false, false]);
+    }
 }

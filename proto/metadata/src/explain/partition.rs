@@ -166,7 +166,26 @@ impl PartitionExplainer<'_> {
             }
             ([], None) => format!("{}; then {preview}", self.recovery_hint(&state.replicas)),
         });
+        self.explain_startup_wait(&mut explanation);
         explanation
+    }
+
+    /// Adds the wait for a starting broker. The metadata does not show whether that broker is still running.
+    fn explain_startup_wait(&self, explanation: &mut Explanation) {
+        let is_starting =
+            |id: &&BrokerId| self.events.is_starting(**id) && self.image.is_replica_online(self.state, **id);
+        let starting: Vec<&BrokerId> = self.state.replicas.iter().filter(is_starting).collect();
+        for id in &starting {
+            let text = format!(
+                "broker {id} has registered and has not finished starting; an unclean election waits for it for \
+                 up to unclean.leader.election.wait.ms"
+            );
+            let origin = self.events.last_origin(&Event::Registered(**id));
+            explanation.causes.push(Finding::new(text, origin));
+        }
+        if let (Some(first), Some(next)) = (starting.first(), &mut explanation.next_step) {
+            *next = format!("wait until broker {first} has started; if its process has exited, {next}");
+        }
     }
 
     fn explain_with_leader(&self, leader: BrokerId) -> Explanation {

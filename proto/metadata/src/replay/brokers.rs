@@ -57,6 +57,7 @@ impl Image {
             endpoints: it.endpoints.clone(),
             features: it.features.clone(),
             rack: it.rack.clone(),
+            static_min_isr: it.static_min_isr,
             directories: it.directories.clone(),
             cordoned: (self.brokers.get(&it.broker))
                 .map_or_else(Vec::new, |existing| existing.cordoned.clone()),

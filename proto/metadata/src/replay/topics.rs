@@ -162,7 +162,7 @@ fn merge_change(before: &Partition, it: &PartitionChanged) -> Partition {
         false => leader_epoch,
     };
     let epoch: PartitionEpoch = before.epoch.next();
-    Partition {
+    let mut after = Partition {
         replicas: or(&it.replicas, &before.replicas),
         directories: it.directories.as_ref().unwrap_or(&before.directories).clone(),
         isr: or(&it.isr, &before.isr),
@@ -174,7 +174,12 @@ fn merge_change(before: &Partition, it: &PartitionChanged) -> Partition {
         recovery: it.recovery.unwrap_or(before.recovery),
         leader_epoch,
         epoch,
+        last_unclean_epoch: before.last_unclean_epoch,
+    };
+    if after.was_elected_uncleanly(before) {
+        after.last_unclean_epoch = Some(leader_epoch);
     }
+    after
 }
 
 /// Checks the partition invariants. A correct controller never writes a record that violates one.

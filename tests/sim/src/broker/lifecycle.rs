@@ -140,6 +140,7 @@ impl Broker {
             directories: self.dirs.ids(),
             previous_epoch: found.as_ref().map(|shutdown| shutdown.epoch),
             unserved_incarnations: found.map(|shutdown| shutdown.unserved).unwrap_or_default(),
+            static_min_isr: Some(1),
         }
     }
 

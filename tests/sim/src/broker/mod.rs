@@ -348,6 +348,11 @@ impl Broker {
         self.lifecycle.state()
     }
 
+    /// Returns the time since the process started.
+    pub fn uptime(&self, now: Duration) -> Duration {
+        now.saturating_sub(self.started)
+    }
+
     /// Returns the broker epoch, once registered.
     pub fn epoch(&self) -> Option<BrokerEpoch> {
         self.lifecycle.epoch()

@@ -1,4 +1,4 @@
-//! An unclean election picks the best log among the brokers that reported.
+//! An unclean election picks the best log among the brokers that reported, and waits for those that are starting.
 
 use super::Invariant;
 use crate::observation::Observation;
@@ -17,6 +17,11 @@ impl Invariant for BestLogElected {
     }
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        if let Observation::ElectedDuringStartup { partition, starting } = observation {
+            return Err(format!(
+                "{partition} got a leader while broker {starting} was starting"
+            ));
+        }
         let Observation::ElectionCandidates {
             partition,
             leader,

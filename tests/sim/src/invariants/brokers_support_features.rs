@@ -69,6 +69,7 @@ mod tests {
             cordoned: Vec::new(),
             fenced: true,
             in_controlled_shutdown: false,
+            static_min_isr: None,
         };
         let mut image = Image::default();
         image.brokers.insert(BrokerId(1), broker.into());

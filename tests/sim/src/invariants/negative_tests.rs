@@ -52,6 +52,7 @@ fn state(change: impl FnOnce(&mut Partition)) -> Partition {
         isr: vec![BrokerId(1), BrokerId(2)],
         elr: Vec::new(),
         last_known_leader: None,
+        last_unclean_epoch: None,
         adding_replicas: Vec::new(),
         removing_replicas: Vec::new(),
         leader: Some(BrokerId(1)),
@@ -75,6 +76,7 @@ fn registered(broker: i32, fenced: bool) -> Record {
         directories: Vec::new(),
         fenced,
         in_controlled_shutdown: false,
+        static_min_isr: None,
     })
 }
 

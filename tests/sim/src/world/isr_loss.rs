@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use broker_core::lifecycle::BrokerState;
 use controller_core::command::UncleanElection;
 use ids::{BrokerId, PartitionId};
 use metadata::delta::Delta;
@@ -79,9 +80,35 @@ impl World {
                 .before
                 .filter(|was| change.after.was_elected_uncleanly(was))
             {
+                self.track_starting_replicas(id, &was.replicas, before);
                 self.unclean_elections.insert(id, was.last_known_leader);
                 self.invariants
                     .retain(|invariant| !invariant.is_void_after_unclean_election());
+            }
+        }
+    }
+
+    /// Reports the replicas that an unclean election had to wait for: their process had registered, has never served,
+    /// and is too young for its session to have expired.
+    fn track_starting_replicas(&mut self, partition: PartitionId, replicas: &[BrokerId], before: &Image) {
+        for &broker in replicas {
+            let process = self.brokers.get(&broker.0).and_then(|slot| slot.process.as_ref());
+            let is_starting =
+                process
+                    .zip(before.brokers.get(&broker))
+                    .is_some_and(|(process, registered)| {
+                        matches!(
+                            process.phase(),
+                            BrokerState::CatchingUp(_) | BrokerState::Recovering(_)
+                        ) && process.epoch() == Some(registered.epoch)
+                            && !process.has_failed_directory()
+                            && process.uptime(self.now) < self.plan.session_timeout
+                    });
+            if is_starting {
+                self.observe(&Observation::ElectedDuringStartup {
+                    partition,
+                    starting: broker,
+                });
             }
         }
     }

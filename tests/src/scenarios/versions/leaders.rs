@@ -111,6 +111,39 @@ pub fn best_log() -> Result<String> {
     Ok(output)
 }
 
+/// The leader is killed before it checkpoints its high watermark, and the only other replica is elected without five of
+/// its records. The old leader learns of that election only after it is over.
+pub fn loss_is_counted_after_a_crash() -> Result<()> {
+    let builder = Cluster::builder().brokers(2);
+    let mut cluster = builder
+        .set("replica.high.watermark.checkpoint.interval.ms", 3_600_000)
+        .start()?;
+    queries::create_topic(
+        &cluster.bootstrap(),
+        NewTopic::new(TOPIC, 1, 2).assigned(&[(0, &[2, 1])]),
+    )?;
+    let cli = Cli::for_cluster(&cluster)?;
+    write(&cluster, TOPIC, -1, 3)?;
+    cluster.terminate(broker(1))?;
+    write(&cluster, TOPIC, -1, 5)?;
+    cluster.kill(broker(2))?;
+    cluster.start(broker(1))?;
+    cli.wait_for_output("partition recover orders-0 --execute", "broker 1 becomes leader")?;
+    write(&cluster, TOPIC, -1, 9)?;
+
+    cluster.start(broker(2))?;
+
+    let series = "millrace_broker_committed_records_cut_total";
+    wait::until_equal(series, TIMEOUT, 5.0, || metric(&cluster, broker(2), series))?;
+    wait::until("the warning", TIMEOUT, || {
+        ensure!(
+            cluster.log(broker(2))?.contains("truncated committed records"),
+            "it is not in the log"
+        );
+        Ok(())
+    })
+}
+
 /// BC-022: kills two brokers simultaneously, with a different pair in each round.
 pub fn two_brokers_killed(rounds: u32) -> Result<String> {
     let mut cluster = Cluster::builder().brokers(5).start()?;

@@ -5,6 +5,7 @@ pub mod explained;
 pub mod history;
 pub mod leaders;
 pub mod levels;
+pub mod min_isr;
 pub mod store;
 
 use std::process::Command;

@@ -413,6 +413,7 @@ impl ScriptRunner {
         for (key, value) in &line.pairs {
             match *key {
                 "cluster" => command.cluster_id = Some((*value).to_owned()),
+                "min-isr" => command.static_min_isr = value.parse().ok(),
                 "rack" => command.rack = Some((*value).to_owned()),
                 "directories" => command.directories = directories(value),
                 "older-release" => command.features = features::older_release(value.parse().unwrap()),

@@ -1,12 +1,13 @@
 //! `millrace features`: manages the cluster's feature levels. An upgrade is a rolling restart followed by a separate
 //! finalisation step.
 
+mod min_isr;
 mod what_if;
 
 use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
-use metadata::feature::{format_level, parse_level, supported_features};
+use metadata::feature::{ELIGIBLE_LEADER_REPLICAS, format_level, parse_level, supported_features};
 use serde_json::json;
 use wire::messages::update_features::FeatureUpdateKey;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest};
@@ -180,6 +181,14 @@ async fn update(
 ) -> Result<(), CliError> {
     let mut client = Client::connect(&at.conn_config()?).await?;
     let before = query_levels(&mut client).await?;
+    let requested = levels.get(ELIGIBLE_LEADER_REPLICAS);
+    let enables_elr = requested.is_some_and(|to| finalized_level(&before, ELIGIBLE_LEADER_REPLICAS) < *to);
+    // The caller may be authorized to alter the cluster but not to read its configuration.
+    let read_min_isr = async |client: &mut Client| match enables_elr && !validate_only {
+        true => min_isr::cluster_wide(client).await.ok().flatten(),
+        false => None,
+    };
+    let min_isr_before = read_min_isr(&mut client).await;
     let update = |(name, level): (&&str, &i16)| FeatureUpdateKey {
         feature: (*name).to_owned(),
         max_version_level: *level,
@@ -193,18 +202,37 @@ async fn update(
     };
     let (_, response) = client.call(2, &request).await?;
     check_write_error(response.error_code, response.error_message.as_deref(), "features")?;
+    let min_isr_after = read_min_isr(&mut client).await;
     let changes = levels
         .iter()
         .map(|(name, to)| (*name, finalized_level(&before, name), *to));
+    if style == Style::Json {
+        let to_json = |(name, from, to): (&str, i16, i16)| {
+            let mut change =
+                json!({ "feature": name, "from": from, "to": to, "validated_only": validate_only });
+            if name == ELIGIBLE_LEADER_REPLICAS && min_isr_after.is_some() {
+                change["min_insync_replicas"] = json!(min_isr_after);
+            }
+            change
+        };
+        print_json(&changes.map(to_json).collect::<Vec<_>>());
+        return Ok(());
+    }
     let verb = if validate_only { "would go" } else { "went" };
-    match style {
-        Style::Json => print_json(&changes.map(|(name, from, to)| json!({ "feature": name, "from": from, "to": to, "validated_only": validate_only })).collect::<Vec<_>>()),
-        Style::Text => changes.for_each(|(name, from, to)| {
-            print(&match from == to {
-                true => format!("{name} stays at {}", format_level(name, to)),
-                false => format!("{name} {verb} from {} to {}", format_level(name, from), format_level(name, to)),
-            });
-        }),
+    for (name, from, to) in changes {
+        print(&match from == to {
+            true => format!("{name} stays at {}", format_level(name, to)),
+            false => format!(
+                "{name} {verb} from {} to {}",
+                format_level(name, from),
+                format_level(name, to)
+            ),
+        });
+    }
+    match (enables_elr, validate_only) {
+        (true, true) => print(&min_isr::describe_dry_run()),
+        (true, false) => print(&min_isr::describe_change(min_isr_before, min_isr_after)),
+        (false, _) => {}
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::feature::format_level;
+use metadata::feature::{MIN_ISR_CONFIG, format_level};
 use metadata::what_if::UpgradePreview;
 use serde_json::{Value, json};
 
@@ -33,8 +33,10 @@ pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) ->
             .iter()
             .filter(|(name, to)| image.feature_level(name) < **to),
     );
+    // The first member is the active controller, if there is one.
+    let controller_min_isr = quorum.members[0].1.min_insync_replicas;
     let results: Vec<UpgradePreview> = raised
-        .map(|(name, to)| UpgradePreview::new(&image, &controllers, name, *to))
+        .map(|(name, to)| UpgradePreview::new(&image, &controllers, controller_min_isr, name, *to))
         .collect();
     let is_blocked = results.iter().any(|it| !it.blockers.is_empty());
     match style {
@@ -68,6 +70,7 @@ fn to_json(it: &UpgradePreview) -> Value {
     json!({
         "feature": it.feature, "from": it.from, "to": it.to, "blockers": blockers, "reversible": it.downgrade_blockers.is_empty(),
         "barred_by": it.downgrade_blockers, "left_changed": it.irreversible_changes, "allows": it.enables,
+        "min_insync_replicas": it.min_isr_written,
     })
 }
 
@@ -79,6 +82,9 @@ fn lines(it: &UpgradePreview) -> Vec<String> {
         format_level(name, it.to)
     )];
     lines.extend(it.blockers.iter().map(|blocker| format!("  blocked: {blocker}")));
+    lines.extend(it.min_isr_written.map(|value| {
+        format!("  sets {MIN_ISR_CONFIG}={value} for all brokers, the highest value that any node has")
+    }));
     lines.extend(
         it.downgrade_blockers
             .iter()

@@ -2,12 +2,15 @@
 
 mod backup;
 mod backup_file;
+mod clock_jumps;
 mod point;
 mod restore;
 
 use clap::Subcommand;
+use host::{Clock as _, OsClock};
 use metadata::delta::Delta;
 use metadata::history::{self, Blame, Change, Origin, Path, Step};
+use metadata::image::Image;
 use serde_json::{Value, json};
 
 use super::options::ControllerArgs;
@@ -17,6 +20,7 @@ use crate::terminal::interrupt::Interrupt;
 use crate::terminal::origin::OriginView;
 use crate::terminal::table::table;
 use crate::terminal::{self, Style, eprint, escape_control, print, print_json};
+use clock_jumps::ClockJumps;
 use point::{HistoryPoint, HistorySeek};
 
 const RECONNECT_BACKOFF: std::time::Duration = std::time::Duration::from_millis(500);
@@ -148,7 +152,9 @@ async fn log(
     let mut history = MetadataHistory::open(&at.quorum().await?, HistoryDepth::Full).await?;
     let mut interrupt = follow.then(Interrupt::new).transpose()?;
     let mut has_started = from.is_none();
+    let mut jumps = ClockJumps::default();
     while let Some(step) = history.next_step().await? {
+        jumps.on_step(&step);
         has_started |= from
             .and_then(|from| from.compare_step(&step))
             .is_some_and(std::cmp::Ordering::is_ge);
@@ -156,6 +162,7 @@ async fn log(
             show_step(&step, path, style)?;
         }
     }
+    warn_of_clock_jumps(&jumps, from.as_slice());
     history.until = None;
     while let Some(interrupt) = &mut interrupt {
         tokio::select! {
@@ -164,6 +171,28 @@ async fn log(
         }
     }
     Ok(())
+}
+
+fn warn_of_clock_jumps(jumps: &ClockJumps, points: &[HistoryPoint]) {
+    let selects_by_time = points.iter().any(|point| matches!(point, HistoryPoint::Time(_)));
+    if let Some(warning) = jumps.warning(OsClock::new().wall().0).filter(|_| selects_by_time) {
+        eprint(&warning);
+    }
+}
+
+/// Returns the state at each point.
+async fn states_at<const N: usize>(
+    history: MetadataHistory,
+    points: [HistoryPoint; N],
+) -> Result<[Result<Image, CliError>; N], CliError> {
+    let (mut seeks, mut jumps) = (points.map(HistorySeek::new), ClockJumps::default());
+    let on_step = |step: &Step| {
+        jumps.on_step(step);
+        seeks.iter_mut().for_each(|seek| seek.on_step(step));
+    };
+    let present = history.replay(on_step).await?;
+    warn_of_clock_jumps(&jumps, &points);
+    Ok(seeks.map(|seek| seek.finish(&present)))
 }
 
 /// Reconnects after a controller failover, so that `--follow` continues.
@@ -230,9 +259,8 @@ fn not_found_error(path: &Path, when: &str) -> CliError {
 }
 
 async fn show(history: MetadataHistory, path: &Path, at: HistoryPoint, style: Style) -> Result<(), CliError> {
-    let mut seek = HistorySeek::new(at);
-    let present = history.replay(|step| seek.on_step(step)).await?;
-    let values = history::values(&seek.finish(&present)?, path);
+    let [state] = states_at(history, [at]).await?;
+    let values = history::values(&state?, path);
     match style {
         _ if values.is_empty() => return Err(not_found_error(path, &at.to_string())),
         Style::Json => print_json(
@@ -254,11 +282,7 @@ async fn diff(
     path: &Path,
     style: Style,
 ) -> Result<(), CliError> {
-    let mut seeks = points.map(HistorySeek::new);
-    let present = history
-        .replay(|step| seeks.iter_mut().for_each(|seek| seek.on_step(step)))
-        .await?;
-    let [before, after] = seeks.map(|seek| seek.finish(&present));
+    let [before, after] = states_at(history, points).await?;
     let (before, after) = (before?, after?);
     let changes = history::changes(&before, &after, &Delta::between(&before, &after), path);
     match style {

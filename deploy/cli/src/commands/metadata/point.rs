@@ -65,6 +65,8 @@ pub struct HistorySeek {
     /// True if the time of the last step is unknown.
     is_undated: bool,
     found: Option<Result<Image, String>>,
+    /// The latest time of a step that is not after the point.
+    reached_ms: Option<i64>,
 }
 
 impl HistorySeek {
@@ -74,12 +76,21 @@ impl HistorySeek {
             point,
             is_undated: false,
             found: None,
+            reached_ms: None,
         }
     }
 
     /// Processes the next step of the history.
     pub fn on_step(&mut self, step: &Step) {
         let ordering = self.point.compare_step(step);
+        if let (HistoryPoint::Time(_), Some(origin)) = (self.point, &step.origin) {
+            let time_ms = Some(origin.provenance.wall_time_ms);
+            // A step that continues the times before the point shows that the steps in between were dated by a clock
+            // that was ahead. One that is older than those times was itself dated by a clock that was behind.
+            if ordering.is_some_and(std::cmp::Ordering::is_le) && self.reached_ms <= time_ms {
+                (self.reached_ms, self.found) = (time_ms, None);
+            }
+        }
         if self.found.is_none() && ordering.is_some_and(std::cmp::Ordering::is_gt) {
             let last = step.after.next_offset.0 - 1;
             self.found = Some(match (&step.origin, self.point) {
@@ -130,6 +141,10 @@ mod tests {
 
     /// Sets `k` to `offset`, at about `offset` seconds.
     fn step(before: &Image, offset: i64) -> Step {
+        step_at(before, offset, offset)
+    }
+
+    fn step_at(before: &Image, offset: i64, second: i64) -> Step {
         let (resource, key, value) = (
             ConfigResource::ClusterDefault,
             "k".to_owned(),
@@ -139,7 +154,7 @@ mod tests {
             decided_in_term: Term(1),
             base_offset: MetadataOffset(offset),
             provenance: Provenance {
-                wall_time_ms: offset * 1000 + 500,
+                wall_time_ms: second * 1000 + 500,
                 ..Provenance::default()
             },
             records: vec![Record::ConfigChanged { resource, key, value }],
@@ -165,6 +180,34 @@ mod tests {
         };
         seek.finish(&last.after)
             .map_or_else(|reason| reason.to_string(), value)
+    }
+
+    /// Returns the offset of the change that is in force at `second`, in a history with a change at each of `seconds`.
+    fn change_at(seconds: &[i64], second: i64) -> i64 {
+        let (mut image, mut seek) = (
+            Image::default(),
+            HistorySeek::new(HistoryPoint::Time(second * 1000)),
+        );
+        for (offset, second) in (0..).zip(seconds) {
+            let step = step_at(&image, offset, *second);
+            seek.on_step(&step);
+            image = step.after;
+        }
+        seek.finish(&image).unwrap().next_offset.0 - 1
+    }
+
+    #[test]
+    fn a_change_dated_in_the_future_does_not_hide_later_changes() {
+        let seconds = [100, 9_000, 120, 130];
+
+        assert_eq!([105, 125, 140].map(|at| change_at(&seconds, at)), [0, 2, 3]);
+    }
+
+    #[test]
+    fn a_change_dated_in_the_past_does_not_hide_earlier_states() {
+        let seconds = [100, 110, 5, 130];
+
+        assert_eq!([105, 140].map(|at| change_at(&seconds, at)), [0, 3]);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use millrace_proto::v1::admin_client::AdminClient;
-use millrace_proto::v1::{Candidate, NamedPartition, PreviewElectionReply};
+use millrace_proto::v1::{Candidate, NamedPartition, PreviewElectionReply, RefusalKind};
 use serde_json::{Value, json};
 use wire::messages::ElectLeadersRequest;
 use wire::messages::elect_leaders::TopicPartitions;
@@ -16,10 +16,12 @@ use crate::cluster::errors::check_write_error;
 use crate::commands::options::{ControllerArgs, parse_partition};
 use crate::error::CliError;
 use crate::terminal::table::table;
-use crate::terminal::{Style, print, print_json};
+use crate::terminal::{Style, eprint, print, print_json};
 
 /// The controller may have to wait for the candidate replicas.
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);
+/// The pause between previews while the election waits for a starting broker.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Kafka's code for the unclean election type.
 const UNCLEAN: i8 = 1;
 
@@ -44,7 +46,24 @@ pub struct RecoverPartitionArgs {
 /// # Errors
 /// Fails if the partition has a leader or no candidate, or the cluster does not respond.
 pub async fn run(args: &RecoverPartitionArgs, style: Style) -> Result<(), CliError> {
-    let reply = preview(args).await?;
+    let mut reply = check(preview(args).await?)?;
+    if args.execute && !reply.starting.is_empty() {
+        eprint(&format!("waiting: {}", starting_note(&reply)));
+        // The controller bounds the wait.
+        while !reply.starting.is_empty() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            reply = preview(args).await?;
+        }
+        if reply
+            .refusal
+            .as_ref()
+            .is_some_and(|it| it.kind() == RefusalKind::ElectionNotNeeded)
+        {
+            report_not_needed(args, style);
+            return Ok(());
+        }
+        reply = check(reply)?;
+    }
     if style == Style::Text {
         lines(&reply).iter().for_each(|line| print(line));
     }
@@ -62,8 +81,14 @@ pub async fn run(args: &RecoverPartitionArgs, style: Style) -> Result<(), CliErr
         (Style::Json, executed) => print_json(&json!({
             "topic": topic, "partition": index, "replicas": reply.replicas.iter().map(to_json).collect::<Vec<_>>(),
             "leader": reply.chosen, "given_up_at_least": reply.given_up, "executed": executed,
+            "starting": reply.starting,
         })),
         (Style::Text, true) => print(&format!("{}.", reply.verdict)),
+        (Style::Text, false) if !reply.starting.is_empty() => print(&format!(
+            "Nothing was changed. With --execute, the election waits: {}. If the wait times out, {}.",
+            starting_note(&reply),
+            reply.verdict
+        )),
         (Style::Text, false) => print(&format!(
             "Nothing was changed. With --execute, {}.",
             reply.verdict
@@ -86,10 +111,38 @@ async fn preview(args: &RecoverPartitionArgs) -> Result<PreviewElectionReply, Cl
             .await
     };
     let reply = controllers::call(active, quorum.conn_config.clone(), RPC_TIMEOUT, send).await;
-    let reply = reply.map_err(|reason| CliError::Failed(format!("the controller at {active}: {reason}")))?;
+    reply.map_err(|reason| CliError::Failed(format!("the controller at {active}: {reason}")))
+}
+
+fn check(reply: PreviewElectionReply) -> Result<PreviewElectionReply, CliError> {
     match reply.refusal {
         Some(rejection) => Err(CliError::Failed(rejection.message)),
         None => Ok(reply),
+    }
+}
+
+fn starting_note(reply: &PreviewElectionReply) -> String {
+    let ids: Vec<String> = reply.starting.iter().map(ToString::to_string).collect();
+    match ids.as_slice() {
+        [one] => format!("broker {one} is starting and may have a better log"),
+        several => format!(
+            "brokers {} are starting and may have a better log",
+            several.join(",")
+        ),
+    }
+}
+
+/// Reports that the partition got a leader while the command waited.
+fn report_not_needed(args: &RecoverPartitionArgs, style: Style) {
+    let (topic, index) = &args.partition;
+    match style {
+        Style::Json => print_json(&json!({
+            "topic": topic, "partition": index, "replicas": [], "leader": null, "given_up_at_least": null,
+            "executed": false, "starting": [],
+        })),
+        Style::Text => print(&format!(
+            "{topic}-{index} has a leader again, so no election was requested."
+        )),
     }
 }
 
@@ -130,6 +183,7 @@ fn lines(reply: &PreviewElectionReply) -> Vec<String> {
         let status = match (it.can_lead, it.has_everything) {
             (true, _) if Some(it.broker) == reply.chosen => "the best log",
             (true, _) => "can lead",
+            (false, _) if reply.starting.contains(&it.broker) => "starting",
             (false, true) => "offline, has all committed records: nothing is lost if it returns",
             (false, false) => "away",
         };

@@ -291,10 +291,14 @@ impl ClusterPlan {
             ("metrics.listener", node.metrics.to_string()),
             ("log.dirs", dir),
             ("default.replication.factor", replication_factor.clone()),
-            ("offsets.topic.replication.factor", replication_factor.clone()),
-            ("transaction.state.log.replication.factor", replication_factor),
-            ("transaction.state.log.min.isr", self.min_isr().to_string()),
         ]);
+        if node.role == Role::Broker {
+            pairs.extend([
+                ("offsets.topic.replication.factor", replication_factor.clone()),
+                ("transaction.state.log.replication.factor", replication_factor),
+                ("transaction.state.log.min.isr", self.min_isr().to_string()),
+            ]);
+        }
         if let Some(certificates) = &self.certificates {
             let mut subjects: Vec<Subject> = self.nodes.iter().map(Node::subject).collect();
             // The operator is a super user, so that no ACL can lock it out.

@@ -69,6 +69,7 @@ fn catalogue_contains_every_kafka_and_millrace_key() {
         "initial.scram.credentials",
         "metrics.listener",
         "super.users",
+        "unclean.leader.election.wait.ms",
     ];
     let scopes = [Scope::Node, Scope::Topic, Scope::Group, Scope::ClientMetrics];
     let known: usize = scopes.map(|scope| catalogue().keys(scope).count()).iter().sum();

@@ -146,6 +146,7 @@ fn topic_broker_and_cluster_descriptions_match_the_recording() {
         "initial.feature.levels",
         "initial.scram.credentials",
         "metrics.listener",
+        "unclean.leader.election.wait.ms",
         // Millrace has its own defaults for these.
         "controller.quorum.election.timeout.ms",
         "controller.quorum.fetch.timeout.ms",

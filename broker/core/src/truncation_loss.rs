@@ -1,0 +1,93 @@
+//! Counts the committed records that a follower truncates.
+//!
+//! Normally these are the truncated records below the high watermark. After a crash the high watermark comes from a
+//! checkpoint that can be seconds old, so any record of the recovered log may have been committed. Only an unclean
+//! election can make a follower truncate a committed record, so without one the truncated tail is not counted.
+
+use ids::{LeaderEpoch, Offset};
+
+/// What a follower knows about its log before it truncates.
+#[derive(Clone, Copy, Debug)]
+pub struct LogBeforeTruncation {
+    pub high_watermark: Offset,
+    pub log_end: Offset,
+    /// The leader epoch of the last record.
+    pub last_epoch: Option<LeaderEpoch>,
+    /// The log end offset after a crash, until the replica has learned the high watermark from a leader.
+    pub recovered_end: Option<Offset>,
+}
+
+/// The committed records that a truncation removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TruncationLoss {
+    Exactly(u64),
+    /// The last of these records may never have been committed.
+    AtMost(u64),
+}
+
+impl LogBeforeTruncation {
+    /// Returns the loss from truncating to `new_end`, if there is any. `last_unclean_epoch` is the leader epoch that
+    /// began with the partition's latest unclean election.
+    #[must_use]
+    pub fn loss(&self, new_end: Offset, last_unclean_epoch: Option<LeaderEpoch>) -> Option<TruncationLoss> {
+        let removed_below = |end: Offset| u64::try_from(end.min(self.log_end).0 - new_end.0).unwrap_or(0);
+        let known = removed_below(self.high_watermark);
+        let missed_unclean_election = self.last_epoch < last_unclean_epoch;
+        let possible = self
+            .recovered_end
+            .filter(|_| missed_unclean_election)
+            .map_or(0, removed_below);
+        match known < possible {
+            true => Some(TruncationLoss::AtMost(possible)),
+            false => (0 < known).then_some(TruncationLoss::Exactly(known)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CRASHED: LogBeforeTruncation = LogBeforeTruncation {
+        high_watermark: Offset(12),
+        log_end: Offset(30),
+        last_epoch: Some(LeaderEpoch(4)),
+        recovered_end: Some(Offset(30)),
+    };
+
+    #[test]
+    fn records_past_a_stale_high_watermark_count_after_an_unclean_election() {
+        assert_eq!(
+            CRASHED.loss(Offset(20), Some(LeaderEpoch(6))),
+            Some(TruncationLoss::AtMost(10))
+        );
+        assert_eq!(
+            CRASHED.loss(Offset(10), Some(LeaderEpoch(6))),
+            Some(TruncationLoss::AtMost(20))
+        );
+    }
+
+    #[test]
+    fn the_tail_that_a_clean_election_discards_does_not_count() {
+        assert_eq!(CRASHED.loss(Offset(20), None), None);
+    }
+
+    #[test]
+    fn an_unclean_election_before_the_last_record_does_not_count() {
+        assert_eq!(CRASHED.loss(Offset(20), Some(LeaderEpoch(4))), None);
+    }
+
+    #[test]
+    fn without_a_crash_the_high_watermark_is_exact() {
+        let log = LogBeforeTruncation {
+            recovered_end: None,
+            ..CRASHED
+        };
+
+        assert_eq!(
+            log.loss(Offset(10), Some(LeaderEpoch(6))),
+            Some(TruncationLoss::Exactly(2))
+        );
+        assert_eq!(log.loss(Offset(12), Some(LeaderEpoch(6))), None);
+    }
+}
