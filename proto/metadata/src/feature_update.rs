@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::drain::can_drain;
 use crate::feature::{
     ELIGIBLE_LEADER_REPLICAS, MIN_ISR_CONFIG, RequiredLevel, SupportedFeatures, first_release_features,
     format_level,
@@ -49,7 +50,7 @@ pub fn blockers(image: &Image, controllers: &ControllerFeatures, name: &str, lev
         (!range.contains(level)).then(|| format!("{supported}: restart it with a newer release"))
     };
     let brokers = image.brokers.iter().filter_map(|(id, broker)| {
-        let if_gone = match broker.fenced {
+        let if_gone = match broker.fenced && can_drain(image, *id) {
             true => format!(", or if it is permanently lost, run `millrace broker drain {id}`"),
             false => String::new(),
         };
@@ -63,6 +64,10 @@ pub fn blockers(image: &Image, controllers: &ControllerFeatures, name: &str, lev
                 || unsupported_reason(&first_release_features()).is_none() =>
             {
                 return None;
+            }
+            // Only a majority of the controllers can remove one.
+            None if 2 * controllers.values().flatten().count() <= controllers.len() => {
+                "does not respond, so its release is unknown: start it".to_owned()
             }
             None => format!(
                 "does not respond, so its release is unknown: start it, or run `millrace controller remove {id}`"

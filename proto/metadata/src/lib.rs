@@ -12,6 +12,7 @@ pub mod batch;
 pub mod codec;
 pub mod config;
 pub mod delta;
+mod drain;
 pub mod explain;
 pub mod feature;
 pub mod feature_update;

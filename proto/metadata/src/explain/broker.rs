@@ -3,6 +3,7 @@
 use super::event_index::{Event, EventIndex};
 use super::explanation::{Explanation, Finding, Health, format_list, pluralize};
 use super::partition::broker_unavailability;
+use crate::drain::can_drain;
 use crate::image::{Broker, Image};
 use crate::reassignment_keys::CORDONED_LOG_DIRS;
 use crate::record::ConfigResource;
@@ -21,7 +22,7 @@ pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
             )
         }
         Some(state) => Explanation {
-            next_step: Some(recovery_hint(events, id, registered.map(AsRef::as_ref))),
+            next_step: Some(recovery_hint(image, events, id)),
             ..Explanation::new(Health::Down, state)
         },
     };
@@ -79,23 +80,26 @@ pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
     explanation
 }
 
-fn recovery_hint(events: &EventIndex, id: BrokerId, registered: Option<&Broker>) -> String {
+fn recovery_hint(image: &Image, events: &EventIndex, id: BrokerId) -> String {
     let has_just_registered = events
         .last_origin(&Event::Registered(id))
         .is_some_and(|it| Some(it) == events.last_origin(&Event::BrokerState(id)));
-    match registered {
+    match image.brokers.get(&id) {
         None => "start the broker; it registers automatically".to_owned(),
         Some(broker) if !broker.fenced => {
             "wait: the broker is transferring its partition leaderships".to_owned()
         }
         Some(_) if has_just_registered => {
-            "wait while the broker recovers its logs; `millrace ready` against its metrics.listener \
+            "wait while the broker recovers its logs; the readiness probe on its metrics.listener \
              shows the progress"
                 .to_owned()
         }
         Some(_) => format!(
-            "start the broker, or restore its connection to the controllers; if it is permanently lost, \
-             run `millrace broker drain {id}`"
+            "start the broker, or restore its connection to the controllers; if it is permanently lost, {}",
+            match can_drain(image, id) {
+                true => format!("run `millrace broker drain {id}`"),
+                false => format!("start a new broker with node.id {id} and empty log directories"),
+            }
         ),
     }
 }

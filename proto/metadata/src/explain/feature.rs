@@ -44,14 +44,13 @@ pub fn feature(
         ));
     }
     explanation.next_step = (level < levels.max).then(|| match blockers.first() {
-        Some(first) => format!(
-            "resolve the problem with {} first, then run `millrace features upgrade --what-if`",
-            first.node
+        Some(first) => format!("resolve the problem with {} before you upgrade", first.node),
+        // Without --feature the command covers all features, and a node may block one of the others.
+        None => format!(
+            "no node blocks the upgrade; `millrace features upgrade --feature {name}={} --what-if` shows \
+             what it would change",
+            format_level(name, levels.max)
         ),
-        None => {
-            "no node blocks the upgrade; `millrace features upgrade --what-if` shows what it would change"
-                .to_owned()
-        }
     });
     Some(explanation)
 }

@@ -45,6 +45,11 @@ pub(super) fn health(image: &Image, topic: &Topic, state: &Partition) -> Health 
     }
 }
 
+/// Returns true if the ISR is smaller than the replica set, not counting the replicas that a reassignment is adding.
+pub(super) fn is_under_replicated(state: &Partition) -> bool {
+    state.isr.len() + state.adding_replicas.len() < state.replicas.len()
+}
+
 /// Returns the effective `min.insync.replicas` (R3.20) and the resource that sets it. Values set only in a node's
 /// static configuration are not visible here.
 fn effective_min_isr(image: &Image, topic: &Topic, state: &Partition) -> (usize, ConfigResource) {
@@ -164,7 +169,10 @@ impl PartitionExplainer<'_> {
             ([], None) if any_available => {
                 format!("no replica is known to have all committed records; {preview}")
             }
-            ([], None) => format!("{}; then {preview}", self.recovery_hint(&state.replicas)),
+            ([], None) => format!(
+                "{}; then run `millrace explain partition {name}` again",
+                self.recovery_hint(&state.replicas)
+            ),
         });
         self.explain_startup_wait(&mut explanation);
         explanation
@@ -247,15 +255,23 @@ impl PartitionExplainer<'_> {
                 text,
                 events.last_origin(&Event::Leader(self.id)),
             ));
-            Some(
-                "with auto.leader.rebalance.enable, leadership moves back automatically; \
-             `kafka-leader-election --election-type preferred` moves it now"
-                    .to_owned(),
-            )
+            Some(self.preferred_election_hint(preferred))
         } else {
             None
         };
         explanation
+    }
+
+    fn preferred_election_hint(&self, preferred: BrokerId) -> String {
+        // A broker in controlled shutdown may still be in the ISR, but cannot be elected.
+        if self.replica_unavailability(preferred).is_some() {
+            return self.recovery_hint(&[preferred]);
+        }
+        format!(
+            "with auto.leader.rebalance.enable, leadership moves back automatically; \
+             `kafka-leader-election --election-type preferred --topic {} --partition {}` moves it now",
+            self.topic.name, self.id.index
+        )
     }
 
     fn explain_out_of_isr(&self, id: BrokerId) -> Finding {

@@ -2,12 +2,20 @@
 
 use super::event_index::{Event, EventIndex};
 use super::explanation::{Explanation, Finding, Health, pluralize};
-use super::partition::{health, partition};
+use super::partition::{health, is_under_replicated, partition};
 use crate::image::{Image, Topic};
 use ids::PartitionIndex;
 
 /// The maximum number of partitions explained, worst first.
 const EXPLAINED_MAX: usize = 3;
+
+/// The states that a summary counts, worst first.
+const LABELS: [&str; 4] = [
+    "without a leader",
+    "under min.insync.replicas",
+    "under-replicated",
+    "being reassigned",
+];
 
 /// Explains a topic, even if it does not exist.
 #[must_use]
@@ -17,20 +25,21 @@ pub fn topic(image: &Image, events: &EventIndex, name: &str) -> Explanation {
         let (text, next) = match origin {
             Some(at) => (
                 format!("topic {name} was deleted"),
-                format!(
+                Some(format!(
                     "`millrace metadata log /topics/{name} --from {}` shows how the topic was set up; \
                      its records are deleted",
                     at.offset
-                ),
+                )),
             ),
             None => (
                 format!(
                     "topic {name} does not exist, and the retained metadata history shows no deletion of it"
                 ),
-                "`millrace topic list` lists the existing topics".to_owned(),
+                // That command needs a broker.
+                (image.brokers.values().any(|broker| broker.is_active()))
+                    .then(|| "`millrace topic list` lists the existing topics".to_owned()),
             ),
         };
-        let next = Some(next);
         return Explanation {
             next_step: next,
             ..Explanation::new(Health::Down, Finding::new(text, origin))
@@ -64,13 +73,14 @@ pub(super) fn worst_partitions<'a>(
         unhealthy.extend(checked.filter(|(health, ..)| *health != Health::Healthy));
     }
     unhealthy.sort_by_key(|(health, topic, _)| (std::cmp::Reverse(*health), &topic.name));
-    let kinds = [
-        (Health::Down, "without a leader"),
-        (Health::ReadOnly, "under min.insync.replicas"),
-        (Health::Degraded, "under-replicated"),
-    ];
-    let counts = kinds.iter().filter_map(|(kind, what)| {
-        let count = unhealthy.iter().filter(|(health, ..)| health == kind).count();
+    let label = |(health, topic, index): &(Health, &Topic, PartitionIndex)| match health {
+        Health::Down => LABELS[0],
+        Health::ReadOnly => LABELS[1],
+        _ if is_under_replicated(&topic.partitions[index]) => LABELS[2],
+        _ => LABELS[3],
+    };
+    let counts = LABELS.iter().filter_map(|what| {
+        let count = unhealthy.iter().filter(|one| label(one) == *what).count();
         (0 < count).then(|| format!("{count} {what}"))
     });
     let how = match unhealthy.is_empty() {
