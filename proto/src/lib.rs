@@ -15,5 +15,8 @@ pub mod convert;
 #[rustfmt::skip]
 pub mod v1;
 
+/// The release of this program, as nodes report it.
+pub const RELEASE: &str = env!("CARGO_PKG_VERSION");
+
 /// The trait of all messages, re-exported so that a sender can get a message's size.
 pub use prost::Message;

@@ -433,6 +433,57 @@ pub struct StatusReply {
     /// min.insync.replicas in this controller's static configuration. Absent from older releases.
     #[prost(uint32, optional, tag = "25")]
     pub min_insync_replicas: ::core::option::Option<u32>,
+    /// The brokers that this controller currently rejects.
+    #[prost(message, repeated, tag = "31")]
+    pub rejected_brokers: ::prost::alloc::vec::Vec<RejectedBroker>,
+    /// The release that this controller runs. Empty from releases that do not report it.
+    #[prost(string, tag = "32")]
+    pub release: ::prost::alloc::string::String,
+    /// Base64url id of this controller's data directory. Empty from releases that do not report it.
+    #[prost(string, tag = "33")]
+    pub directory: ::prost::alloc::string::String,
+    /// The registered brokers that get no new replicas.
+    #[prost(int32, repeated, tag = "34")]
+    pub cordoned_brokers: ::prost::alloc::vec::Vec<i32>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RejectedBroker {
+    #[prost(int32, tag = "1")]
+    pub id: i32,
+    /// The reason and the next step.
+    #[prost(string, tag = "2")]
+    pub reason: ::prost::alloc::string::String,
+}
+/// A broker's view of itself and of the controllers, for tools that may not connect to the controllers. It is sent in a
+/// tagged field of Kafka's DescribeQuorum response.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct BrokerReport {
+    #[prost(string, tag = "1")]
+    pub cluster_id: ::prost::alloc::string::String,
+    /// The founding ID in the broker's lineage; absent if it has none.
+    #[prost(string, optional, tag = "2")]
+    pub founding: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(string, tag = "3")]
+    pub release: ::prost::alloc::string::String,
+    /// The reason why the broker's serving probe fails, if it does.
+    #[prost(string, optional, tag = "4")]
+    pub not_serving: ::core::option::Option<::prost::alloc::string::String>,
+    /// The controller addresses that the broker is configured with or has learned.
+    #[prost(string, repeated, tag = "5")]
+    pub controller_addresses: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// If requested: the response from each of those addresses, and from the other controllers that the responses list.
+    #[prost(message, repeated, tag = "6")]
+    pub controllers: ::prost::alloc::vec::Vec<RelayedStatus>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RelayedStatus {
+    #[prost(string, tag = "1")]
+    pub address: ::prost::alloc::string::String,
+    /// Absent if the request failed.
+    #[prost(message, optional, tag = "2")]
+    pub status: ::core::option::Option<StatusReply>,
+    #[prost(string, tag = "3")]
+    pub error: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct VoterStatus {

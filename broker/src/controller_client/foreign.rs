@@ -36,7 +36,7 @@ impl ControllerClient {
     }
 
     /// Returns the founding ID of the cluster whose metadata this broker has followed, if any.
-    pub(super) fn followed_founding_id(&self) -> Option<String> {
+    pub fn followed_founding_id(&self) -> Option<String> {
         self.lineage.get()?.followed()?.founding
     }
 

@@ -12,6 +12,7 @@ mod lineage;
 mod lineage_format;
 pub mod metadata_loader;
 mod probe;
+pub mod report;
 pub mod rollback;
 pub mod status;
 mod unreachable;

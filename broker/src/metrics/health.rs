@@ -158,7 +158,8 @@ impl Health {
         OutOfSyncReplicas::for_broker(&image, broker_id)
     }
 
-    fn not_serving_reason(&self, now: Moment) -> Option<String> {
+    /// Returns the reason why this broker cannot serve clients, if there is one.
+    pub fn not_serving_reason(&self, now: Moment) -> Option<String> {
         let inner = self.inner.lock();
         if let Some(cause) = &inner.metadata_refusal {
             return Some(format!(

@@ -5,7 +5,7 @@
 use ids::Uuid;
 use metadata::config::split_host_port;
 use metadata::security::Operation;
-use millrace_proto::v1;
+use millrace_proto::{Message as _, v1};
 use wire::ErrorCode;
 use wire::messages::describe_quorum::{
     DescribeQuorumRequest, DescribeQuorumResponse, Listener, Node, ReplicaState, ResponsePartitionData,
@@ -26,6 +26,12 @@ pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> Desc
         return DescribeQuorumResponse {
             error_code: ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
             error_message: Some("the client is not authorized to describe the cluster".to_owned()),
+            ..Default::default()
+        };
+    }
+    if request.include_broker_report {
+        return DescribeQuorumResponse {
+            broker_report: broker_report(&ctx, &request).await.encode_to_vec().into(),
             ..Default::default()
         };
     }
@@ -53,6 +59,22 @@ pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> Desc
             .map(|voter| describe_node(voter, listener))
             .collect(),
         ..Default::default()
+    }
+}
+
+/// Builds the report for `millrace status`. It does not wait for an active controller.
+async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) -> v1::BrokerReport {
+    let controllers = &ctx.node.controllers;
+    v1::BrokerReport {
+        cluster_id: ctx.cluster_id().to_owned(),
+        founding: controllers.followed_founding_id(),
+        release: millrace_proto::RELEASE.to_owned(),
+        not_serving: ctx.node.health.not_serving_reason(ctx.node.now()),
+        controller_addresses: controllers.known_addresses(),
+        controllers: match request.include_controller_statuses {
+            true => controllers.relay_statuses(ctx.cluster_id()).await,
+            false => Vec::new(),
+        },
     }
 }
 
