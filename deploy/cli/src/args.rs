@@ -134,7 +134,7 @@ pub enum Command {
         #[command(subcommand)]
         command: MetadataCommand,
     },
-    /// Explain the state of a topic, partition, broker, group or feature, and suggest the least costly next step.
+    /// Explain the state of a topic, partition, broker, controller, group or feature, and suggest the least costly next step.
     Explain(ExplainArgs),
     /// Commands that the Helm chart runs inside pods.
     Kubernetes {

@@ -1,5 +1,6 @@
 //! CLI usability: real-world files and arguments, tool output, and commands against an unhealthy cluster.
 
+mod diagnosis;
 mod files;
 mod managing;
 mod reading;

@@ -1,5 +1,6 @@
 //! Direct connections to controllers, for commands that must work when no broker can forward them.
 
+use std::collections::BTreeSet;
 use std::io::Error;
 use std::time::Duration;
 
@@ -32,9 +33,9 @@ pub async fn query_statuses(controllers: &ConnectionConfig) -> StatusResponses {
 pub async fn query_discovered(conn_config: &ConnectionConfig, responses: &mut StatusResponses) {
     let replies = || responses.iter().flat_map(|(_, response)| response);
     let mut rest: Vec<Address> = Vec::new();
-    for other in replies().flat_map(|reply| &reply.others) {
+    for (lister, other) in replies().flat_map(|reply| reply.others.iter().map(move |other| (reply, other))) {
         if let Ok(address) = other.address.parse()
-            && !replies().any(|reply| reply.id == other.id)
+            && !replies().any(|reply| reply.id == other.id && !is_other_cluster(reply, lister))
             && !responses.iter().any(|(queried, _)| *queried == address)
             && !rest.contains(&address)
         {
@@ -43,6 +44,29 @@ pub async fn query_discovered(conn_config: &ConnectionConfig, responses: &mut St
     }
     let more = query_statuses(&conn_config.with_brokers(rest)).await;
     responses.extend(more.into_iter().filter(|(_, response)| response.is_ok()));
+}
+
+/// Returns true if the two controllers are known to belong to different clusters.
+pub fn is_other_cluster(one: &StatusReply, other: &StatusReply) -> bool {
+    if !one.cluster_id.is_empty() && !other.cluster_id.is_empty() && one.cluster_id != other.cluster_id {
+        return true;
+    }
+    let founding_id = |reply: &StatusReply| reply.founding.clone().filter(|id| !id.is_empty());
+    if let Some((one, other)) = founding_id(one).zip(founding_id(other)) {
+        return one != other;
+    }
+    // Earlier releases report no founding ID, but the voter sets of two clusters have no data directory in common.
+    let directories = |reply: &StatusReply| -> BTreeSet<String> {
+        let voters = reply.voters.iter().map(|voter| voter.directory.clone());
+        voters.filter(|directory| !directory.is_empty()).collect()
+    };
+    let (one, other) = (directories(one), directories(other));
+    !one.is_empty() && !other.is_empty() && one.is_disjoint(&other)
+}
+
+/// Returns true if the controller has no metadata log: it is new, or it has lost its data.
+pub fn is_uninitialized(reply: &StatusReply) -> bool {
+    reply.term == 0 && reply.committed_end == 0 && reply.voters.is_empty()
 }
 
 /// Polls one controller's status over one connection, and reconnects if it fails.

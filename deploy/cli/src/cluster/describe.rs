@@ -34,7 +34,7 @@ pub struct ClusterView {
 }
 
 /// One broker.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct BrokerView {
     pub id: i32,
     /// The host:port that clients connect to.
@@ -44,6 +44,12 @@ pub struct BrokerView {
     pub fenced: bool,
     /// True if the broker responds at its endpoint; `None` if it was not probed.
     pub answers: Option<bool>,
+    /// The release that it runs, if it was probed and reports it.
+    pub release: Option<String>,
+    /// True if it is known to get no new replicas.
+    pub cordoned: bool,
+    /// The evidence, if it was probed and does not follow the controllers although it is unfenced.
+    pub not_following: Option<String>,
 }
 
 /// One topic and its partitions.
@@ -94,7 +100,7 @@ pub async fn describe_cluster(client: &mut Client) -> Result<ClusterView, CliErr
         endpoint: format_endpoint(&broker.host, broker.port),
         rack: broker.rack.clone(),
         fenced: broker.is_fenced,
-        answers: None,
+        ..BrokerView::default()
     };
     let mut brokers: Vec<BrokerView> = response.brokers.iter().map(broker).collect();
     brokers.sort_by_key(|broker| broker.id);

@@ -65,7 +65,9 @@ impl MetadataHistory {
         let usable = quorum
             .members
             .iter()
-            .filter(|it| Some(it.1.committed_end) == end || has_leader(it));
+            .filter(|it| Some(it.1.committed_end) == end || has_leader(it))
+            // A controller without a log sends nothing until it has joined a quorum.
+            .filter(|it| !controllers::is_uninitialized(&it.1));
         let candidates = usable.take(if depth == HistoryDepth::Full {
             usize::MAX
         } else {
@@ -78,7 +80,13 @@ impl MetadataHistory {
         let best = opened
             .into_iter()
             .min_by_key(|it| it.as_ref().map_or(i64::MAX, MetadataHistory::start_offset));
-        let history = best.expect("at least one controller must have the highest committed offset")?;
+        let no_log = || {
+            CliError::Failed(
+                "no controller that responds has a metadata log; run `millrace status` for the next step"
+                    .to_owned(),
+            )
+        };
+        let history = best.ok_or_else(no_log)??;
         Ok(MetadataHistory {
             until: end.map(MetadataOffset),
             ..history

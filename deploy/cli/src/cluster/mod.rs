@@ -5,23 +5,28 @@
 //! 1. `connection_config`, `sasl_client`, `client` (one connection), `errors` and `retry`.
 //! 2. `describe`, `acls` and `connections` (one per broker).
 //! 3. Requests that need a specific broker: `temp_topic`, `unavailable`, `sizes`, `offsets`, `producer_id`,
-//!    `coordinator`, `group_offsets` and `transactions`.
+//!    `coordinator`, `group_offsets`, `following` and `transactions`.
 //!
-//! `controllers`, `quorum` and `metadata_history` connect directly to controllers. `voters` uses either route.
+//! `controllers`, `controller_set`, `quorum` and `metadata_history` connect directly to controllers. `voters` and
+//! `quorum_status` use either route, and `broker_report` gets the status of the controllers through a broker.
 
 pub mod acls;
+pub mod broker_report;
 pub mod client;
 pub mod connection_config;
 mod connections;
+pub mod controller_set;
 pub mod controllers;
 pub mod coordinator;
 pub mod describe;
 pub mod errors;
+pub mod following;
 pub mod group_offsets;
 pub mod metadata_history;
 pub mod offsets;
 pub mod producer_id;
 pub mod quorum;
+pub mod quorum_status;
 pub mod retry;
 pub mod sasl_client;
 pub mod sizes;

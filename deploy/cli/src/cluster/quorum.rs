@@ -7,11 +7,12 @@ use millrace_proto::v1::{StatusReply, VoterStatus};
 
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
-use super::{controllers, describe};
+use super::controller_set::{ControllerQuery, ControllerSet};
+use super::quorum_status;
 use crate::address::Address;
 use crate::error::CliError;
 
-/// The controllers that responded.
+/// The controllers of this cluster that responded.
 #[derive(Debug)]
 pub struct Quorum {
     pub conn_config: ConnectionConfig,
@@ -24,38 +25,40 @@ impl Quorum {
     /// report.
     ///
     /// # Errors
-    /// Fails if no controller responds.
+    /// Fails if no controller of the cluster responds.
     pub async fn discover(
         conn_config: &ConnectionConfig,
-        mut addresses: Vec<Address>,
+        addresses: Vec<Address>,
     ) -> Result<Quorum, CliError> {
-        if addresses.is_empty() {
-            addresses = controllers_from_broker(conn_config).await.map_err(|reason| {
-                CliError::Failed(format!(
-                    "{reason}\nspecify the controller addresses with --controllers"
-                ))
-            })?;
+        let query = controller_query(conn_config, addresses).await?;
+        Quorum::new(&query, &query.run().await)
+    }
+
+    /// Creates the quorum from the responses to `query`.
+    ///
+    /// # Errors
+    /// Fails if no controller of the cluster has responded.
+    pub fn new(query: &ControllerQuery, controllers: &ControllerSet) -> Result<Quorum, CliError> {
+        let replies = controllers.replies();
+        let mut members: Vec<_> = replies.map(|(at, reply)| (at.clone(), reply.clone())).collect();
+        members.sort_by_key(|(_, reply)| std::cmp::Reverse((reply.active, reply.committed_end, reply.term)));
+        if !members.is_empty() {
+            let conn_config = query.conn_config.clone();
+            return Ok(Quorum { conn_config, members });
         }
-        let conn_config = conn_config.with_brokers(addresses);
-        let mut responses = controllers::query_statuses(&conn_config).await;
-        controllers::query_discovered(&conn_config, &mut responses).await;
-        let mut reason = vec![
-            "no controller responds. This command connects to the controllers directly: run it on a \
-             host that can reach them and, with TLS, as a principal in super.users"
-                .to_owned(),
-        ];
-        let mut members = Vec::new();
-        for (address, response) in responses {
-            match response {
-                Ok(reply) => members.push((address, reply)),
-                Err(error) => reason.push(format!("{address}: {error}")),
+        let summary = match controllers.foreign.is_empty() {
+            true => {
+                "no controller responds. This command connects to the controllers directly: run it on a \
+                 host that can reach them and, with TLS, as a principal in super.users"
             }
-        }
-        members.sort_by_key(|(_, reply)| std::cmp::Reverse((reply.active, reply.committed_end)));
-        match members.is_empty() {
-            true => Err(CliError::Failed(reason.join("\n"))),
-            false => Ok(Quorum { conn_config, members }),
-        }
+            false if controllers.is_ambiguous => "the controllers belong to different clusters",
+            false => "no controller of the broker's cluster responds",
+        };
+        let next = quorum_status::summarize(controllers).next;
+        let lines = std::iter::once(summary.to_owned())
+            .chain(controllers.failures())
+            .chain(next.map(|next| format!("next: {next}")));
+        Err(CliError::Failed(lines.collect::<Vec<_>>().join("\n")))
     }
 
     /// Returns the address of the active controller.
@@ -82,9 +85,21 @@ impl Quorum {
     }
 }
 
-async fn controllers_from_broker(conn_config: &ConnectionConfig) -> Result<Vec<Address>, CliError> {
-    let mut client = Client::connect(conn_config).await?;
-    let brokers = describe::describe_cluster(&mut client).await?.brokers;
-    let found = describe::controller_addresses(&mut client, &brokers).await?;
-    found.ok_or_else(|| CliError::Failed("the broker does not report the controller addresses".to_owned()))
+/// Returns a query for these controllers or, if none are given, for those of a bootstrap broker.
+///
+/// # Errors
+/// Fails if no broker reports the addresses.
+pub async fn controller_query(
+    conn_config: &ConnectionConfig,
+    addresses: Vec<Address>,
+) -> Result<ControllerQuery, CliError> {
+    if !addresses.is_empty() {
+        return Ok(ControllerQuery::new(conn_config.with_brokers(addresses)));
+    }
+    let query = async { ControllerQuery::from_broker(&mut Client::connect(conn_config).await?).await };
+    query.await.map_err(|reason: CliError| {
+        CliError::Failed(format!(
+            "{reason}\nspecify the controller addresses with --controllers"
+        ))
+    })
 }

@@ -12,7 +12,7 @@ use wire::messages::describe_quorum::{Node, RequestPartitionData, RequestTopicDa
 use wire::messages::{AddRaftVoterRequest, DescribeQuorumRequest, RemoveRaftVoterRequest};
 
 use super::client::Client;
-use super::connection_config::ConnectionConfig;
+use super::controller_set::ControllerQuery;
 use super::controllers;
 use super::describe::CHANGE_TIMEOUT_MS;
 use super::errors::check_error;
@@ -46,7 +46,11 @@ pub async fn describe_quorum(client: &mut Client) -> Result<(ResponsePartitionDa
         topic_name: "__cluster_metadata".to_owned(),
         partitions: vec![RequestPartitionData::default()],
     }];
-    let (_, response) = client.call(2, &DescribeQuorumRequest { topics }).await?;
+    let request = DescribeQuorumRequest {
+        topics,
+        ..Default::default()
+    };
+    let (_, response) = client.call(2, &request).await?;
     check_error(
         response.error_code,
         response.error_message.as_deref(),
@@ -89,23 +93,17 @@ pub async fn retry_change(
 /// # Errors
 /// Returns a [`VoterChangeError`].
 pub async fn change_via_controllers(
-    config: &ConnectionConfig,
+    query: &ControllerQuery,
     change: VoterChange,
     id: i32,
     validate_only: bool,
 ) -> Result<(), VoterChangeError> {
-    let mut responses = controllers::query_statuses(config).await;
-    controllers::query_discovered(config, &mut responses).await;
-    let active = responses
-        .iter()
-        .find(|(_, response)| response.as_ref().is_ok_and(|reply| reply.active));
-    let Some((address, _)) = active else {
-        let errors = responses
-            .iter()
-            .filter_map(|(address, response)| Some(format!("; {address}: {}", response.as_ref().err()?)));
+    let found = query.run().await;
+    let Some((address, _)) = found.replies().find(|(_, reply)| reply.active) else {
+        let failures = found.failures().into_iter().map(|line| format!("; {line}"));
         return Err(VoterChangeError::Retriable(format!(
             "no controller is active{}",
-            errors.collect::<String>()
+            failures.collect::<String>()
         )));
     };
     let request = ChangeVoterRequest {
@@ -116,7 +114,7 @@ pub async fn change_via_controllers(
         validate_only,
     };
     let send = async |channel| AdminClient::new(channel).change_voter(request).await;
-    let reply = controllers::call(address, config.clone(), RPC_TIMEOUT, send).await;
+    let reply = controllers::call(address, query.conn_config.clone(), RPC_TIMEOUT, send).await;
     let Some(rejection) = reply
         .map_err(|reason| VoterChangeError::Retriable(format!("{address}: {reason}")))?
         .refusal

@@ -10,6 +10,7 @@ use millrace_proto::v1::{RecoverReply, RecoverRequest, VoterChange};
 use super::options::{BootstrapArgs, load_client_config};
 use crate::address::Address;
 use crate::cluster::client::Client;
+use crate::cluster::controller_set::{ControllerQuery, ForeignController};
 use crate::cluster::retry::{RETRY_BACKOFF, Retry};
 use crate::cluster::{controllers, voters};
 use crate::error::{CliError, MAY_STILL_APPLY};
@@ -89,10 +90,11 @@ async fn retry_change(change: VoterChange, args: &VoterArgs) -> Result<(), CliEr
         })
         .await?;
     } else {
-        let config = conn_config.with_brokers(flatten_lists(&args.controllers));
+        let controllers = flatten_lists(&args.controllers);
+        let query = args.bootstrap.controller_query(&conn_config, controllers).await?;
         for validate_only in [true, false] {
             voters::retry_change(retry(), async || {
-                voters::change_via_controllers(&config, change, id, validate_only).await
+                voters::change_via_controllers(&query, change, id, validate_only).await
             })
             .await?;
         }
@@ -125,10 +127,10 @@ async fn change_voter(change: VoterChange, args: &VoterArgs, style: Style) -> Re
 async fn recover(args: &RecoverQuorumArgs, style: Style) -> Result<(), CliError> {
     let config = load_client_config(args.command_config.as_deref(), &host::env_vars())?
         .with_brokers(flatten_lists(&args.controllers));
-    let mut all = controllers::query_statuses(&config).await;
-    controllers::query_discovered(&config, &mut all).await;
+    let found = ControllerQuery::new(config.clone()).run().await;
     let mut rejections = vec!["cannot recover the quorum:".to_owned()];
-    for (address, _) in &all {
+    rejections.extend(found.foreign.iter().map(ForeignController::problem));
+    for (address, _) in &found.responses {
         let request = RecoverRequest {
             execute: args.execute,
         };

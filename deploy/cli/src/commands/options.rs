@@ -10,7 +10,8 @@ use tls::Tls;
 
 use crate::address::Address;
 use crate::cluster::connection_config::ConnectionConfig;
-use crate::cluster::quorum::Quorum;
+use crate::cluster::controller_set::{ClusterIdentity, ControllerQuery};
+use crate::cluster::quorum::{Quorum, controller_query};
 use crate::error::CliError;
 use crate::parse::{CommaList, flatten_lists};
 
@@ -49,11 +50,34 @@ impl BootstrapArgs {
             conn_config.brokers = flatten_lists(&self.bootstrap);
         }
         if conn_config.brokers.is_empty() {
-            let (host, port) = (DEFAULT_BOOTSTRAP.0.to_owned(), DEFAULT_BOOTSTRAP.1);
-            conn_config.brokers.push(Address { host, port });
+            conn_config.brokers.push(default_bootstrap());
         }
         Ok(conn_config)
     }
+
+    /// Returns a query for these controllers or, if none are given, for those of a bootstrap broker. If brokers were
+    /// specified and one responds, only the controllers of its cluster are accepted.
+    ///
+    /// # Errors
+    /// Fails if the addresses cannot be obtained.
+    pub async fn controller_query(
+        &self,
+        conn_config: &ConnectionConfig,
+        controllers: Vec<Address>,
+    ) -> Result<ControllerQuery, CliError> {
+        let mut query = controller_query(conn_config, controllers).await?;
+        // A broker at the default address may belong to any cluster.
+        let is_default = self.bootstrap.is_empty() && conn_config.brokers == [default_bootstrap()];
+        if query.expected.is_none() && !is_default {
+            query.expected = ClusterIdentity::from_bootstrap(conn_config).await;
+        }
+        Ok(query)
+    }
+}
+
+fn default_bootstrap() -> Address {
+    let (host, port) = (DEFAULT_BOOTSTRAP.0.to_owned(), DEFAULT_BOOTSTRAP.1);
+    Address { host, port }
 }
 
 /// Connection options for commands that query the controllers.
@@ -81,7 +105,17 @@ impl ControllerArgs {
     /// # Errors
     /// Fails if no controller responds.
     pub async fn quorum_with(&self, conn_config: &ConnectionConfig) -> Result<Quorum, CliError> {
-        Quorum::discover(conn_config, flatten_lists(&self.controllers)).await
+        let query = self.query(conn_config).await?;
+        Quorum::new(&query, &query.run().await)
+    }
+
+    /// Returns the query for the controllers.
+    ///
+    /// # Errors
+    /// Fails if the addresses cannot be obtained.
+    pub async fn query(&self, conn_config: &ConnectionConfig) -> Result<ControllerQuery, CliError> {
+        let controllers = flatten_lists(&self.controllers);
+        self.bootstrap.controller_query(conn_config, controllers).await
     }
 }
 

@@ -174,7 +174,7 @@ impl Transcript {
     }
 }
 
-/// Masks what varies between runs: times, offsets, durations, the ISR order, and whether a leader could still report
+/// Masks what varies between runs: addresses, times, offsets, durations, the ISR order, and whether a leader could still report
 /// what it had committed.
 fn normalize(line: &str) -> String {
     let verdicts = [
@@ -189,7 +189,9 @@ fn normalize(line: &str) -> String {
         let before = at.checked_sub(1).map_or("", |at| words[at]);
         let unit = words.get(at + 1).map(|it| it.trim_end_matches([',', ';', ':']));
         let rest = word.trim_start_matches(|it: char| it.is_ascii_digit() || it == '.');
-        if word.starts_with("[20") {
+        if word.starts_with("127.0.0.1:") {
+            format!("ADDRESSES{}", if word.ends_with('`') { "`" } else { "" })
+        } else if word.starts_with("[20") {
             "[TIME,".to_owned()
         } else if rest != *word
             && (["offset", "--from"].contains(&before) || matches!(unit, Some("ms" | "s")))

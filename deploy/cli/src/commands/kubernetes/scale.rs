@@ -18,6 +18,7 @@ use super::addresses::{parse_pod_name, replicas_of};
 use super::api::{ApiError, KubeApi};
 use crate::address::Address;
 use crate::cluster::client::Client;
+use crate::cluster::controller_set::ControllerQuery;
 use crate::cluster::describe::{self, BrokerView};
 use crate::cluster::retry::Retry;
 use crate::cluster::voters;
@@ -216,8 +217,9 @@ impl Pod<'_> {
             .bootstrap
             .conn_config()?
             .with_brokers(self.args.controllers.clone());
+        let query = ControllerQuery::new(config);
         voters::retry_change(Retry::every(POLL_INTERVAL), async || {
-            voters::change_via_controllers(&config, change, id, false).await
+            voters::change_via_controllers(&query, change, id, false).await
         })
         .await
     }

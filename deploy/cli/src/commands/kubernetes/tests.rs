@@ -243,7 +243,7 @@ fn lowest_running_leaving_pod_drains_all_leaving_brokers_of_its_set() {
         endpoint: format!("{set}-{id}.{set}:9091"),
         rack: None,
         fenced: id == 3,
-        answers: None,
+        ..BrokerView::default()
     });
     assert_eq!(scale::leaving_brokers(&brokers, "b", 3), (vec![5, 4, 3], Some(4)));
 }

@@ -19,11 +19,11 @@ pub struct StatusArgs {
     /// Exit with code 1 and print the reasons if there is a problem or something cannot be queried; exit with 0 if the
     /// cluster is healthy.
     ///
-    /// Problems are: no active controller; a controller that is unresponsive, still catching up or read-only; a broker
-    /// that is fenced or does not report its log directories; a full or offline log directory; a certificate that has
-    /// expired or expires within 30 days; a partition with no leader or fewer in-sync replicas than
-    /// min.insync.replicas; a hanging transaction. An under-replicated partition is shown but is not a problem:
-    /// replicas catch up after a restart, and writes are safe in the meantime.
+    /// Problems are: no active controller; a voter that is unresponsive, still catching up or read-only; a controller of
+    /// another cluster; a broker that is fenced, is rejected by the controllers, does not follow them or does not report
+    /// its log directories; a full or offline log directory; a certificate that has expired or expires within 30 days;
+    /// a partition with no leader or fewer in-sync replicas than min.insync.replicas; a hanging transaction. Cordons,
+    /// reassignments and under-replicated partitions are shown but are not problems: writes are safe in the meantime.
     #[arg(long)]
     pub check: bool,
     /// Refresh the status at this interval in seconds (2 by default) until Ctrl-C.

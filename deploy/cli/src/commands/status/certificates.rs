@@ -11,10 +11,10 @@ use serde::Serialize;
 use tls::Tls;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use super::quorum::QuorumView;
 use crate::address::Address;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::describe::BrokerView;
+use crate::cluster::quorum_status::QuorumView;
 
 /// Timeout for a broker's TLS handshake. All brokers are queried concurrently with the other checks.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);

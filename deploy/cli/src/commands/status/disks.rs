@@ -36,6 +36,8 @@ pub struct LogDirView {
     pub usable_bytes: Option<u64>,
     /// Disk capacity in bytes, if reported.
     pub total_bytes: Option<u64>,
+    /// True if the directory gets no new replicas.
+    pub cordoned: bool,
     /// The logs in this directory that cannot be compacted.
     pub uncleanable: Vec<UncleanableLog>,
     /// The partitions with a usable log in this directory.
@@ -162,7 +164,7 @@ async fn describe_broker(
         topics: None,
         ..Default::default()
     };
-    let (_, response) = client.call(4, &request).await?;
+    let (_, response) = client.call(5, &request).await?;
     check_error(response.error_code, None, "DescribeLogDirs failed")?;
     Ok(response.results.iter().map(|dir| view(broker.id, dir)).collect())
 }
@@ -185,6 +187,7 @@ fn view(broker: i32, dir: &DescribeLogDirsResult) -> LogDirView {
         broker,
         uncleanable: uncleanable.collect(),
         path: dir.log_dir.clone(),
+        cordoned: dir.is_cordoned,
         offline: dir.error_code.is_error().then(|| dir.error_code.to_string()),
         // Versions before 4 lack these fields, which then read as -1.
         usable_bytes: u64::try_from(dir.usable_bytes).ok(),
@@ -204,6 +207,7 @@ mod tests {
             offline: None,
             usable_bytes: Some(usable_bytes),
             total_bytes: Some(total_bytes),
+            cordoned: false,
             uncleanable: Vec::new(),
             logs: BTreeSet::new(),
         }

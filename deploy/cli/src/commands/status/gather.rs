@@ -5,14 +5,18 @@ use std::time::Duration;
 use metadata::feature::MIN_ISR_CONFIG;
 
 use super::args::StatusArgs;
-use super::partitions::{PartitionsView, check_partitions, min_isr_by_topic};
-use super::quorum::{self, QuorumView};
+use super::partitions::{PartitionsView, check_partitions, list_reassignments, min_isr_by_topic};
 use super::view::StatusView;
-use super::{certificates, disks, leaderless, offline_logs, transactions};
+use super::{certificates, disks, from_image, leaderless, offline_logs, transactions};
+use crate::cluster::broker_report::{self, ReportScope};
 use crate::cluster::client::Client;
 use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::controller_set::{ClusterIdentity, ControllerQuery, ControllerSet};
 use crate::cluster::describe::{self, BrokerView, ClusterView, TopicView};
+use crate::cluster::following;
+use crate::cluster::metadata_history::{HistoryDepth, MetadataHistory};
 use crate::cluster::quorum::Quorum;
+use crate::cluster::quorum_status::{self, QuorumView};
 use crate::commands::explain::{self, ExplanationView};
 use crate::error::{CliError, ClientError};
 use crate::parse::flatten_lists;
@@ -33,6 +37,11 @@ pub async fn collect_status(
             client.set_request_timeout(REQUEST_TIMEOUT);
             Ok(collect_from_broker(client, args).await)
         }
+        Err(error @ ClientError::Unreachable(_)) if args.controllers.is_empty() => {
+            Err(CliError::Failed(format!(
+                "{error}\nto get the status from the controllers instead, specify them with --controllers"
+            )))
+        }
         Err(error) if args.controllers.is_empty() => Err(error.into()),
         Err(error) => Ok(collect_from_controllers(args, conn_config, &error).await),
     }
@@ -44,20 +53,36 @@ async fn collect_from_controllers(
     conn_config: &ConnectionConfig,
     error: &ClientError,
 ) -> StatusView {
-    let quorum = quorum::via_controllers(&conn_config.with_brokers(flatten_lists(&args.controllers))).await;
+    let query = ControllerQuery::new(conn_config.with_brokers(flatten_lists(&args.controllers)));
+    let controllers = quorum_status::poll(async || query.run().await).await;
+    let quorum = quorum_status::summarize(&controllers);
     let mut certificates = certificates::CertificateInventory::from_client_config(conn_config);
     certificates.add_controllers(&quorum);
+    let mut unknown = vec![format!("the brokers' own state: {error}")];
+    let load = async {
+        let history =
+            MetadataHistory::open(&Quorum::new(&query, &controllers)?, HistoryDepth::Latest).await?;
+        history.replay(|_| {}).await
+    };
+    // The problems of the quorum already explain why no controller responds.
+    let image = match quorum.any_responded() {
+        true => ok_or_note("brokers and partitions", load.await, &mut unknown),
+        false => None,
+    };
+    let partitions = image.as_ref().map(from_image::partitions);
+    let explained = match has_unavailable(partitions.as_ref()) {
+        true => explain_problems(async { Ok(query.clone()) }).await,
+        false => None,
+    };
     StatusView {
         cluster_id: quorum.cluster_id.clone(),
         quorum: Some(quorum),
-        brokers: None,
-        log_dirs: Vec::new(),
-        partitions: None,
-        unserved: Vec::new(),
-        transactions: None,
+        brokers: image.as_ref().map(from_image::brokers),
+        partitions,
         certificates: certificates.into_views(),
-        explained: None,
-        unknown: vec![format!("brokers and partitions: {error}")],
+        explained,
+        unknown,
+        ..StatusView::default()
     }
 }
 
@@ -76,7 +101,7 @@ async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusVie
     let brokers = cluster.as_ref().map_or(&[][..], |cluster| &cluster.brokers);
     let sequential = async {
         let quorum = quorum(&mut client, args, cluster.as_ref(), &mut unknown).await;
-        let partitions = partitions(&mut client, &mut unknown).await;
+        let partitions = partitions(&mut client, quorum.as_ref(), &mut unknown).await;
         let transactions = match &partitions {
             Some((_, topics)) => transactions::find(&client, topics, REQUEST_TIMEOUT).await,
             None => None,
@@ -88,23 +113,30 @@ async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusVie
         disks::describe_all(brokers, &conn_config),
         certificates::collect(brokers, &conn_config)
     );
-    unknown.extend(disks.unknown);
+    unknown.extend(disks.unknown.iter().cloned());
     let (partitions, topics) = partitions.unzip();
     let topics = topics.unwrap_or_default();
     let offline_logs = offline_logs::find(&mut client, brokers, &topics, &disks.log_dirs).await;
-    let with_responded = |mut broker: BrokerView| {
-        broker.answers = disks.responded.get(&broker.id).copied();
-        broker
-    };
+    let mut brokers = cluster.as_ref().map(|cluster| cluster.brokers.clone());
+    if let Some(brokers) = &mut brokers {
+        add_broker_details(brokers, &disks, quorum.as_ref(), &conn_config).await;
+    }
     if let Some(quorum) = &quorum {
         certificates.add_controllers(quorum);
     }
-    let explained = explain_problems(args, &conn_config, partitions.as_ref()).await;
+    let query = args
+        .at
+        .controller_query(&conn_config, flatten_lists(&args.controllers));
+    let explained = match has_unavailable(partitions.as_ref()) {
+        true => explain_problems(query).await,
+        false => None,
+    };
     let cluster_id = cluster.as_ref().map(|cluster| cluster.cluster_id.clone());
     StatusView {
         cluster_id,
         quorum,
-        brokers: cluster.map(|cluster| cluster.brokers.into_iter().map(with_responded).collect()),
+        broker_responded: brokers.is_some(),
+        brokers,
         log_dirs: disks.log_dirs,
         partitions,
         unserved: offline_logs,
@@ -115,30 +147,58 @@ async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusVie
     }
 }
 
+async fn add_broker_details(
+    brokers: &mut [BrokerView],
+    disks: &disks::LogDirResults,
+    quorum: Option<&QuorumView>,
+    conn_config: &ConnectionConfig,
+) {
+    for broker in brokers.iter_mut() {
+        broker.answers = disks.responded.get(&broker.id).copied();
+        let online =
+            || (disks.log_dirs.iter()).filter(|dir| dir.broker == broker.id && dir.offline.is_none());
+        broker.cordoned = quorum.is_some_and(|quorum| quorum.cordoned_brokers.contains(&broker.id))
+            || (0 < online().count() && online().all(|dir| dir.cordoned));
+    }
+    following::probe_all(
+        brokers,
+        conn_config,
+        quorum.and_then(|quorum| quorum.committed_end),
+    )
+    .await;
+}
+
+/// Returns true if a partition has no leader or rejects writes.
+fn has_unavailable(partitions: Option<&PartitionsView>) -> bool {
+    partitions.is_some_and(|it| {
+        it.leaderless
+            .iter()
+            .chain(it.under_min_in_sync.iter().flatten())
+            .next()
+            .is_some()
+    })
+}
+
 /// Best effort, because not every caller may query the controllers.
 async fn explain_problems(
-    args: &StatusArgs,
-    conn_config: &ConnectionConfig,
-    partitions: Option<&PartitionsView>,
+    query: impl Future<Output = Result<ControllerQuery, CliError>>,
 ) -> Option<ExplanationView> {
-    partitions.filter(|it| {
-        !it.leaderless.is_empty()
-            || it
-                .under_min_in_sync
-                .as_ref()
-                .is_some_and(|items| !items.is_empty())
-    })?;
-    let query = async {
-        explain::explain_cluster(&Quorum::discover(conn_config, flatten_lists(&args.controllers)).await?)
-            .await
+    let explained = async {
+        let query = query.await?;
+        explain::explain_cluster(&query, &query.run().await, None).await
     };
-    tokio::time::timeout(REQUEST_TIMEOUT, query).await.ok()?.ok()
+    tokio::time::timeout(REQUEST_TIMEOUT, explained).await.ok()?.ok()
 }
 
 async fn partitions(
     client: &mut Client,
+    quorum: Option<&QuorumView>,
     unknown: &mut Vec<String>,
 ) -> Option<(PartitionsView, Vec<TopicView>)> {
+    let reassigning = match quorum.and_then(|quorum| quorum.leader) {
+        Some(_) => list_reassignments(client).await,
+        None => None,
+    };
     let topics = ok_or_note(
         "the partitions",
         describe::describe_all_topics(client).await,
@@ -147,59 +207,76 @@ async fn partitions(
     let names: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
     let configs = describe::topic_configs(client, &names, Some(&[MIN_ISR_CONFIG])).await;
     let min_isrs = ok_or_note(MIN_ISR_CONFIG, configs, unknown).map(|configs| min_isr_by_topic(&configs));
-    let mut view = check_partitions(&topics, min_isrs.as_ref());
+    let mut view = check_partitions(&topics, min_isrs.as_ref(), reassigning);
     leaderless::fetch_elr(client, &mut view.leaderless).await;
     Some((view, topics))
 }
 
-/// Queries the specified controllers, otherwise the broker, otherwise the controllers that the broker reports.
+/// Queries the specified controllers, otherwise the controllers of the broker.
 async fn quorum(
     client: &mut Client,
     args: &StatusArgs,
     cluster: Option<&ClusterView>,
     unknown: &mut Vec<String>,
 ) -> Option<QuorumView> {
-    const ERROR_CONTEXT: &str = "the quorum";
-    let brokers = cluster.map_or(&[][..], |cluster| &cluster.brokers);
+    let cluster_id = cluster.map(|cluster| cluster.cluster_id.as_str());
+    let report = broker_report::fetch(client, ReportScope::Broker).await;
     if !args.controllers.is_empty() {
-        return Some(
-            quorum::via_controllers(
-                &client
+        let query = ControllerQuery {
+            expected: (report.as_ref().map(ClusterIdentity::from_report))
+                .or_else(|| cluster_id.map(ClusterIdentity::from_cluster_id)),
+            ..ControllerQuery::new(
+                client
                     .conn_config()
                     .with_brokers(flatten_lists(&args.controllers)),
             )
-            .await,
-        );
+        };
+        return Some(query_directly(&query).await);
     }
-    let mut rejected = Vec::new();
-    let cluster_id = cluster.map(|cluster| cluster.cluster_id.as_str());
-    if let Some(Some(view)) = ok_or_note(
-        ERROR_CONTEXT,
-        quorum::via_broker(client, cluster_id).await,
-        &mut rejected,
-    ) {
-        return Some(view);
-    }
-    let addresses = ok_or_note(
-        ERROR_CONTEXT,
-        describe::controller_addresses(client, brokers).await,
-        &mut rejected,
-    )
-    .flatten();
-    let view = match addresses {
-        Some(addresses) => Some(quorum::via_controllers(&client.conn_config().with_brokers(addresses)).await),
+    let relayed = match report {
+        Some(_) => Some(query_through_broker(client).await),
         None => None,
     };
-    if view.is_none() && rejected.is_empty() {
-        let line = "the quorum: the brokers neither describe it nor report the controller addresses; specify the \
-         controllers with --controllers";
-        rejected.push(line.to_owned());
+    if relayed.as_ref().is_some_and(|view| view.leader.is_some()) {
+        return relayed;
     }
-    // If a leader responded, the view is complete and the broker's errors no longer matter.
-    if view.as_ref().is_none_or(|view| view.leader.is_none()) {
-        unknown.append(&mut rejected);
+    // The broker may be cut off from a healthy quorum, or run a release that relays nothing.
+    let mut errors = Vec::new();
+    let direct = match ok_or_note(
+        "the quorum",
+        ControllerQuery::from_broker(client).await,
+        &mut errors,
+    ) {
+        Some(query) => Some(query_directly(&query).await),
+        None => None,
+    };
+    if direct
+        .as_ref()
+        .is_some_and(|view| view.any_responded() || !view.foreign.is_empty())
+    {
+        return direct;
     }
-    view
+    if relayed.is_some() {
+        return relayed;
+    }
+    let described = quorum_status::via_broker(client, cluster_id).await;
+    if let Some(Some(view)) = ok_or_note("the quorum", described, &mut errors) {
+        return Some(view);
+    }
+    unknown.append(&mut errors);
+    direct
+}
+
+async fn query_directly(query: &ControllerQuery) -> QuorumView {
+    quorum_status::summarize(&quorum_status::poll(async || query.run().await).await)
+}
+
+async fn query_through_broker(client: &mut Client) -> QuorumView {
+    let query = async || {
+        let report = broker_report::fetch(client, ReportScope::WithControllers).await;
+        ControllerSet::from_report(&report.unwrap_or_default())
+    };
+    quorum_status::summarize(&quorum_status::poll(query).await)
 }
 
 /// Returns the response, or adds the error to `unknown` and returns `None`.

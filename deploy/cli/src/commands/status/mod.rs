@@ -4,11 +4,11 @@
 pub mod args;
 mod certificates;
 mod disks;
+mod from_image;
 mod gather;
 mod leaderless;
 mod offline_logs;
 mod partitions;
-mod quorum;
 mod render;
 #[cfg(test)]
 mod tests;
@@ -52,7 +52,7 @@ async fn watch(
             () = interrupt.recv() => return Ok(()),
         };
         match (&displayed, style) {
-            (Ok(view), Style::Json) => print(&serde_json::json!(view).to_string()),
+            (Ok(view), Style::Json) => print(&serde_json::json!(view.to_json()).to_string()),
             (Ok(view), Style::Text) => {
                 clear_screen();
                 lines(view).iter().for_each(|line| print(line));
@@ -74,11 +74,11 @@ async fn watch(
 async fn once(args: &StatusArgs, conn_config: &ConnectionConfig, style: Style) -> Result<(), CliError> {
     let view = collect_status(args, conn_config).await?;
     match style {
-        Style::Json => print_json(&view),
+        Style::Json => print_json(&view.to_json()),
         Style::Text => lines(&view).iter().for_each(|line| print(line)),
     }
     let problems = view.problems();
-    let bad = view.brokers.is_none() || (args.check && !problems.is_empty());
+    let bad = !view.broker_responded || (args.check && !problems.is_empty());
     if bad {
         Err(CliError::Failed(problems.join("\n")))
     } else {

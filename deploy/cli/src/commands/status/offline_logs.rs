@@ -135,6 +135,7 @@ mod tests {
 
     fn dir(broker: i32, partitions: &[i32]) -> LogDirView {
         LogDirView {
+            cordoned: false,
             uncleanable: Vec::new(),
             broker,
             path: "/data".to_owned(),

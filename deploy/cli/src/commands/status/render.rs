@@ -1,16 +1,21 @@
 //! Renders the cluster status as text.
 
+use std::collections::BTreeSet;
+
 use metadata::feature::MIN_ISR_CONFIG;
 
 use super::certificates::CertificateView;
 use super::disks::LogDirView;
 use super::leaderless;
-use super::partitions::{PartitionsView, UnhealthyPartition};
-use super::quorum::{ControllerView, QuorumView};
+use super::partitions::{PartitionsView, ReassignmentView, UnhealthyPartition};
 use super::transactions::BlockingTransactionsView;
-use super::view::{StatusView, no_leader_verb};
+use super::view::StatusView;
 use crate::cluster::describe::BrokerView;
+use crate::cluster::quorum_status::{ControllerView, QuorumView};
 use crate::terminal::table::{format_ids, table};
+
+/// The maximum number of partitions per table, so that they do not push the rest of the status off the screen.
+const SHOWN_MAX: usize = 20;
 
 /// Returns the status as text lines.
 pub fn lines(view: &StatusView) -> Vec<String> {
@@ -18,7 +23,8 @@ pub fn lines(view: &StatusView) -> Vec<String> {
     let mut lines = vec![format!("cluster {id}"), String::new()];
     lines.extend(quorum_lines(view.quorum.as_ref()));
     lines.push(String::new());
-    lines.extend(broker_lines(view.brokers.as_deref(), &view.log_dirs));
+    lines.extend(broker_lines(view));
+    lines.extend(indented(&view.following_problems()));
     lines.push(String::new());
     lines.extend(partition_lines(view.partitions.as_ref()));
     if let Some(explained) = &view.explained {
@@ -40,17 +46,11 @@ pub fn lines(view: &StatusView) -> Vec<String> {
     lines
 }
 
-fn broker_lines(brokers: Option<&[BrokerView]>, log_dirs: &[LogDirView]) -> Vec<String> {
-    let Some(brokers) = brokers else {
+fn broker_lines(view: &StatusView) -> Vec<String> {
+    let (Some(brokers), log_dirs) = (&view.brokers, &view.log_dirs) else {
         return vec!["brokers: unknown".to_owned()];
     };
     let broker = |item: &BrokerView| {
-        // A killed broker stays unfenced until its session expires.
-        let state = match (item.fenced, item.answers) {
-            (true, _) => "fenced",
-            (false, Some(false)) => "unfenced, not responding",
-            (false, _) => "unfenced",
-        };
         let rack = item.rack.clone().unwrap_or_else(|| "-".to_owned());
         let mut own: Vec<&LogDirView> = log_dirs.iter().filter(|dir| dir.broker == item.id).collect();
         // Show the worst directory: free space elsewhere does not help the logs stored in it.
@@ -63,19 +63,43 @@ fn broker_lines(brokers: Option<&[BrokerView]>, log_dirs: &[LogDirView]) -> Vec<
         };
         vec![
             item.id.to_string(),
-            state.to_owned(),
+            broker_state(view, item),
             item.endpoint.clone(),
             space,
+            item.release.clone().unwrap_or_else(|| "-".to_owned()),
             rack,
         ]
     };
     let rows: Vec<_> = brokers.iter().map(broker).collect();
-    let mut lines = vec![format!("brokers: {}", brokers.len())];
+    let source = match view.broker_responded {
+        true => "",
+        false => ", as registered with the controllers",
+    };
+    let mut lines = vec![format!("brokers: {}{source}", brokers.len())];
     lines.extend(indented(&table(
-        &["id", "state", "endpoint", "disk space", "rack"],
+        &["id", "state", "endpoint", "disk space", "release", "rack"],
         &rows,
     )));
     lines
+}
+
+fn broker_state(view: &StatusView, broker: &BrokerView) -> String {
+    let is_rejected = view.is_rejected(broker.id);
+    let has_cordoned_dir = (view.log_dirs.iter()).any(|dir| dir.broker == broker.id && dir.cordoned);
+    let parts = [
+        (broker.fenced, "fenced"),
+        (!broker.fenced, "unfenced"),
+        // A killed broker stays unfenced until its session expires.
+        (!broker.fenced && broker.answers == Some(false), "not responding"),
+        (is_rejected, "rejected"),
+        (!is_rejected && broker.not_following.is_some(), "not following"),
+        (broker.cordoned, "cordoned"),
+        (!broker.cordoned && has_cordoned_dir, "partly cordoned"),
+    ];
+    let applying = parts
+        .into_iter()
+        .filter_map(|(applies, text)| applies.then_some(text));
+    applying.collect::<Vec<_>>().join(", ")
 }
 
 fn partition_lines(partitions: Option<&PartitionsView>) -> Vec<String> {
@@ -83,8 +107,13 @@ fn partition_lines(partitions: Option<&PartitionsView>) -> Vec<String> {
         return vec!["partitions: unknown".to_owned()];
     };
     let under_min_isr = partitions.under_min_in_sync.as_deref();
+    let reassigning = partitions.reassigning.as_deref().unwrap_or_default();
+    let moving = match reassigning.len() {
+        0 => String::new(),
+        count => format!(", being reassigned {count}"),
+    };
     let mut lines = vec![format!(
-        "partitions: {}, without a leader {}, under {MIN_ISR_CONFIG} {}, under-replicated {}",
+        "partitions: {}, without a leader {}, under {MIN_ISR_CONFIG} {}, under-replicated {}{moving}",
         partitions.count,
         partitions.leaderless.len(),
         under_min_isr.map_or_else(|| "unknown".to_owned(), |items| items.len().to_string()),
@@ -96,7 +125,32 @@ fn partition_lines(partitions: Option<&PartitionsView>) -> Vec<String> {
         "too few in-sync replicas",
         under_min_isr.unwrap_or_default(),
     ));
+    let listed: BTreeSet<_> = (partitions
+        .leaderless
+        .iter()
+        .chain(under_min_isr.unwrap_or_default()))
+    .map(|item| (&item.topic, item.partition))
+    .collect();
+    let others: Vec<UnhealthyPartition> = (partitions.under_replicated_partitions.iter())
+        .filter(|item| !listed.contains(&(&item.topic, item.partition)))
+        .cloned()
+        .collect();
+    lines.extend(problem_lines("under-replicated", &others));
+    lines.extend(reassignment_lines(reassigning));
     lines
+}
+
+fn reassignment_lines(reassigning: &[ReassignmentView]) -> Vec<String> {
+    let row = |item: &ReassignmentView| {
+        vec![
+            format!("{}-{}", item.topic, item.partition),
+            format_ids(&item.replicas),
+            format_ids(&item.adding),
+            format_ids(&item.removing),
+        ]
+    };
+    let columns = ["partition", "replicas", "adding", "removing"];
+    bounded_table("being reassigned", &columns, reassigning, row)
 }
 
 fn certificate_lines(certificates: &[CertificateView]) -> Vec<String> {
@@ -122,10 +176,7 @@ fn quorum_lines(quorum: Option<&QuorumView>) -> Vec<String> {
         return vec!["quorum: unknown".to_owned()];
     };
     let text = |number: Option<String>| number.unwrap_or_else(|| "-".to_owned());
-    let leader = quorum.leader.map_or_else(
-        || format!("no controller {}", no_leader_verb(quorum)),
-        |leader| format!("controller {leader} leads"),
-    );
+    let leader = quorum.leader_text();
     let term = quorum
         .term
         .map_or_else(String::new, |term| format!(", term {term}"));
@@ -139,24 +190,28 @@ fn quorum_lines(quorum: Option<&QuorumView>) -> Vec<String> {
             text(item.address.clone()),
             text(item.log_end.map(|end| end.to_string())),
             text(item.lag.map(|lag| lag.to_string())),
+            text(item.release.clone()),
             state + if item.learns { ", not a voter yet" } else { "" },
         ]
     };
-    let rows: Vec<_> = quorum.controllers.iter().map(row).collect();
+    let rows: Vec<_> = quorum
+        .controllers
+        .iter()
+        .chain(&quorum.observers)
+        .map(row)
+        .collect();
     let mut lines = vec![format!("quorum: {leader}{term}")];
     lines.extend(indented(&table(
-        &["id", "address", "log end", "lag", "state"],
+        &["id", "address", "log end", "lag", "release", "state"],
         &rows,
     )));
+    let next = quorum.next.iter().map(|next| format!("next: {next}"));
+    lines.extend(indented(&quorum.notices().chain(next).collect::<Vec<_>>()));
     lines
 }
 
-/// Lists only the first partitions, so that they do not push the rest of the status off the screen.
+/// Lists the first of these partitions under a heading.
 pub fn problem_lines(heading: &str, problems: &[UnhealthyPartition]) -> Vec<String> {
-    const SHOWN_MAX: usize = 20;
-    if problems.is_empty() {
-        return Vec::new();
-    }
     let row = |item: &UnhealthyPartition| {
         let limit = item
             .min_in_sync
@@ -168,13 +223,27 @@ pub fn problem_lines(heading: &str, problems: &[UnhealthyPartition]) -> Vec<Stri
             limit,
         ]
     };
-    let rows: Vec<_> = problems.iter().take(SHOWN_MAX).map(row).collect();
-    let mut lines = vec![String::new(), format!("{heading}:")];
-    lines.extend(indented(&table(
+    bounded_table(
+        heading,
         &["partition", "replicas", "in sync", "must be"],
-        &rows,
-    )));
-    let rest = problems.len().saturating_sub(SHOWN_MAX);
+        problems,
+        row,
+    )
+}
+
+fn bounded_table<T>(
+    heading: &str,
+    columns: &[&str],
+    items: &[T],
+    row: impl Fn(&T) -> Vec<String>,
+) -> Vec<String> {
+    if items.is_empty() {
+        return Vec::new();
+    }
+    let rows: Vec<_> = items.iter().take(SHOWN_MAX).map(row).collect();
+    let mut lines = vec![String::new(), format!("{heading}:")];
+    lines.extend(indented(&table(columns, &rows)));
+    let rest = items.len().saturating_sub(SHOWN_MAX);
     lines.extend((0 < rest).then(|| format!("  and {rest} more; --json shows all")));
     lines
 }

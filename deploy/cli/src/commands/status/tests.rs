@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use super::disks::LogDirView;
 use super::offline_logs::OfflineLogs;
-use super::partitions::{UnhealthyPartition, check_partitions};
-use super::quorum::{ControllerView, QuorumView};
+use super::partitions::{ReassignmentView, UnhealthyPartition, check_partitions};
 use super::render::{lines, problem_lines};
 use super::view::StatusView;
 use crate::cluster::describe::{BrokerView, PartitionView, TopicView};
+use crate::cluster::quorum_status::{ControllerView, QuorumView};
 
 fn partition(number: i32, leader: Option<i32>, isr: &[i32]) -> PartitionView {
     PartitionView {
@@ -40,15 +40,16 @@ fn status_view(limits: Option<&BTreeMap<String, usize>>, unknown: &[&str]) -> St
         endpoint: format!("127.0.0.1:909{id}"),
         rack: None,
         fenced,
-        answers: None,
+        ..BrokerView::default()
     };
     StatusView {
         explained: None,
+        broker_responded: true,
         cluster_id: Some("c".to_owned()),
         quorum: None,
         brokers: Some(vec![broker(1, false), broker(2, true)]),
         log_dirs: vec![],
-        partitions: Some(check_partitions(&topics, limits)),
+        partitions: Some(check_partitions(&topics, limits, None)),
         unserved: vec![],
         transactions: None,
         certificates: vec![],
@@ -88,7 +89,7 @@ fn min_isr_is_capped_at_the_replica_count() {
     };
     let limits = BTreeMap::from([("orders".to_owned(), 4)]);
     let found = |isr: &[i32]| {
-        check_partitions(&[topic(isr)], Some(&limits))
+        check_partitions(&[topic(isr)], Some(&limits), None)
             .under_min_in_sync
             .unwrap()
     };
@@ -127,8 +128,7 @@ fn controller(id: i32, state: &str, responded: bool) -> ControllerView {
         answers: responded,
         log_end: Some(7),
         lag: Some(0),
-        quarantine: None,
-        certificate_ends_ms: None,
+        ..ControllerView::default()
     }
 }
 
@@ -137,13 +137,13 @@ fn unresponsive_controller_is_a_problem() {
     let mut view = status_view(None, &[]);
     (view.brokers, view.partitions) = (Some(vec![]), None);
     view.quorum = Some(QuorumView {
-        cluster_id: None,
         leader: Some(101),
         term: Some(3),
         controllers: vec![
             controller(101, "leader", true),
             controller(102, "unresponsive for 47 s", false),
         ],
+        ..QuorumView::default()
     });
     assert_eq!(view.problems(), ["controller 102: unresponsive for 47 s"]);
     let text = lines(&view).join("\n");
@@ -160,10 +160,10 @@ fn quarantined_controller_is_a_problem_with_its_reason() {
         ..controller(102, "follower", true)
     };
     view.quorum = Some(QuorumView {
-        cluster_id: None,
         leader: Some(101),
         term: Some(3),
         controllers: vec![controller(101, "leader", true), held],
+        ..QuorumView::default()
     });
     let expected = ["controller 102: serves reads only: offset 7 cannot be replayed"];
     assert_eq!(view.problems(), expected);
@@ -172,6 +172,7 @@ fn quarantined_controller_is_a_problem_with_its_reason() {
 #[test]
 fn log_directory_with_the_least_free_space_is_shown() {
     let dir = |path: &str, usable_bytes| LogDirView {
+        cordoned: false,
         uncleanable: Vec::new(),
         broker: 1,
         path: path.to_owned(),
@@ -221,10 +222,10 @@ fn unreachable_controllers_are_not_reported_as_leaderless() {
     let mut view = status_view(None, &[]);
     (view.brokers, view.partitions) = (Some(vec![]), None);
     let quorum = |responded| QuorumView {
-        cluster_id: None,
         leader: None,
         term: None,
         controllers: vec![controller(101, "s", false), controller(102, "s", responded)],
+        ..QuorumView::default()
     };
     view.quorum = Some(quorum(false));
     assert_eq!(view.problems()[0], "no controller answers");
@@ -254,7 +255,7 @@ fn offline_log_on_a_leader_is_a_problem() {
 fn healthy_cluster_has_no_problems() {
     let mut view = status_view(None, &[]);
     view.brokers = Some(vec![]);
-    view.partitions = Some(check_partitions(&[], Some(&BTreeMap::new())));
+    view.partitions = Some(check_partitions(&[], Some(&BTreeMap::new()), None));
     assert_eq!(view.problems(), Vec::<String>::new());
 }
 
@@ -275,4 +276,29 @@ fn long_partition_table_is_truncated() {
         lines.last().map(String::as_str),
         Some("  and 5 more; --json shows all")
     );
+}
+
+#[test]
+fn replicas_being_added_do_not_count_as_missing() {
+    let topics = [TopicView {
+        name: "orders".to_owned(),
+        id: "x".to_owned(),
+        internal: false,
+        partitions: vec![partition(0, Some(1), &[1]), partition(1, Some(1), &[1])],
+    }];
+    let reassignment = |partition, adding: &[i32]| ReassignmentView {
+        topic: "orders".to_owned(),
+        partition,
+        replicas: vec![1, 2, 3],
+        adding: adding.to_vec(),
+        removing: vec![1],
+    };
+    let moves = vec![reassignment(0, &[2, 3]), reassignment(1, &[3])];
+    let min_isrs = BTreeMap::from([("orders".to_owned(), 2)]);
+
+    let view = check_partitions(&topics, Some(&min_isrs), Some(moves));
+
+    let numbers = |items: &[UnhealthyPartition]| items.iter().map(|it| it.partition).collect::<Vec<_>>();
+    assert_eq!(numbers(&view.under_replicated_partitions), [1]);
+    assert_eq!(numbers(&view.under_min_in_sync.unwrap()), [1]);
 }

@@ -6,14 +6,14 @@ use super::certificates::CertificateView;
 use super::disks::LogDirView;
 use super::offline_logs::OfflineLogs;
 use super::partitions::PartitionsView;
-use super::quorum::{ControllerView, QuorumView};
 use super::transactions::BlockingTransactionsView;
 use crate::cluster::describe::BrokerView;
+use crate::cluster::quorum_status::{QuorumView, RejectedBroker};
 use crate::commands::explain::ExplanationView;
 use crate::terminal::table::{format_ids, pluralize};
 
 /// The status of a cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct StatusView {
     /// The cluster id, if any node reported it.
     pub cluster_id: Option<String>,
@@ -21,6 +21,8 @@ pub struct StatusView {
     pub quorum: Option<QuorumView>,
     /// `None` if it could not be queried.
     pub brokers: Option<Vec<BrokerView>>,
+    /// False if no broker described the cluster. The brokers and partitions are then from the controllers.
+    pub broker_responded: bool,
     /// The log directories of the brokers that responded.
     pub log_dirs: Vec<LogDirView>,
     /// `None` if it could not be queried.
@@ -42,24 +44,11 @@ impl StatusView {
     pub fn problems(&self) -> Vec<String> {
         let mut found = self.unknown.clone();
         if let Some(quorum) = &self.quorum {
-            if quorum.leader.is_none() {
-                found.push(format!("no controller {}", no_leader_verb(quorum)));
-            }
-            let unresponsive = quorum.controllers.iter().filter(|item| !item.answers);
-            found.extend(unresponsive.map(|item| format!("{} {}", controller_label(item), item.state)));
-            let learners = quorum.controllers.iter().filter(|item| item.learns);
-            found.extend(learners.map(|item| {
-                format!(
-                    "{} is not a voter until it has caught up; do not stop another controller before then",
-                    controller_label(item)
-                )
-            }));
-            let quarantined = quorum.controllers.iter();
-            found.extend(quarantined.filter_map(|item| {
-                let reason = item.quarantine.as_ref()?;
-                Some(format!("{} serves reads only: {reason}", controller_label(item)))
-            }));
+            found.extend(quorum.leader.is_none().then(|| quorum.leader_text()));
+            found.extend(quorum.controller_problems());
+            found.extend(quorum.next.iter().map(|next| format!("next: {next}")));
         }
+        found.extend(self.following_problems());
         let brokers = self.brokers.iter().flatten();
         let fenced: Vec<i32> = brokers
             .filter(|broker| broker.fenced)
@@ -95,20 +84,45 @@ impl StatusView {
         }));
         found
     }
-}
 
-/// Names a controller by its id, or by its address if the id is unknown.
-fn controller_label(item: &ControllerView) -> String {
-    let name = item.id.map(|id| id.to_string()).or_else(|| item.address.clone());
-    format!("controller {}:", name.as_deref().unwrap_or("(id unknown)"))
-}
+    /// Returns true if a controller rejects this broker.
+    pub fn is_rejected(&self, id: i32) -> bool {
+        self.rejected_brokers().any(|broker| broker.id == id)
+    }
 
-/// Returns the verb for "no controller …" when there is no leader. If no controller responds, it is unknown whether one
-/// leads.
-pub fn no_leader_verb(quorum: &QuorumView) -> &'static str {
-    let any_responded = quorum.controllers.iter().any(|item| item.answers);
-    match any_responded || quorum.controllers.is_empty() {
-        true => "leads",
-        false => "answers",
+    fn rejected_brokers(&self) -> impl Iterator<Item = &RejectedBroker> {
+        self.quorum.iter().flat_map(|quorum| &quorum.rejected_brokers)
+    }
+
+    /// Returns one line for each broker that the controllers reject, or that does not follow them.
+    pub fn following_problems(&self) -> Vec<String> {
+        let accepted = self
+            .brokers
+            .iter()
+            .flatten()
+            .filter(|broker| !self.is_rejected(broker.id));
+        let not_following = accepted.filter_map(|broker| {
+            let evidence = broker.not_following.as_ref()?;
+            Some(format!(
+                "broker {} does not follow the controllers: {evidence}",
+                broker.id
+            ))
+        });
+        let rejected = self.rejected_brokers().map(RejectedBroker::problem);
+        rejected.chain(not_following).collect()
+    }
+
+    /// Returns the JSON output: all fields, and the problems that `--check` reports.
+    pub fn to_json(&self) -> impl Serialize {
+        #[derive(Serialize)]
+        struct WithProblems<'a> {
+            #[serde(flatten)]
+            view: &'a StatusView,
+            problems: Vec<String>,
+        }
+        WithProblems {
+            view: self,
+            problems: self.problems(),
+        }
     }
 }

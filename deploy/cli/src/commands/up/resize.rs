@@ -7,6 +7,7 @@ use super::layout::Layout;
 use super::nodes::Supervisor;
 use super::plan::{ClusterPlan, Role};
 use super::stop;
+use crate::cluster::controller_set::ControllerQuery;
 use crate::cluster::retry::{RETRY_BACKOFF, Retry};
 use crate::cluster::voters;
 use crate::commands::options::config_from_file;
@@ -47,6 +48,7 @@ pub async fn resize_quorum(
 async fn change_voters(plan: &ClusterPlan, voter_count: u8) -> Result<(), CliError> {
     let addresses = plan.nodes.iter().map(|node| node.address.clone());
     let all = config_from_file(plan.client_properties().as_deref())?.with_brokers(addresses.collect());
+    let all = ControllerQuery::new(all);
     for (index, node) in (0..).zip(&plan.nodes) {
         let change = if index < voter_count {
             VoterChange::Add

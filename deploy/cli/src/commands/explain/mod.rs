@@ -1,5 +1,7 @@
 //! `millrace explain`: explains why a resource is in its current state, and the cheapest next step.
 
+mod controllers;
+
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
@@ -11,17 +13,25 @@ use serde::Serialize;
 
 use super::group::describe_group;
 use super::options::{ControllerArgs, parse_partition};
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::controller_set::{ControllerQuery, ControllerSet};
+use crate::cluster::controllers::is_uninitialized;
+use crate::cluster::describe::BrokerView;
 use crate::cluster::errors::check_error;
 use crate::cluster::metadata_history::{HistoryDepth, MetadataHistory};
 use crate::cluster::quorum::Quorum;
-use crate::cluster::{Cluster, coordinator};
+use crate::cluster::quorum_status::{self, QuorumView};
+use crate::cluster::{Cluster, coordinator, following};
 use crate::error::CliError;
 use crate::terminal::origin::OriginView;
 use crate::terminal::table::pluralize;
-use crate::terminal::{Style, escape_control, print, print_json};
+use crate::terminal::{Style, escape_control, print, print_json, shell_quote};
 
 /// Timeout for describing a group.
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The kinds that need a name.
+const NAMED_KINDS: [&str; 5] = ["topic", "partition", "broker", "group", "feature"];
 
 /// Options of `explain`.
 #[derive(Debug, Args)]
@@ -29,9 +39,10 @@ pub struct ExplainArgs {
     #[command(flatten)]
     at: ControllerArgs,
     /// The kind of resource; by default, the cluster's most severe problem is explained.
-    #[arg(requires = "name")]
+    #[arg(requires_ifs = NAMED_KINDS.map(|kind| (kind, "name")))]
     kind: Option<ExplainKind>,
-    /// The resource: a name, a partition as TOPIC-NUMBER, or a broker id.
+    /// The resource: a name, a partition as TOPIC-NUMBER, or a node id. `controller` without an id explains the
+    /// quorum.
     name: Option<String>,
 }
 
@@ -42,6 +53,7 @@ enum ExplainKind {
     Broker,
     Group,
     Feature,
+    Controller,
 }
 
 /// An explanation in its output form.
@@ -60,23 +72,7 @@ struct FindingView {
 }
 
 impl ExplanationView {
-    fn new(quorum: &Quorum, mut explanation: Explanation) -> Self {
-        if quorum.active().is_none() {
-            let text = "no controller is active: this is the last committed state, and no broker is fenced and no \
-             leader is elected until a controller is active";
-            explanation.causes.insert(
-                0,
-                Finding {
-                    text: text.to_owned(),
-                    origin: None,
-                },
-            );
-            explanation.next_step = Some(
-                "start controllers until a majority is running; `millrace status` shows which are running"
-                    .to_owned(),
-            );
-            explanation.health = explanation.health.max(Health::Degraded);
-        }
+    fn new(explanation: Explanation) -> Self {
         let view = |it: Finding| FindingView {
             since: it.origin.as_deref().map(OriginView::from),
             text: it.text,
@@ -134,13 +130,36 @@ async fn load_history(quorum: &Quorum) -> Result<(Image, EventIndex), CliError> 
     Ok((image, trail))
 }
 
-/// Explains the cluster's most severe problem.
+/// Explains the cluster's most severe problem. With `bootstrap`, it also checks that the brokers follow the controllers.
 ///
 /// # Errors
 /// Fails if no controller serves the metadata.
-pub async fn explain_cluster(quorum: &Quorum) -> Result<ExplanationView, CliError> {
-    let (image, trail) = load_history(quorum).await?;
-    Ok(ExplanationView::new(quorum, explain::cluster(&image, &trail)))
+pub async fn explain_cluster(
+    query: &ControllerQuery,
+    set: &ControllerSet,
+    bootstrap: Option<&ConnectionConfig>,
+) -> Result<ExplanationView, CliError> {
+    let (quorum, view) = (Quorum::new(query, set)?, quorum_status::summarize(set));
+    if quorum.members.iter().all(|(_, reply)| is_uninitialized(reply)) {
+        return Ok(ExplanationView::new(controllers::explain_quorum(&view)));
+    }
+    let (image, trail) = load_history(&quorum).await?;
+    let mut explanation = explain::cluster(&image, &trail);
+    let probed = probe_brokers(bootstrap, &view).await;
+    controllers::add_broker_problems(&mut explanation, &view, &probed, &image, None);
+    controllers::add_missing_leader(&mut explanation, &view);
+    controllers::add_controller_problems(&mut explanation, &view);
+    Ok(ExplanationView::new(explanation))
+}
+
+/// Best effort, because explanations must work without brokers.
+async fn probe_brokers(bootstrap: Option<&ConnectionConfig>, quorum: &QuorumView) -> Vec<BrokerView> {
+    let Some((conn_config, committed_end)) = bootstrap.zip(quorum.committed_end) else {
+        return Vec::new();
+    };
+    following::list_and_probe(conn_config, committed_end)
+        .await
+        .unwrap_or_default()
 }
 
 /// Prints the explanation.
@@ -148,12 +167,16 @@ pub async fn explain_cluster(quorum: &Quorum) -> Result<ExplanationView, CliErro
 /// # Errors
 /// Fails if no controller serves the metadata or the name is invalid.
 pub async fn run(args: &ExplainArgs, style: Style) -> Result<(), CliError> {
-    let quorum = args.at.quorum().await?;
-    let view = match args.kind.zip(args.name.as_deref()) {
-        None => explain_cluster(&quorum).await?,
-        Some((kind, name)) => {
-            ExplanationView::new(&quorum, explain_resource(args, &quorum, kind, name).await?)
-        }
+    let conn_config = args.at.bootstrap.conn_config()?;
+    let query = args.at.query(&conn_config).await?;
+    // The cluster's identity is known only if a broker has responded.
+    let bootstrap = query.expected.is_some().then_some(&conn_config);
+    let set = quorum_status::poll(async || query.run().await).await;
+    let view = match args.kind {
+        None => explain_cluster(&query, &set, bootstrap).await?,
+        Some(kind) => ExplanationView::new(
+            explain_kind(args, &Quorum::new(&query, &set)?, &set, bootstrap, kind).await?,
+        ),
     };
     match style {
         Style::Json => print_json(&view),
@@ -162,42 +185,68 @@ pub async fn run(args: &ExplainArgs, style: Style) -> Result<(), CliError> {
     Ok(())
 }
 
-async fn explain_resource(
+async fn explain_kind(
     args: &ExplainArgs,
     quorum: &Quorum,
+    set: &ControllerSet,
+    bootstrap: Option<&ConnectionConfig>,
     kind: ExplainKind,
-    name: &str,
 ) -> Result<Explanation, CliError> {
-    let (image, trail) = &load_history(quorum).await?;
+    let view = quorum_status::summarize(set);
+    let Some(name) = args.name.as_deref() else {
+        return Ok(controllers::explain_quorum(&view));
+    };
     let invalid = |reason: String| CliError::Usage(vec![reason]);
-    match kind {
-        ExplainKind::Topic => Ok(explain::topic(image, trail, name)),
-        ExplainKind::Partition => {
-            let (topic, index) = parse_partition(name).map_err(invalid)?;
-            let Some(found) = image.topic_by_name(&topic) else {
-                return Ok(explain::topic(image, trail, &topic));
-            };
-            let none = || {
-                CliError::Failed(format!(
-                    "topic {topic} has only partitions 0 to {}",
-                    found.partitions.len() - 1
-                ))
-            };
-            explain::partition(image, trail, found, PartitionIndex(index)).ok_or_else(none)
+    let node_id = |role: &str| {
+        let id = name.trim().parse();
+        id.map_err(|_| invalid(format!("{name:?} is not a valid {role} id")))
+    };
+    let history = || load_history(quorum);
+    let (mut explanation, image, broker) = match kind {
+        ExplainKind::Controller => return Ok(controllers::explain_controller(&view, node_id("controller")?)),
+        ExplainKind::Feature => {
+            let (image, trail) = history().await?;
+            let unknown = || invalid(parse_level(name, "").err().unwrap_or_default());
+            let found = explain::feature(&image, &trail, &quorum.supported_features(), name);
+            let mut explanation = found.ok_or_else(unknown)?;
+            controllers::add_missing_leader(&mut explanation, &view);
+            return Ok(explanation);
         }
         ExplainKind::Broker => {
-            let id = name
-                .trim()
-                .parse()
-                .map_err(|_| invalid(format!("{name:?} is not a valid broker id")))?;
-            Ok(explain::broker(image, trail, BrokerId(id)))
+            let (id, (image, trail)) = (node_id("broker")?, history().await?);
+            (explain::broker(&image, &trail, BrokerId(id)), image, Some(id))
         }
-        ExplainKind::Group => explain_group(args, image, trail, name).await,
-        ExplainKind::Feature => {
-            let unknown = || invalid(parse_level(name, "").err().unwrap_or_default());
-            explain::feature(image, trail, &quorum.supported_features(), name).ok_or_else(unknown)
+        ExplainKind::Topic => {
+            let (image, trail) = history().await?;
+            (explain::topic(&image, &trail, name), image, None)
         }
-    }
+        ExplainKind::Partition => {
+            let (image, trail) = history().await?;
+            (explain_partition(&image, &trail, name)?, image, None)
+        }
+        ExplainKind::Group => {
+            let (image, trail) = history().await?;
+            (explain_group(args, &image, &trail, name).await?, image, None)
+        }
+    };
+    let probed = probe_brokers(bootstrap, &view).await;
+    controllers::add_broker_problems(&mut explanation, &view, &probed, &image, broker);
+    controllers::add_missing_leader(&mut explanation, &view);
+    Ok(explanation)
+}
+
+fn explain_partition(image: &Image, trail: &EventIndex, name: &str) -> Result<Explanation, CliError> {
+    let (topic, index) = parse_partition(name).map_err(|reason| CliError::Usage(vec![reason]))?;
+    let Some(found) = image.topic_by_name(&topic) else {
+        return Ok(explain::topic(image, trail, &topic));
+    };
+    let none = || {
+        CliError::Failed(format!(
+            "topic {topic} has only partitions 0 to {}",
+            found.partitions.len() - 1
+        ))
+    };
+    explain::partition(image, trail, found, PartitionIndex(index)).ok_or_else(none)
 }
 
 /// The metadata identifies the group's coordinator, and the coordinator reports the rest.
@@ -231,7 +280,11 @@ async fn explain_group(
         check_error(group.error_code, group.error_message.as_deref(), name).map(|()| group)
     };
     let (text, next) = match tokio::time::timeout(COORDINATOR_TIMEOUT, query).await {
-        Ok(Ok(group)) => describe_group_state(&group.group_state, &pluralize(group.members.len(), "member")),
+        Ok(Ok(group)) => describe_group_state(
+            name,
+            &group.group_state,
+            &pluralize(group.members.len(), "member"),
+        ),
         Ok(Err(reason)) => (reason.to_string(), None),
         Err(_) => ("the group coordinator is not responding".to_owned(), None),
     };
@@ -240,7 +293,7 @@ async fn explain_group(
     Ok(explanation)
 }
 
-fn describe_group_state(state: &str, count: &str) -> (String, Option<&'static str>) {
+fn describe_group_state(name: &str, state: &str, count: &str) -> (String, Option<&'static str>) {
     let (text, next) = match state {
         "Empty" | "Dead" => (
             "the group has no members, so nothing is being consumed".to_owned(),
@@ -259,7 +312,10 @@ fn describe_group_state(state: &str, count: &str) -> (String, Option<&'static st
         ),
         other => {
             return (
-                format!("the group is {other} with {count}; run `millrace group describe` to see the lag"),
+                format!(
+                    "the group is {other} with {count}; run `millrace group describe {}` to see the lag",
+                    shell_quote(name)
+                ),
                 None,
             );
         }

@@ -1,0 +1,76 @@
+//! Checks that each unfenced broker follows the controllers. A broker that does not keeps responding from the last
+//! metadata that it has, in which everything may look healthy.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::time::timeout;
+use wire::messages::ApiVersionsRequest;
+
+use super::broker_report::{self, ReportScope};
+use super::client::Client;
+use super::connection_config::ConnectionConfig;
+use super::describe::{self, BrokerView};
+use super::retry::{RETRY_BACKOFF, Retry};
+
+/// Timeout for each step. A broker that does not respond is skipped, because it is fenced when its session expires.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+/// A broker whose controller has failed needs a moment to follow another.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Fills in the release of each broker that responds, and the evidence if it does not follow the controllers.
+/// `committed_end` is the high watermark that the active controller has reported, if there is one.
+pub async fn probe_all(
+    brokers: &mut [BrokerView],
+    conn_config: &ConnectionConfig,
+    committed_end: Option<i64>,
+) {
+    let responsive = (brokers.iter_mut()).filter(|broker| !broker.fenced && broker.answers != Some(false));
+    join_all(responsive.map(|broker| probe(broker, conn_config, committed_end))).await;
+}
+
+/// Lists the brokers through a bootstrap broker, and probes them. Returns `None` if no broker responds.
+pub async fn list_and_probe(conn_config: &ConnectionConfig, committed_end: i64) -> Option<Vec<BrokerView>> {
+    let list = async { describe::describe_cluster(&mut Client::connect(conn_config).await?).await };
+    let mut brokers = timeout(REQUEST_TIMEOUT, list).await.ok()?.ok()?.brokers;
+    probe_all(&mut brokers, conn_config, Some(committed_end)).await;
+    Some(brokers)
+}
+
+async fn probe(
+    broker: &mut BrokerView,
+    conn_config: &ConnectionConfig,
+    committed_end: Option<i64>,
+) -> Option<()> {
+    let own = conn_config.with_brokers(vec![broker.endpoint.parse().ok()?]);
+    let mut client = timeout(REQUEST_TIMEOUT, Client::connect(&own)).await.ok()?.ok()?;
+    client.set_request_timeout(REQUEST_TIMEOUT);
+    if let Some(report) = broker_report::fetch(&mut client, ReportScope::Broker).await {
+        broker.release = Some(report.release);
+        broker.not_following = report.not_serving;
+    }
+    let committed_end = committed_end.filter(|_| broker.not_following.is_none())?;
+    let is_behind = |end: &Option<i64>| end.is_some_and(|end| end < committed_end);
+    let retry = Retry::every(RETRY_BACKOFF).with_timeout(CATCH_UP_TIMEOUT);
+    let end = retry
+        .poll_while(async || metadata_end(&mut client).await, is_behind)
+        .await?;
+    broker.not_following = (end < committed_end).then(|| {
+        format!(
+            "its metadata ends at offset {end}, and the controllers have committed {committed_end}; check \
+             its log and its connection to the controllers"
+        )
+    });
+    Some(())
+}
+
+/// Returns the end of the broker's metadata. Every release reports its last offset as the epoch of the features.
+async fn metadata_end(client: &mut Client) -> Option<i64> {
+    let request = ApiVersionsRequest {
+        client_software_name: "millrace".to_owned(),
+        client_software_version: millrace_proto::RELEASE.to_owned(),
+        ..Default::default()
+    };
+    let (_, response) = client.call(3, &request).await.ok()?;
+    (0 <= response.finalized_features_epoch).then(|| response.finalized_features_epoch.saturating_add(1))
+}
