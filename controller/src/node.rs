@@ -166,7 +166,7 @@ impl ControllerServer {
         let open_error = |reason| StartError::MetadataLog(settings.metadata_dir.clone(), reason);
         let mut recovery = StartupRecovery::new(settings, platform.disk.clone(), directory, dial);
         let (storage, listeners) = match recovery.inspect().await.map_err(open_error)? {
-            DirectoryContents::Intact(storage) => (storage, listeners),
+            DirectoryContents::Intact(storage) => (*storage, listeners),
             DirectoryContents::Corrupt(reason) => {
                 tracing::warn!(
                     why = reason,

@@ -43,9 +43,15 @@ pub struct ServiceContext {
     pub denials: Arc<DenialLog>,
     /// Brokers that follow the metadata.
     pub observers: Mutex<Observers>,
-    /// The brokers that are rejected because they followed a lost history, with the reason.
-    pub diverged_brokers: Mutex<BTreeMap<i32, String>>,
+    /// The brokers that are rejected because they followed a lost history, with the latest rejection.
+    pub diverged_brokers: Mutex<BTreeMap<i32, Rejection>>,
     pub inventories: Inventories,
+}
+
+/// The time and the reason of a broker's rejection.
+pub struct Rejection {
+    pub at: ids::Moment,
+    pub reason: String,
 }
 
 impl ServiceContext {

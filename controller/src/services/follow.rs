@@ -112,22 +112,11 @@ fn status(context: &ServiceContext) -> v1::StatusReply {
             .flat_map(|tls| tls.certificates())
             .map(|certificate| certificate.not_after)
             .min(),
-        rejected_brokers: rejected_brokers(context),
+        rejected_brokers: context.rejected_brokers(),
         release: millrace_proto::RELEASE.to_owned(),
         directory: peers.directory().to_owned(),
         cordoned_brokers: cordoned_brokers(&context.published.image()),
     }
-}
-
-fn rejected_brokers(context: &ServiceContext) -> Vec<v1::RejectedBroker> {
-    let diverged = context.diverged_brokers.lock();
-    diverged
-        .iter()
-        .map(|(id, reason)| v1::RejectedBroker {
-            id: *id,
-            reason: reason.clone(),
-        })
-        .collect()
 }
 
 fn cordoned_brokers(image: &Image) -> Vec<i32> {

@@ -2,13 +2,18 @@
 //!
 //! This module must not compare lineages. [`controller_core::rollback::admission`] does.
 
+use std::time::Duration;
+
 use controller_core::refusal::Refusal;
 use controller_core::rollback::admission;
 use ids::BrokerId;
 use metadata::rollback::BrokerLineage;
 use millrace_proto::v1;
 
-use super::context::ServiceContext;
+use super::context::{Rejection, ServiceContext};
+
+/// A rejected broker that is still running retries well within this time.
+const REJECTION_EXPIRY: Duration = Duration::from_secs(30);
 
 impl ServiceContext {
     /// Decodes a broker's lineage. `followed` is what a broker of an earlier release sends.
@@ -31,15 +36,27 @@ impl ServiceContext {
 
     /// Lists a broker as rejected because of a rollback, and logs the reason once.
     pub(super) fn record_diverged(&self, broker: BrokerId, refusal: &Refusal) {
-        let reason = refusal.to_string();
-        if self
+        let (at, reason) = (self.clock.now(), refusal.to_string());
+        let earlier = self
             .diverged_brokers
             .lock()
-            .insert(broker.0, reason.clone())
-            .is_none()
-        {
-            tracing::error!("{reason}");
+            .insert(broker.0, Rejection { at, reason });
+        if earlier.is_none() {
+            tracing::error!("{refusal}");
         }
+    }
+
+    /// Returns the brokers that were rejected recently.
+    pub(super) fn rejected_brokers(&self) -> Vec<v1::RejectedBroker> {
+        let (now, diverged) = (self.clock.now(), self.diverged_brokers.lock());
+        let recent = diverged
+            .iter()
+            .filter(|(_, rejection)| now.since(rejection.at) < REJECTION_EXPIRY);
+        let rejected = recent.map(|(id, rejection)| v1::RejectedBroker {
+            id: *id,
+            reason: rejection.reason.clone(),
+        });
+        rejected.collect()
     }
 
     /// Checks that a broker may follow this controller's log. Waits until this controller can decide.

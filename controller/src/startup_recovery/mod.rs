@@ -92,7 +92,7 @@ impl From<io::Error> for RecoveryError {
 /// The result of inspecting the directory.
 pub enum DirectoryContents {
     /// The storage is usable.
-    Intact(RaftStorage),
+    Intact(Box<RaftStorage>),
     /// The directory has lost acknowledged data. The string is the evidence.
     Corrupt(String),
 }
@@ -137,7 +137,7 @@ impl<'a> StartupRecovery<'a> {
     /// [`RecoveryError`] if the state cannot be determined, or waiting would not help.
     pub async fn inspect(&mut self) -> Result<DirectoryContents, RecoveryError> {
         if let Some(storage) = self.install_stored_seed().await? {
-            return Ok(DirectoryContents::Intact(storage));
+            return Ok(DirectoryContents::Intact(Box::new(storage)));
         }
         let has_floor = has_content(self.disk.as_ref(), &self.layout.floor)?;
         let has_log = has_floor || self.disk.exists(&self.directory.path().join(LOG_DIR))?;
@@ -174,7 +174,7 @@ impl<'a> StartupRecovery<'a> {
         self.restore_directory_id(&storage)?;
         Ok(
             match quorum::detect_rollback(&self.read_only_peers(), &storage).await {
-                None => DirectoryContents::Intact(storage),
+                None => DirectoryContents::Intact(Box::new(storage)),
                 Some(reason) => DirectoryContents::Corrupt(reason),
             },
         )

@@ -47,7 +47,7 @@ pub(super) async fn initialized_dir(dir: &Path) -> DirectoryId {
     let peers = opening.into_peers(&storage).unwrap();
     let (committed_tx, _committed) = mpsc::unbounded_channel();
     let quorum = RaftNode::start(
-        storage,
+        *storage,
         peers,
         timing(&settings),
         Arc::new(OsEntropy),

@@ -13,6 +13,7 @@ pub(super) struct Draft {
 }
 
 impl Draft {
+    /// Starts a decision without records.
     pub fn new(image: &Image) -> Self {
         Self {
             image: image.clone(),
@@ -20,6 +21,7 @@ impl Draft {
         }
     }
 
+    /// Adds the records of one step.
     pub fn extend(&mut self, records: Vec<Record>) {
         self.image
             .replay_all(&records)

@@ -62,7 +62,7 @@ impl RaftNode {
             (request.vote, position(request.prev_log_id), TypeConfig::now());
         let mut response = std::pin::pin!(self.raft.append_entries(request));
         if let Ok(response) = tokio::time::timeout(HEARTBEAT_SYNC_WAIT, &mut response).await {
-            return Ok(response?);
+            return response;
         }
         let is_renewed = self
             .raft

@@ -14,86 +14,87 @@ use ids::{BrokerEpoch, BrokerId, DirectoryId, TopicId};
 
 /// Returns the type of a record and its encoded fields.
 pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
+    use RecordType as Type;
     match record {
-        Record::NoOp => (RecordType::NoOp, to_bytes(&messages::Empty {})),
-        Record::BrokerRegistered(it) => (RecordType::BrokerRegistered, to_bytes(&broker_registered(it))),
-        Record::BrokerRegistrationChanged(it) => (
-            RecordType::BrokerRegistrationChanged,
-            to_bytes(&registration_changed(it)),
-        ),
-        Record::BrokerUnregistered { broker, epoch } => (
-            RecordType::BrokerUnregistered,
-            to_bytes(&broker_unregistered(*broker, *epoch)),
-        ),
-        Record::TopicCreated { topic, name } => {
-            (RecordType::TopicCreated, to_bytes(&topic_created(*topic, name)))
+        Record::NoOp => typed(Type::NoOp, &messages::Empty {}),
+        Record::BrokerRegistered(it) => typed(Type::BrokerRegistered, &broker_registered(it)),
+        Record::BrokerRegistrationChanged(it) => {
+            typed(Type::BrokerRegistrationChanged, &registration_changed(it))
         }
+        Record::BrokerUnregistered { broker, epoch } => {
+            typed(Type::BrokerUnregistered, &broker_unregistered(*broker, *epoch))
+        }
+        Record::TopicCreated { topic, name } => typed(Type::TopicCreated, &topic_created(*topic, name)),
         Record::TopicDeleted { topic } => {
-            let message = messages::TopicDeleted {
-                topic: topic_id(*topic),
-            };
-            (RecordType::TopicDeleted, to_bytes(&message))
+            let topic = topic_id(*topic);
+            typed(Type::TopicDeleted, &messages::TopicDeleted { topic })
         }
-        Record::PartitionCreated(it) => (RecordType::PartitionCreated, to_bytes(&partition_created(it))),
-        Record::PartitionChanged(it) => (RecordType::PartitionChanged, to_bytes(&partition_changed(it))),
-        Record::ConfigChanged { resource, key, value } => (
-            RecordType::ConfigChanged,
-            to_bytes(&config_changed(resource, key, value.as_ref())),
+        Record::PartitionCreated(it) => typed(Type::PartitionCreated, &partition_created(it)),
+        Record::PartitionChanged(it) => typed(Type::PartitionChanged, &partition_changed(it)),
+        Record::ConfigChanged { resource, key, value } => typed(
+            Type::ConfigChanged,
+            &config_changed(resource, key, value.as_ref()),
         ),
-        Record::FeatureLevelSet { name, level } => (
-            RecordType::FeatureLevelSet,
-            to_bytes(&feature_level_set(name, *level)),
-        ),
+        Record::FeatureLevelSet { name, level } => {
+            typed(Type::FeatureLevelSet, &feature_level_set(name, *level))
+        }
         Record::ProducerIdsAllocated {
             broker,
             broker_epoch,
             next,
-        } => {
-            let message = messages::ProducerIdsAllocated {
-                broker: broker.0,
-                broker_epoch: broker_epoch.0,
-                next: next.0,
-            };
-            (RecordType::ProducerIdsAllocated, to_bytes(&message))
-        }
-        Record::EligibleReplicasCleared { topic } => {
-            let message = messages::EligibleReplicasCleared {
-                topic: topic.map(topic_id),
-            };
-            (RecordType::EligibleReplicasCleared, to_bytes(&message))
-        }
-        Record::AclAdded(acl) => (RecordType::AclAdded, to_bytes(&security::encode_acl(acl))),
-        Record::AclRemoved(acl) => (RecordType::AclRemoved, to_bytes(&security::encode_acl(acl))),
-        Record::QuotaSet { entity, key, rate } => (
-            RecordType::QuotaSet,
-            to_bytes(&security::encode_quota(entity, *key, *rate)),
+        } => typed(
+            Type::ProducerIdsAllocated,
+            &producer_ids_allocated(*broker, *broker_epoch, *next),
         ),
+        Record::EligibleReplicasCleared { topic } => {
+            let topic = topic.map(topic_id);
+            let message = messages::EligibleReplicasCleared { topic };
+            typed(Type::EligibleReplicasCleared, &message)
+        }
+        Record::AclAdded(acl) => typed(Type::AclAdded, &security::encode_acl(acl)),
+        Record::AclRemoved(acl) => typed(Type::AclRemoved, &security::encode_acl(acl)),
+        Record::QuotaSet { entity, key, rate } => {
+            typed(Type::QuotaSet, &security::encode_quota(entity, *key, *rate))
+        }
         Record::ScramCredentialSet {
             user,
             mechanism,
             credential,
         } => {
             let message = security::encode_credential(user, *mechanism, credential.as_ref());
-            (RecordType::ScramCredentialSet, to_bytes(&message))
+            typed(Type::ScramCredentialSet, &message)
         }
-        Record::AccessBegun => (RecordType::AccessBegun, to_bytes(&messages::Empty {})),
-        Record::DirectoriesCordoned { broker, directories } => (
-            RecordType::DirectoriesCordoned,
-            to_bytes(&directories_cordoned(*broker, directories)),
+        Record::AccessBegun => typed(Type::AccessBegun, &messages::Empty {}),
+        Record::DirectoriesCordoned { broker, directories } => typed(
+            Type::DirectoriesCordoned,
+            &directories_cordoned(*broker, directories),
         ),
-        Record::TermsListed(terms) => (RecordType::NoOp, to_bytes(&rollback::encode_terms(terms))),
-        Record::EpochsRaised { floor, distrusted } => (
-            RecordType::EpochsRaised,
-            to_bytes(&rollback::encode_epochs_raised(floor, distrusted)),
+        Record::TermsListed(terms) => typed(Type::NoOp, &rollback::encode_terms(terms)),
+        Record::EpochsRaised { floor, distrusted } => typed(
+            Type::EpochsRaised,
+            &rollback::encode_epochs_raised(floor, distrusted),
         ),
-        Record::RollbackSet(last) => (
-            RecordType::RollbackSet,
-            to_bytes(&rollback::encode_rollback(last.as_ref())),
+        Record::RollbackSet(last) => typed(Type::RollbackSet, &rollback::encode_rollback(last.as_ref())),
+        Record::ElectionDeferred { partition, logs } => typed(
+            Type::ElectionDeferred,
+            &rollback::encode_deferred(*partition, logs),
         ),
-        Record::ElectionDeferred { partition, logs } => (
-            RecordType::ElectionDeferred,
-            to_bytes(&rollback::encode_deferred(*partition, logs)),
-        ),
+    }
+}
+
+fn typed(record_type: RecordType, message: &impl prost::Message) -> (RecordType, Bytes) {
+    (record_type, to_bytes(message))
+}
+
+fn producer_ids_allocated(
+    broker: BrokerId,
+    epoch: BrokerEpoch,
+    next: ids::ProducerId,
+) -> messages::ProducerIdsAllocated {
+    messages::ProducerIdsAllocated {
+        broker: broker.0,
+        broker_epoch: epoch.0,
+        next: next.0,
     }
 }
 

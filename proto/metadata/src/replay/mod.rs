@@ -18,6 +18,7 @@ use crate::batch::MetadataBatch;
 use crate::feature;
 use crate::image::Image;
 use crate::record::{ConfigResource, Record};
+use crate::rollback::TermStart;
 use ids::{MetadataOffset, Term};
 
 pub use changed_keys::ChangedKeys;
@@ -80,7 +81,11 @@ impl Image {
         }
         if next.last_term != batch.decided_in_term {
             next.last_term = batch.decided_in_term;
-            next.terms.begin_term(batch);
+            next.terms.begin_term(TermStart {
+                term: batch.decided_in_term,
+                offset: batch.base_offset,
+                id: batch.provenance.wall_time_ms,
+            });
         }
         *self = next;
         Ok(ReplayOutcome::Applied)

@@ -7,8 +7,6 @@ use std::sync::Arc;
 
 use ids::{MetadataOffset, Term};
 
-use crate::batch::MetadataBatch;
-
 /// The number of terms that an image keeps. Only a broker that was down for more elections than this can miss a rollback.
 const TERMS_MAX: usize = 1_024;
 
@@ -44,13 +42,8 @@ impl TermHistory {
         Self::new(&self.0[self.0.len().saturating_sub(count)..])
     }
 
-    /// Adds the term that begins with `batch`.
-    pub(crate) fn begin_term(&mut self, batch: &MetadataBatch) {
-        let start = TermStart {
-            term: batch.decided_in_term,
-            offset: batch.base_offset,
-            id: batch.provenance.wall_time_ms,
-        };
+    /// Adds a term that begins.
+    pub(crate) fn begin_term(&mut self, start: TermStart) {
         *self = Self::new(&[&self.0[..], &[start]].concat());
     }
 }

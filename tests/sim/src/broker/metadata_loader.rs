@@ -55,32 +55,7 @@ impl Broker {
                 }
                 Effect::ClusterIdLearned(_) => {}
                 Effect::Publish { before, after } => self.publish(at, &before, &after, out),
-                Effect::Applied(below) => {
-                    let lanes = self.lanes.iter().map(|image| image.next_offset).collect();
-                    out.push(Output::Observe(Observation::Applied {
-                        by: self.incarnation,
-                        below,
-                        lanes,
-                    }));
-                    let oldest = self
-                        .lanes
-                        .iter()
-                        .min_by_key(|image| image.next_offset)
-                        .expect("there are lanes");
-                    let before = std::mem::replace(&mut self.applied, Arc::clone(oldest));
-                    self.step_lifecycle(at, lifecycle::Event::Applied(below), out);
-                    self.notify_coordinators(at);
-                    if broker_core::log_reports::needs_immediate_report(
-                        &before,
-                        &self.applied,
-                        self.config.me,
-                    ) {
-                        self.step_lifecycle(at, lifecycle::Event::HeartbeatNeeded, out);
-                    }
-                    if lifecycle::is_peer_shutting_down(&self.lanes[0], self.config.me) {
-                        self.step_lifecycle(at, lifecycle::Event::PeerShuttingDown, out);
-                    }
-                }
+                Effect::Applied(below) => self.on_applied(at, below, out),
                 Effect::ActiveController(active) => self.active = Some(active),
                 Effect::ActiveControllerChanged(active) if self.config.is_witness => {
                     self.step_lifecycle(at, lifecycle::Event::ActiveControllerChanged(active), out);
@@ -91,6 +66,29 @@ impl Broker {
                 }
                 Effect::Stop(fault) => self.alarm(format!("following ended: {fault}"), out),
             }
+        }
+    }
+
+    fn on_applied(&mut self, at: SimTime, below: MetadataOffset, out: &mut Vec<Output>) {
+        let lanes = self.lanes.iter().map(|image| image.next_offset).collect();
+        out.push(Output::Observe(Observation::Applied {
+            by: self.incarnation,
+            below,
+            lanes,
+        }));
+        let oldest = self
+            .lanes
+            .iter()
+            .min_by_key(|image| image.next_offset)
+            .expect("there are lanes");
+        let before = std::mem::replace(&mut self.applied, Arc::clone(oldest));
+        self.step_lifecycle(at, lifecycle::Event::Applied(below), out);
+        self.notify_coordinators(at);
+        if broker_core::log_reports::needs_immediate_report(&before, &self.applied, self.config.me) {
+            self.step_lifecycle(at, lifecycle::Event::HeartbeatNeeded, out);
+        }
+        if lifecycle::is_peer_shutting_down(&self.lanes[0], self.config.me) {
+            self.step_lifecycle(at, lifecycle::Event::PeerShuttingDown, out);
         }
     }
 

@@ -12,6 +12,7 @@ mod fetch_handler;
 mod follower;
 mod groups;
 mod lifecycle;
+mod lineage_file;
 mod metadata_loader;
 mod outbound;
 mod partition;
@@ -22,8 +23,8 @@ mod rollback;
 mod transactions;
 mod witness_probe;
 
+pub use self::lineage_file::LineageFile;
 pub use self::partition::log_end_position;
-pub use self::rollback::LineageFile;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroUsize;

@@ -1,33 +1,13 @@
-//! A broker's lineage, and its reports after a metadata rollback.
-
-use std::cell::RefCell;
-use std::rc::Rc;
+//! A broker's reports after a metadata rollback.
 
 use ids::{PartitionId, PartitionIndex};
 use metadata::image::Image;
 use metadata::inventory::Inventory;
-use metadata::rollback::{BrokerLineage, Lineage, ReplicaLog, StoredLog};
+use metadata::rollback::{BrokerLineage, ReplicaLog, StoredLog};
 use partition_log::{LogDir, StoredEnd};
 
 use super::Broker;
 use crate::node::{Output, SimTime};
-
-/// A broker's lineage file, which outlives its processes. Unlike the real one, it is written at once.
-#[derive(Clone, Debug, Default)]
-pub struct LineageFile(Rc<RefCell<BrokerLineage>>);
-
-impl LineageFile {
-    /// Returns the stored lineage.
-    #[must_use]
-    pub fn get(&self) -> BrokerLineage {
-        self.0.borrow().clone()
-    }
-
-    pub(super) fn advance(&self, image: &Image) {
-        let mut stored = self.0.borrow_mut();
-        (stored.lineage, stored.seen) = (image.lineage(), stored.seen.max(image.counters()));
-    }
-}
 
 impl Broker {
     /// Returns the lineage for a request.
@@ -99,6 +79,6 @@ impl Broker {
                 return self.fail(format!("cannot set a log aside: {fault}"), out);
             }
         }
-        self.config.lineage.0.borrow_mut().lineage = Lineage::default();
+        self.config.lineage.reset_position();
     }
 }

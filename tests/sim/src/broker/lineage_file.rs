@@ -1,0 +1,29 @@
+//! The stored lineage of a broker.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use metadata::image::Image;
+use metadata::rollback::{BrokerLineage, Lineage};
+
+/// A broker's lineage file, which outlives its processes. Unlike the real one, it is written at once.
+#[derive(Clone, Debug, Default)]
+pub struct LineageFile(Rc<RefCell<BrokerLineage>>);
+
+impl LineageFile {
+    /// Returns the stored lineage.
+    #[must_use]
+    pub fn get(&self) -> BrokerLineage {
+        self.0.borrow().clone()
+    }
+
+    /// Forgets the followed history, and keeps the counters.
+    pub(super) fn reset_position(&self) {
+        self.0.borrow_mut().lineage = Lineage::default();
+    }
+
+    pub(super) fn advance(&self, image: &Image) {
+        let mut stored = self.0.borrow_mut();
+        (stored.lineage, stored.seen) = (image.lineage(), stored.seen.max(image.counters()));
+    }
+}
