@@ -15,6 +15,9 @@ use serde_json::Value;
 
 use crate::support::{Controllers, Session, eventually, registration};
 
+/// The brokers in these backups are registrations without a process.
+const WITHOUT_BROKERS: &str = "--without-missing-brokers";
+
 /// Runs `millrace metadata` with the address of the first running controller.
 fn metadata_with_input(controllers: &Controllers, args: &[&str], input: impl Into<Stdio>) -> Output {
     let address = format!("127.0.0.1:{}", controllers.ports[controllers.running()[0]]);
@@ -52,7 +55,13 @@ fn read(file: &Path) -> Backup {
 }
 
 fn restore(controllers: &Controllers, file: &Path) -> Value {
-    let args = ["restore", file.to_str().unwrap(), "--execute", "--json"];
+    let args = [
+        "restore",
+        file.to_str().unwrap(),
+        "--execute",
+        "--json",
+        WITHOUT_BROKERS,
+    ];
     serde_json::from_slice(&succeeds(controllers, &args)).unwrap()
 }
 
@@ -253,7 +262,7 @@ async fn a_backup_of_three_controllers_restores_one_from_standard_input_even_abo
     fs::write(&file, backup.encode()).unwrap();
     let mut controllers = empty_controllers(1).await;
 
-    let args = ["restore", "-", "--execute"];
+    let args = ["restore", "-", "--execute", WITHOUT_BROKERS];
     let output = metadata_with_input(&controllers, &args, fs::File::open(&file).unwrap());
 
     assert!(output.status.success(), "{output:?}");
@@ -362,7 +371,10 @@ async fn with_sasl_only_a_super_user_can_back_up_and_restore() {
         let message = fails(&controllers, &[args, &["--timeout=1"]].concat());
         assert!(message.contains("User:shop"), "{message}");
     }
-    succeeds(&controllers, &["restore", file, "--execute", &operator]);
+    succeeds(
+        &controllers,
+        &["restore", file, "--execute", WITHOUT_BROKERS, &operator],
+    );
     // SASL settings that are meant for the brokers do not lock the operator out of controllers without SASL.
     succeeds(&source, &["backup", file, &operator]);
 }

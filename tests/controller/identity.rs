@@ -110,9 +110,9 @@ async fn broker_from_another_lineage_is_rejected_with_the_next_step() {
         let Says::Refused(refusal) = register_response(&controllers, broker, outsider.clone()).await else {
             panic!("taken: {outsider:?}");
         };
-        assert_eq!(refusal.kind(), v1::RefusalKind::Unavailable);
+        assert_eq!(refusal.kind(), v1::RefusalKind::RolledBack);
         assert!(
-            refusal.message.contains("delete the file metadata.lineage"),
+            refusal.message.contains("millrace metadata restore"),
             "{refusal:?}"
         );
     }

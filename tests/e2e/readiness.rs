@@ -187,10 +187,11 @@ fn controller_recover_restores_a_quorum_from_one_surviving_disk() {
     );
 }
 
+/// Earlier releases told operators to remove the file, so that procedure must keep working.
 #[test]
 fn broker_ahead_of_the_recovered_quorum_is_not_ready_until_its_lineage_is_removed() {
     let mut cluster = Cluster::builder().controllers(3).start().unwrap();
-    cluster.expect_in_logs("metadata.lineage");
+    cluster.expect_in_logs("has seen metadata that these controllers do not have");
     let (bootstrap, lost) = (cluster.bootstrap(), [controller(1), controller(3)]);
     let write = |line: &[u8]| clients::kcat_produce(&bootstrap, "orders", "none", line).unwrap();
     queries::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
@@ -205,7 +206,7 @@ fn broker_ahead_of_the_recovered_quorum_is_not_ready_until_its_lineage_is_remove
 
     wait::until("it says what to do", TIMEOUT, || {
         let output = http_probe::get(&cluster.metrics_address(broker(1))?, "/readyz")?.body;
-        ensure!(output.contains("delete the file metadata.lineage"), "{output}");
+        ensure!(output.contains("millrace metadata restore"), "{output}");
         Ok(())
     })
     .unwrap();

@@ -64,6 +64,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "observe",
             "wire",
             "partition-log",
+            "controller-core",
             "broker",
             "controller",
         ],

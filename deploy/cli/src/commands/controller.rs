@@ -157,7 +157,7 @@ fn print_recovery(RecoverReply { survivor, lost }: &RecoverReply, executed: bool
     print(&match executed {
         true => format!(
             "The quorum is recovering from the log of controller {survivor}; run `millrace status` to \
-             see when it becomes the leader."
+             see when it becomes the leader. If it then rejects brokers, run `millrace metadata restore`."
         ),
         false => format!(
             "With --execute, the quorum recovers from the log of controller {survivor}, and any \

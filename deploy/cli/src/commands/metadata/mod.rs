@@ -93,10 +93,10 @@ pub enum MetadataCommand {
     },
     /// Write the current metadata to one checksummed file that only its owner can read.
     Backup(backup::BackupArgs),
-    /// Seed empty controllers from a backup, after all controllers have lost their data.
+    /// Continue from older metadata: a backup, or what the controllers have after a rollback.
     ///
-    /// Start all controllers with empty directories first. Without --execute, this only verifies the file and checks
-    /// that the controllers can take it. An interrupted restore can be run again.
+    /// To restore a backup, first start all controllers with empty directories. Without --execute, this only shows what
+    /// would be lost, and which topics would be adopted from the brokers. An interrupted restore can be run again.
     Restore(restore::RestoreArgs),
 }
 

@@ -1,84 +1,216 @@
-//! `millrace metadata restore`: `source` loads the backup, `targets` finds the controllers, and `seed` sends it to them.
+//! `millrace metadata restore`: continues a cluster from older metadata, which is either a backup or what the controllers
+//! already have.
+//!
+//! `source` loads a backup, `targets` finds the controllers for it, and `seed` sends it to them. `losses` compares the
+//! metadata with what the brokers have, and `brokers` lets them rejoin.
 
+mod brokers;
+mod losses;
+mod older_metadata;
 mod seed;
 mod source;
 mod targets;
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use host::{Clock as _, OsClock};
+use ids::BrokerId;
+use metadata::image::Image;
+use millrace_proto::v1::{AcceptRequest, Inventory};
+use serde_json::json;
 
-use super::backup_file::BackupSummary;
 use crate::address::Address;
 use crate::commands::options::BootstrapArgs;
 use crate::error::CliError;
 use crate::parse::{CommaList, flatten_lists, parse_duration};
-use crate::terminal::table::format_ids;
-use crate::terminal::times::format_duration;
-use crate::terminal::{Style, print, print_json};
-use seed::SeedPlan;
+use crate::terminal::table::{format_ids, pluralize};
+use crate::terminal::{Style, escape_control, print, print_json};
+use losses::{Losses, UnknownTopic};
+use older_metadata::OlderMetadata;
+
+/// Running brokers report within this time.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time to wait for elections if brokers are missing, some of which may then never take place.
+const PARTIAL_REJOIN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Options of `restore`.
 #[derive(Debug, Args)]
 pub struct RestoreArgs {
-    /// The backup, or - for standard input.
-    #[arg(value_name = "FILE")]
-    file: PathBuf,
-    /// The controllers to restore: comma-separated HOST:PORT. The other voters are discovered.
-    #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS", required = true)]
+    /// The backup, or - for standard input. Without it, the cluster continues from the metadata that the controllers have.
+    #[arg(value_name = "FILE", requires = "controllers")]
+    file: Option<PathBuf>,
+    /// The controllers: comma-separated HOST:PORT. The other voters are discovered.
+    #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS")]
     controllers: Vec<CommaList<Address>>,
     #[command(flatten)]
     bootstrap: BootstrapArgs,
+    /// Set aside the topics that only the brokers know, and keep the older topic configurations and replica assignments.
+    #[arg(long)]
+    no_adopt: bool,
+    /// Also adopt these topics from logs that the brokers have set aside: comma-separated names.
+    #[arg(long, value_name = "TOPIC", value_delimiter = ',')]
+    adopt_set_aside: Vec<String>,
+    /// Continue without the brokers that do not report. Topics that only they have are set aside when they return.
+    #[arg(long)]
+    without_missing_brokers: bool,
     /// Perform the restore; without this flag, only show the plan.
     #[arg(long)]
     execute: bool,
-    /// Maximum time to wait for the controllers to restart and elect an active one.
+    /// Maximum time to wait at each step: for the controllers, for the brokers' reports, and for the brokers to serve.
     #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = parse_duration)]
     timeout: Duration,
+}
+
+impl RestoreArgs {
+    fn adopts(&self, topic: &UnknownTopic) -> bool {
+        match topic.is_set_aside {
+            true => self.adopt_set_aside.contains(&topic.name),
+            false => !self.no_adopt,
+        }
+    }
 }
 
 /// Shows the plan of a restore, and executes it if requested.
 ///
 /// # Errors
-/// Fails if the file is not a usable backup, or a controller cannot take it.
+/// Fails if the file is not a usable backup, a controller cannot take it, or the cluster does not serve afterwards.
 pub async fn run(args: &RestoreArgs, style: Style) -> Result<(), CliError> {
-    let controllers = (args.bootstrap.conn_config()?).with_brokers(flatten_lists(&args.controllers));
-    let (backup, image) = source::load(&args.file)?;
-    let summary = BackupSummary::new(&backup, Some(&image));
-    let age_ms = OsClock::new().wall().0.saturating_sub(backup.created_ms).max(0);
-    if style == Style::Text {
-        print(&format!(
-            "The backup is of {}, and {} old.",
-            summary.origin(),
-            format_duration(age_ms)
-        ));
-        print(&format!("It has {}.", summary.contents()));
-    }
-    let plan = SeedPlan::prepare(&controllers, &backup, args.timeout).await?;
-    let active = match args.execute {
-        true => Some(plan.execute(args.timeout).await?),
-        false => None,
+    let say = |line: &str| {
+        if style == Style::Text {
+            print(line);
+        }
     };
-    let voters = plan.voter_ids();
-    match (style, &active) {
-        (Style::Json, _) => print_json(&serde_json::json!({
-            "backup": summary,
-            "age_ms": age_ms,
-            "voters": voters,
-            "executed": args.execute,
-            "active": active.as_ref().map(|active| active.state.id),
-        })),
-        (Style::Text, None) => print(&format!(
-            "With --execute, the controllers ({}) restart from the backup, and later metadata changes are lost.",
-            format_ids(&voters)
-        )),
-        (Style::Text, Some(active)) => print(&format!(
-            "Restored the controllers ({}); controller {} is active.",
-            format_ids(&voters),
-            active.state.id
-        )),
+    let (config, addresses) = (args.bootstrap.conn_config()?, flatten_lists(&args.controllers));
+    let mut older = match &args.file {
+        Some(file) => {
+            OlderMetadata::from_backup(file, config.with_brokers(addresses), args.timeout, &say).await?
+        }
+        None => OlderMetadata::from_quorum(&config, addresses).await?,
+    };
+    let (mut inventories, mut losses) = older.compare(REPORT_TIMEOUT).await?;
+    losses
+        .lines(|topic| args.adopts(topic))
+        .iter()
+        .for_each(|line| say(line));
+    check_selection(args, &losses)?;
+    let mut outcome = Ok(());
+    if args.execute {
+        older.seed(args.timeout, &say).await?;
+        if !losses.missing.is_empty() && !args.without_missing_brokers {
+            // A broker that was started against the empty controllers has exited, and may be back by now.
+            (inventories, losses) = older.compare(args.timeout).await?;
+            check_none_missing(&losses)?;
+            losses
+                .lines(|topic| args.adopts(topic))
+                .iter()
+                .for_each(|line| say(line));
+        }
+        let image = accept(args, &older, inventories, &losses).await?;
+        outcome = report(args, &image, &losses, &say);
+    } else {
+        plan_lines(args, &older, &losses)
+            .iter()
+            .for_each(|line| say(line));
     }
-    Ok(())
+    if style == Style::Json {
+        let mut value = older.to_json();
+        (value["brokers"], value["executed"]) = (json!(losses), json!(args.execute));
+        print_json(&value);
+    }
+    outcome
+}
+
+fn check_selection(args: &RestoreArgs, losses: &Losses) -> Result<(), CliError> {
+    let is_found = |name: &&String| losses.topics.iter().any(|topic| topic.name == **name);
+    match args.adopt_set_aside.iter().find(|name| !is_found(name)) {
+        Some(name) if losses.missing.is_empty() => Err(CliError::Failed(format!(
+            "no broker has set aside a partition of {} that the metadata lacks; nothing was changed",
+            escape_control(name)
+        ))),
+        _ => Ok(()),
+    }
+}
+
+fn check_none_missing(losses: &Losses) -> Result<(), CliError> {
+    match losses.missing.is_empty() {
+        true => Ok(()),
+        false => Err(CliError::Failed(format!(
+            "the brokers are still rejected, because these have not reported: {}. Start them, and run this command again \
+             without a file. If they are lost, add --without-missing-brokers",
+            format_ids(&losses.missing)
+        ))),
+    }
+}
+
+fn plan_lines(args: &RestoreArgs, older: &OlderMetadata, losses: &Losses) -> Vec<String> {
+    let mut lines: Vec<String> = older.seed_plan().into_iter().collect();
+    if !losses.diverged.is_empty() {
+        lines.push(format!(
+            "With --execute, the brokers ({}) restart and rejoin, and each partition continues from its best log.",
+            format_ids(&losses.diverged)
+        ));
+    } else if losses.topics.iter().any(|topic| args.adopts(topic)) {
+        lines.push("With --execute, the topics are adopted.".to_owned());
+    }
+    lines
+}
+
+async fn accept(
+    args: &RestoreArgs,
+    older: &OlderMetadata,
+    inventories: Vec<Inventory>,
+    losses: &Losses,
+) -> Result<Image, CliError> {
+    let request = AcceptRequest {
+        inventories,
+        adopt_served: !args.no_adopt,
+        adopt_set_aside: args.adopt_set_aside.clone(),
+    };
+    brokers::accept(&older.controllers, &request, args.timeout).await?;
+    let timeout = match (losses.missing.is_empty(), losses.reported.is_empty()) {
+        (true, _) => args.timeout,
+        (false, false) => args.timeout.min(PARTIAL_REJOIN_TIMEOUT),
+        (false, true) => Duration::ZERO,
+    };
+    brokers::wait_until_serving(&older.controllers, &reporters(losses), timeout).await
+}
+
+fn reporters(losses: &Losses) -> BTreeSet<BrokerId> {
+    losses.reported.iter().copied().map(BrokerId).collect()
+}
+
+fn report(args: &RestoreArgs, image: &Image, losses: &Losses, say: &impl Fn(&str)) -> Result<(), CliError> {
+    let mut problems = Vec::new();
+    for topic in losses.topics.iter().filter(|topic| args.adopts(topic)) {
+        let name = escape_control(&topic.name);
+        match image.topics.contains_key(&topic.id) {
+            true => say(&format!("Adopted {name}.")),
+            false => problems.push(format!(
+                "{name} ({}) stays set aside, because another topic has its name; delete that topic, and run this command \
+                 with --adopt-set-aside {name}",
+                topic.id
+            )),
+        }
+    }
+    if !brokers::is_serving(image, &reporters(losses)) {
+        let waiting = format!(
+            "The rollback is accepted, and the election still waits for brokers in {}; `millrace explain` names the next step.",
+            pluralize(image.rollback.deferred.len(), "partition")
+        );
+        match losses.missing.is_empty() {
+            true => problems.push(waiting),
+            false => say(&waiting),
+        }
+    } else if !losses.reported.is_empty() {
+        say(&format!(
+            "The brokers ({}) are serving.",
+            format_ids(&losses.reported)
+        ));
+    }
+    match problems.is_empty() {
+        true => Ok(()),
+        false => Err(CliError::Failed(problems.join("\n"))),
+    }
 }

@@ -12,6 +12,7 @@ use millrace_proto::v1::restore_client::RestoreClient;
 use millrace_proto::v1::{SeedChunk, SeedHeader, SeedReply};
 
 use super::targets::{self, Target, Targets};
+use crate::address::Address;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::controllers;
 use crate::cluster::retry::{RETRY_BACKOFF, Retry};
@@ -99,6 +100,16 @@ impl SeedPlan {
     /// Returns the IDs of the restored quorum's voters.
     pub fn voter_ids(&self) -> Vec<i32> {
         self.header.voters.iter().map(|voter| voter.id).collect()
+    }
+
+    /// Returns the addresses of the controllers.
+    pub fn addresses(&self) -> Vec<Address> {
+        self.targets.iter().map(|target| target.address.clone()).collect()
+    }
+
+    /// Returns the founding ID of the restored quorum.
+    pub fn founding_id(&self) -> &str {
+        &self.header.founding
     }
 
     /// Seeds every controller, and returns the active one once all run on the restored log.
