@@ -5,6 +5,7 @@
 
 mod broker;
 mod cluster;
+mod deferred_election;
 mod event_index;
 mod explanation;
 mod feature;

@@ -1,5 +1,6 @@
 //! Explains why a partition has no leader, rejects writes or is otherwise unhealthy.
 
+use super::deferred_election;
 use super::event_index::{Event, EventIndex};
 use super::explanation::{Explanation, Finding, Health, format_list};
 use crate::feature::MIN_ISR_CONFIG;
@@ -27,7 +28,10 @@ pub fn partition(
         name: format!("{}-{index}", topic.name),
     };
     Some(match explainer.state.leader {
-        None => explainer.explain_leaderless(),
+        None => match image.rollback.deferred.get(&explainer.id) {
+            Some(reported) => deferred_election::explain(image, &explainer.name, explainer.state, reported),
+            None => explainer.explain_leaderless(),
+        },
         Some(leader) => explainer.explain_with_leader(leader),
     })
 }
