@@ -22,6 +22,7 @@ mod offsets;
 mod pods;
 mod racks;
 mod readiness;
+mod recovery;
 mod restarts;
 mod sasl;
 mod strangers;

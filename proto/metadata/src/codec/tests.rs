@@ -3,6 +3,7 @@
 use super::*;
 use crate::image::Partition;
 use crate::record::*;
+use crate::rollback::{Counters, ReplicaLog, Rollback, TermHistory, TermStart};
 use crate::security::{
     Acl, EntityName, Operation, PatternType, Permission, QuotaEntity, QuotaKey, Rate, ResourceType,
     ScramCredential, ScramMechanism,
@@ -92,8 +93,63 @@ fn golden() -> Vec<(Record, &'static str)> {
         golden_topics(),
         golden_other(),
         golden_security(),
+        golden_rollback(),
     ]
     .concat()
+}
+
+fn golden_rollback() -> Vec<(Record, &'static str)> {
+    let floor = Counters {
+        next_offset: MetadataOffset(1),
+        term: Term(2),
+        next_producer_id: ProducerId(3),
+        leader_epoch: LeaderEpoch(4),
+        partition_epoch: PartitionEpoch(5),
+    };
+    let rollback = Rollback {
+        offset: MetadataOffset(6),
+        floor,
+        is_accepted: true,
+        may_share_epochs: true,
+    };
+    let log = ReplicaLog {
+        last_epoch: Some(LeaderEpoch(0)),
+        last_epoch_start: Offset(7),
+        log_end: Offset(9),
+        high_watermark: Offset(8),
+        is_after_crash: true,
+    };
+    let logs = [(BrokerId(1), Some(log)), (BrokerId(2), None)].into();
+    let start = TermStart {
+        term: Term(2),
+        offset: MetadataOffset(3),
+        id: 4,
+    };
+    vec![
+        (
+            Record::TermsListed(TermHistory::new(&[start])),
+            "081410011a080a06080210031804",
+        ),
+        (
+            Record::EpochsRaised {
+                floor,
+                distrusted: vec![BrokerId(1)],
+            },
+            "08ea0710011a0f0a0a08011002180320042805120101",
+        ),
+        (
+            Record::RollbackSet(Some(rollback)),
+            "08eb0710011a120a0a08011002180320042805100618012001",
+        ),
+        (Record::RollbackSet(None), "08eb071001"),
+        (
+            Record::ElectionDeferred {
+                partition: partition(),
+                logs,
+            },
+            "08ec0710011a260a1000112233445566778899aabbccddeeff10031a0c0801100918002007280830011a020802",
+        ),
+    ]
 }
 
 fn golden_brokers() -> Vec<(Record, &'static str)> {
