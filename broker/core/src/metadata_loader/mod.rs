@@ -378,6 +378,10 @@ impl MetadataLoader {
     }
 
     fn open(&mut self, now: Moment) -> Vec<Effect> {
+        if self.published.is_empty() && self.incarnation.is_some() {
+            // The broker's lineage covers only published metadata, so no controller would notice if this was rolled back.
+            (self.image, self.initial_committed_end) = (Arc::default(), None);
+        }
         self.last_stream = StreamId(self.last_stream.0 + 1);
         self.stream = StreamState::Opening;
         self.opened_at = now;

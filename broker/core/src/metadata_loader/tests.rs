@@ -273,6 +273,22 @@ fn nothing_is_published_before_the_brokers_own_registration() {
     assert_eq!(published(&effects), [(0, end + 1)]);
 }
 
+/// Regression: a starting broker kept metadata that a rollback had undone.
+#[test]
+fn unpublished_metadata_is_loaded_again_on_a_new_stream() {
+    let mut loader = open_loader(1).with_incarnation(BrokerId(1), IncarnationId(ids::Uuid(7)));
+    let _ = loader.step(noop(1, 0), at(2));
+
+    let effects = loader.step(Event::Closed { stream: StreamId(1) }, at(1_000));
+
+    let from_the_start = Effect::Open {
+        stream: StreamId(2),
+        next_offset: MetadataOffset(0),
+        last_term: Term(0),
+    };
+    assert_eq!(effects, [from_the_start]);
+}
+
 proptest! {
     /// For any stream behaviour, published offsets never decrease, and each publication starts where the previous one
     /// ended.
