@@ -94,6 +94,7 @@ pub struct Producer {
     generation: u32,
     id_requested_at: Option<Duration>,
     queues: BTreeMap<PartitionId, PartitionQueue>,
+    suspended: BTreeMap<PartitionId, PartitionQueue>,
     /// The partition and connection of each request in flight.
     in_flight: BTreeMap<u64, (PartitionId, StreamKey)>,
     /// Every submitted record.
@@ -124,6 +125,7 @@ impl Producer {
             generation: 0,
             id_requested_at: None,
             queues: BTreeMap::new(),
+            suspended: BTreeMap::new(),
             in_flight: BTreeMap::new(),
             sent: Vec::new(),
             has_keys: false,
@@ -348,9 +350,22 @@ impl Producer {
         self.connections.refresh_soon(now);
     }
 
+    /// Suspends the queues of partitions that the metadata lacks, and resumes the others. A partition returns if it is
+    /// adopted after a metadata rollback. Batches for a deleted partition never get an outcome.
+    fn suspend_unknown_partitions(&mut self) {
+        let known = &self.connections.partitions;
+        let unknown = self.queues.extract_if(.., |id, _| !known.contains_key(id));
+        self.suspended.extend(unknown);
+        for (id, mut queue) in self.suspended.extract_if(.., |id, _| known.contains_key(id)) {
+            queue.batches.iter_mut().for_each(|batch| batch.request_id = None);
+            self.queues.insert(id, queue);
+        }
+    }
+
     /// Abandons all pending batches and continues with a new producer ID.
     fn reset_producer_id(&mut self) {
         self.queues.clear();
+        self.suspended.clear();
         self.in_flight.clear();
         self.generation += 1;
         self.id = None;
@@ -400,10 +415,7 @@ impl Process for Producer {
                 ResponseBody::Produce(result) => self.on_response(at.elapsed, number, result, &mut out),
                 ResponseBody::Metadata(up_to, partitions) => {
                     self.connections.update_metadata(up_to, partitions);
-                    // Batches for a deleted partition never get an outcome.
-                    let partitions = &self.connections.partitions;
-                    self.queues
-                        .retain(|partition, _| partitions.contains_key(partition));
+                    self.suspend_unknown_partitions();
                 }
                 ResponseBody::ProducerId(id) => self.id = self.id.or(id),
                 _ => {}
