@@ -1006,9 +1006,9 @@ pub struct Registered {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Rejoined {
-    /// As in `Hello`.
-    #[prost(string, tag = "1")]
-    pub founding: ::prost::alloc::string::String,
+    /// The founding ID and the history that the broker has joined. It has no counters.
+    #[prost(message, optional, tag = "1")]
+    pub lineage: ::core::option::Option<Lineage>,
     /// The logs that the broker must rename and keep before it serves.
     #[prost(message, repeated, tag = "2")]
     pub set_aside: ::prost::alloc::vec::Vec<RejectedLog>,

@@ -114,12 +114,16 @@ impl LineageFile {
         self.write_async().await;
     }
 
-    /// Forgets the lost history, because this broker has rejoined the quorum with this founding ID.
-    pub async fn rejoin(self: &Arc<Self>, founding_id: String) {
+    /// Replaces the lost history with the one that this broker has rejoined, and keeps the counters.
+    pub async fn rejoin(self: &Arc<Self>, joined: v1::Lineage) {
         {
             let mut state = self.state.lock();
-            state.founding_id = Some(founding_id);
-            state.current.lineage = Lineage::default();
+            let lineage = joined.decode_for("").lineage;
+            state.current.lineage = Lineage {
+                terms: lineage.terms.newest(REPORTED_TERMS),
+                ..lineage
+            };
+            state.founding_id = joined.followed.and_then(|followed| followed.founding);
             state.current.is_discarded = false;
         }
         self.write_async().await;
@@ -227,6 +231,26 @@ mod tests {
         assert_eq!(
             (discarded.followed(), discarded.current().seen_producer_id),
             (None, 5_000)
+        );
+    }
+
+    /// Regression: a broker had no lineage between its rejoin and its first image, and missed a second rollback.
+    #[tokio::test]
+    async fn rejoin_stores_the_joined_history_and_keeps_the_counters() {
+        let disk = tempfile::tempdir().unwrap();
+        let dirs = [disk.path().to_owned()];
+        let joined = v1::Followed {
+            founding: Some("there".into()),
+            end: 7,
+            last_term: 3,
+        };
+
+        followed_to_42(&dirs).await.rejoin(joined.clone().into()).await;
+
+        let stored = lineage_file(&dirs);
+        assert_eq!(
+            (stored.followed(), stored.current().seen_producer_id),
+            (Some(joined), 5_000)
         );
     }
 

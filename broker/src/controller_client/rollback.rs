@@ -109,6 +109,8 @@ pub(super) async fn complete_rejoin(
                  two logs may differ; this log was renamed and kept as a stray log");
         }
     }
-    node.lineage_file().rejoin(rejoined.founding).await;
+    node.lineage_file()
+        .rejoin(rejoined.lineage.unwrap_or_default())
+        .await;
     Ok(())
 }

@@ -184,7 +184,16 @@ fn response(context: &ServiceContext, broker: i32, result: Result<Reply, Refusal
             epoch: epoch.0,
             rejoined: None,
         }),
-        Ok(Reply::Rejoined { epoch, set_aside }) => {
+        Ok(Reply::Rejoined {
+            epoch,
+            set_aside,
+            lineage,
+        }) => {
+            let founding_id = context.quorum.peers().founding_id().unwrap_or_default();
+            let joined = metadata::rollback::BrokerLineage {
+                lineage,
+                ..Default::default()
+            };
             let set_aside = set_aside.iter().map(|id| v1::RejectedLog {
                 topic_id: id.topic.to_string(),
                 partition: id.index.0,
@@ -192,7 +201,7 @@ fn response(context: &ServiceContext, broker: i32, result: Result<Reply, Refusal
             Says::Registered(v1::Registered {
                 epoch: epoch.0,
                 rejoined: Some(v1::Rejoined {
-                    founding: context.quorum.peers().founding_id().unwrap_or_default(),
+                    lineage: Some(v1::Lineage::new(Some(founding_id), &joined)),
                     set_aside: set_aside.collect(),
                 }),
             })

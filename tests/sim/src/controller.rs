@@ -173,7 +173,11 @@ impl Controller {
             Some(Origin::Session(stream)) if self.sessions.contains_key(&stream) => {
                 let msg = match result {
                     Ok(Reply::Registered { epoch }) => StreamMessage::Registered(epoch),
-                    Ok(Reply::Rejoined { epoch, set_aside }) => StreamMessage::Rejoined(epoch, set_aside),
+                    Ok(Reply::Rejoined {
+                        epoch,
+                        set_aside,
+                        lineage,
+                    }) => StreamMessage::Rejoined(epoch, set_aside, lineage),
                     Ok(Reply::Heartbeat(status)) => StreamMessage::HeartbeatResponse(status),
                     Ok(other) => unreachable!("a session is never answered {other:?}"),
                     Err(refusal) => StreamMessage::Refused(Box::new(refusal), self.active_hint(at)),

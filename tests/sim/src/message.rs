@@ -89,7 +89,7 @@ pub enum StreamMessage {
     /// Controller to broker.
     Registered(BrokerEpoch),
     /// Controller to broker, with the logs to set aside.
-    Rejoined(BrokerEpoch, Vec<PartitionId>),
+    Rejoined(BrokerEpoch, Vec<PartitionId>, metadata::rollback::Lineage),
     /// Controller to broker.
     HeartbeatResponse(HeartbeatReply),
     /// Controller to broker, with the active controller.

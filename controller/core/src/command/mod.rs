@@ -121,6 +121,8 @@ pub enum Reply {
     Rejoined {
         epoch: BrokerEpoch,
         set_aside: Vec<PartitionId>,
+        /// The history that the broker has joined. It would miss another rollback if it had none until it catches up.
+        lineage: metadata::rollback::Lineage,
     },
     Heartbeat(HeartbeatReply),
     /// One result per topic name, in order of first appearance.

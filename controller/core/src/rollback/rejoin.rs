@@ -53,7 +53,11 @@ pub fn rejoin(
     deferred::elect_if_all_rejoined(context.settings, &mut draft);
     let epoch = draft.image.brokers[&broker].epoch;
     Ok(draft.into_decision(
-        Reply::Rejoined { epoch, set_aside },
+        Reply::Rejoined {
+            epoch,
+            set_aside,
+            lineage: context.image.lineage(),
+        },
         "rejoined after a metadata rollback",
     ))
 }

@@ -95,7 +95,8 @@ impl Disaster {
             lineage: self.lineage(true),
             logs,
         };
-        let Ok(Reply::Rejoined { epoch, set_aside }) = cluster.call(Command::RejoinBroker(command)) else {
+        let Ok(Reply::Rejoined { epoch, set_aside, .. }) = cluster.call(Command::RejoinBroker(command))
+        else {
             panic!("broker {broker} must be able to rejoin");
         };
         cluster.advance(Duration::from_millis(100));

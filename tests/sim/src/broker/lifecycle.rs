@@ -287,8 +287,8 @@ impl Broker {
                 self.last_epoch = Some(epoch);
                 Event::Registered(epoch)
             }
-            StreamMessage::Rejoined(epoch, set_aside) => {
-                self.complete_rejoin(&set_aside, out);
+            StreamMessage::Rejoined(epoch, set_aside, lineage) => {
+                self.complete_rejoin(&set_aside, lineage, out);
                 self.last_epoch = Some(epoch);
                 Event::Registered(epoch)
             }

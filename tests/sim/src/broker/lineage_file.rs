@@ -17,9 +17,9 @@ impl LineageFile {
         self.0.borrow().clone()
     }
 
-    /// Forgets the followed history, and keeps the counters.
-    pub(super) fn reset_position(&self) {
-        self.0.borrow_mut().lineage = Lineage::default();
+    /// Replaces the followed history, and keeps the counters.
+    pub(super) fn rejoin(&self, joined: Lineage) {
+        self.0.borrow_mut().lineage = joined;
     }
 
     pub(super) fn advance(&self, image: &Image) {

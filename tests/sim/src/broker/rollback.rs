@@ -68,7 +68,12 @@ impl Broker {
     }
 
     /// Sets aside the logs that the controller names, and adopts its history.
-    pub(super) fn complete_rejoin(&mut self, set_aside: &[PartitionId], out: &mut Vec<Output>) {
+    pub(super) fn complete_rejoin(
+        &mut self,
+        set_aside: &[PartitionId],
+        joined: metadata::rollback::Lineage,
+        out: &mut Vec<Output>,
+    ) {
         let logs = self.rejoin_logs.clone().unwrap_or_default();
         for stored in logs.into_iter().filter(|it| set_aside.contains(&it.partition)) {
             let name = partition_log::TopicPartition {
@@ -79,6 +84,6 @@ impl Broker {
                 return self.fail(format!("cannot set a log aside: {fault}"), out);
             }
         }
-        self.config.lineage.reset_position();
+        self.config.lineage.rejoin(joined);
     }
 }
