@@ -90,6 +90,8 @@ pub enum ClientCommand {
     ReadAll,
     /// Submit a full in-flight window to one partition.
     Burst,
+    /// Continue as a new producer, with a new producer ID.
+    Restart,
 }
 
 /// An action that a process asks the world to execute.

@@ -7,6 +7,7 @@ use metadata::rollback::BrokerLineage;
 use super::Driver;
 use super::event::Effect;
 use crate::command::Command;
+use crate::mutants::{self, Mutant};
 use crate::refusal::Refusal;
 use crate::rollback::reset::is_recovery_unrecorded;
 use crate::time::Now;
@@ -34,6 +35,7 @@ impl Driver {
         refusal: &Refusal,
     ) {
         if let Refusal::RolledBack { .. } = refusal
+            && !mutants::is_selected(Mutant::RollbackKeepsProducerIds)
             && let Some(raised) = lineage.and_then(|it| it.seen.raised(now.wall_time_ms))
         {
             let floor = &mut self.liveness.producer_id_floor;

@@ -161,10 +161,10 @@ fn floor_above(context: &DecisionContext<'_>, seen: Counters) -> Result<Counters
         floor.next_producer_id = own.next_producer_id;
     }
     if keeps(Mutant::RollbackKeepsLeaderEpochs) {
-        floor.leader_epoch = Default::default();
+        floor.leader_epoch.0 = own.leader_epoch.0 + 1;
     }
     if keeps(Mutant::RollbackKeepsPartitionEpochs) {
-        floor.partition_epoch = Default::default();
+        floor.partition_epoch.0 = own.partition_epoch.0 + 1;
     }
     if keeps(Mutant::RollbackKeepsBrokerEpochs) {
         floor.next_offset = own.next_offset;

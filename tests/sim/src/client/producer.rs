@@ -421,6 +421,7 @@ impl Process for Producer {
                 _ => {}
             },
             Input::Client(ClientCommand::Settle) => self.settling = true,
+            Input::Client(ClientCommand::Restart) if !self.settling => self.reset_producer_id(),
             Input::Client(ClientCommand::Burst) => self.burst(at.elapsed),
             _ => {}
         }

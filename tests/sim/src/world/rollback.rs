@@ -14,9 +14,11 @@ use metadata::rollback::recovery_term;
 use super::{World, WorldEvent};
 use crate::coverage::Mark;
 use crate::message::NodeId;
+use crate::node::{ClientCommand, Input};
 use crate::observation::Observation;
 use crate::plan::Fault;
 use crate::rng::Rng;
+use crate::streams::Address;
 
 const OPERATOR_RETRY: Duration = Duration::from_millis(400);
 
@@ -108,6 +110,7 @@ impl World {
         };
         if is_accepted_since(&self.latest_image, offset) {
             self.unaccepted_rollback = None;
+            self.restart_one_producer();
             return self.log_trace("the rollback is accepted".to_owned());
         }
         let brokers = self.brokers.values();
@@ -126,6 +129,14 @@ impl World {
         }
         self.queue
             .schedule(self.now + OPERATOR_RETRY, WorldEvent::AcceptRollback);
+    }
+
+    /// Makes a producer ask for an ID, which must not be one from the lost history.
+    fn restart_one_producer(&mut self) {
+        if let Some(id) = self.producers.keys().next() {
+            let node = NodeId::Client(*id);
+            self.deliver(Address { node, boot: 0 }, Input::Client(ClientCommand::Restart));
+        }
     }
 
     pub(super) fn track_adoption(&mut self, before: &Image, after: &Image) {

@@ -217,10 +217,7 @@ pub const ALL: &[Mutant] = &[
     by_rollback_sim("rollback_keeps_partition_epochs", "nothing is handed out twice"),
     by_rollback_sim("rollback_keeps_broker_epochs", "nothing is handed out twice"),
     by_rollback_sim("rollback_keeps_term", "nothing is handed out twice"),
-    by_rollback_sim(
-        "rollback_elects_any_log",
-        "who comes back eligible holds what was acknowledged",
-    ),
+    by_rollback_sim("rollback_elects_any_log", "leaders hold what was acknowledged"),
     by_test(
         "rollback_compares_only_offsets",
         DRIVER,
