@@ -179,6 +179,14 @@ fn controller_recover_restores_a_quorum_from_one_surviving_disk() {
         .controllers()
         .iter()
         .for_each(|id| wait_until_ready(&cluster, *id));
+    let check = format!(
+        "status --check --controllers {}",
+        cluster.address(controller(2)).unwrap()
+    );
+    wait::until("the broker has rejoined", TIMEOUT, || {
+        clients::millrace(&bootstrap, &check)
+    })
+    .unwrap();
     cluster.kill(controller(2)).unwrap();
     queries::create_topic(&bootstrap, NewTopic::new("after", 1, 1)).unwrap();
     assert_eq!(

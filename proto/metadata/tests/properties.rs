@@ -363,6 +363,8 @@ proptest! {
         }
         let mut expected = images.last().unwrap().clone();
         expected.last_term = Term(4);
+        let start = metadata::rollback::TermStart { term: Term(4), offset: MetadataOffset(0), id: 0 };
+        expected.terms = metadata::rollback::TermHistory::new(&[start]);
         prop_assert_eq!(image, expected);
     }
 

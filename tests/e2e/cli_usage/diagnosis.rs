@@ -267,6 +267,10 @@ fn interrupted_drain_is_shown_even_when_all_brokers_are_down() {
 #[test]
 fn controllers_that_replaced_the_brokers_cluster_are_not_believed() {
     let mut cluster = brokers(1).start().unwrap();
+    cluster.expect_in_logs("has seen metadata that these controllers do not have");
+    // A broker without logs has nothing to lose, and would join the new controllers.
+    create_topic(&cluster, "events", &[1]);
+    tests::clients::kcat_produce(&cluster.bootstrap(), "events", "none", b"one\n").unwrap();
     cluster.kill(controller(1)).unwrap();
     cluster.wipe(controller(1)).unwrap();
     cluster.start(controller(1)).unwrap();
