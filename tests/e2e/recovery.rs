@@ -144,6 +144,27 @@ fn every_acknowledged_record_survives_the_loss_of_all_controller_disks() {
     .unwrap();
 }
 
+/// Regression: the broker stored its lineage a second late, so the restore neither listed nor adopted the topic.
+#[test]
+fn a_topic_created_just_before_every_node_crashes_is_adopted() {
+    let mut cluster = Cluster::builder().start().unwrap();
+    cluster.expect_in_logs(ROLLBACK_ERROR);
+    let backup = cluster.dir().join("metadata.backup");
+    with_controllers(&cluster, &format!("metadata backup {}", backup.display())).unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("newest", 1, 1)).unwrap();
+    clients::kcat_produce(&cluster.bootstrap(), "newest", "none", b"acknowledged\n").unwrap();
+    cluster.kill_all(&[broker(1), controller(1)]).unwrap();
+    cluster.wipe(controller(1)).unwrap();
+    cluster.start(controller(1)).unwrap();
+    cluster.start(broker(1)).unwrap();
+
+    let restore = format!("metadata restore {} --execute", backup.display());
+    let output = with_controllers(&cluster, &restore).unwrap();
+
+    assert!(output.contains("Adopted newest."), "{output}");
+    assert_eq!(records(&cluster, "newest"), ["acknowledged"]);
+}
+
 #[test]
 fn a_restored_volume_is_noticed_and_its_isr_does_not_elect_the_short_log() {
     let mut cluster = Cluster::builder()

@@ -158,9 +158,10 @@ impl LineageFile {
         }
     }
 
-    /// Writes what was published since the last write.
+    /// Makes everything that was published durable.
     pub async fn flush(self: &Arc<Self>) {
-        if self.state.lock().uncounted.is_some() {
+        // A write in progress has already taken the image.
+        if self.state.lock().uncounted.is_some() || self.write_lock.is_locked() {
             self.write_async().await;
         }
     }

@@ -82,7 +82,7 @@ impl MetadataStream {
         loop {
             let now = self.node.now();
             for effect in self.loader.step(event, now) {
-                if self.apply_effect(effect).is_err() {
+                if self.apply_effect(effect).await.is_err() {
                     return;
                 }
             }
@@ -103,7 +103,7 @@ impl MetadataStream {
         }
     }
 
-    fn apply_effect(&mut self, effect: Effect) -> Result<(), LoaderFault> {
+    async fn apply_effect(&mut self, effect: Effect) -> Result<(), LoaderFault> {
         match effect {
             Effect::Open {
                 stream,
@@ -112,7 +112,7 @@ impl MetadataStream {
             } => self.open(stream, next_offset, last_term),
             Effect::Close { .. } => self.close(),
             Effect::ClusterIdLearned(cluster_id) => info!(%cluster_id, "learned the cluster ID"),
-            Effect::Publish { before, after } => self.publish(&before, &after),
+            Effect::Publish { before, after } => self.publish(&before, &after).await,
             // The receiver lives as long as the node.
             Effect::Applied(offset) => {
                 self.node.set_applied_offset(offset);
@@ -182,7 +182,7 @@ impl MetadataStream {
         }
     }
 
-    fn publish(&mut self, before: &Arc<Image>, after: &Arc<Image>) {
+    async fn publish(&mut self, before: &Arc<Image>, after: &Arc<Image>) {
         if std::mem::take(&mut self.is_first_image) {
             self.node.rename_stray_logs(after);
         }
@@ -203,6 +203,12 @@ impl MetadataStream {
         for action in replica_changes::replica_changes(before, after, self.node.id, configured) {
             actions_by_lane[replica_changes::lane_for(action.partition(), self.lane_count)].push(action);
         }
+        self.node.lineage_file().advance(before, after);
+        let is_created = |action: &_| matches!(action, replica_changes::ReplicaChange::Create(_));
+        if actions_by_lane.iter().flatten().any(is_created) {
+            // After a crash and a rollback, a log that is newer than the stored lineage would pass for a deleted topic's.
+            self.node.lineage_file().flush().await;
+        }
         for (index, actions) in actions_by_lane.into_iter().enumerate() {
             let (sender, next_offset) = (self.sender.clone(), after.next_offset);
             let done = Box::new(move || {
@@ -218,7 +224,6 @@ impl MetadataStream {
                 done,
             });
         }
-        self.node.lineage_file().advance(before, after);
         // Notify lanes first, so an event sent on the basis of this image reaches a lane after the image.
         self.node.publish(Arc::clone(after));
     }
