@@ -983,6 +983,9 @@ pub struct Register {
 pub struct StoredLogs {
     #[prost(message, repeated, tag = "1")]
     pub logs: ::prost::alloc::vec::Vec<StoredLog>,
+    /// A log or a log directory could not be read.
+    #[prost(bool, tag = "2")]
+    pub is_incomplete: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct BrokerEndpoint {
@@ -4563,6 +4566,9 @@ pub struct Inventory {
     /// The broker's metadata without its secrets, as encoded snapshot records. Empty if it has loaded none.
     #[prost(bytes = "bytes", repeated, tag = "4")]
     pub records: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    /// A log or a log directory could not be read.
+    #[prost(bool, tag = "5")]
+    pub is_incomplete: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AcceptRequest {

@@ -20,7 +20,7 @@ pub fn adopted_partitions(before: &Image, after: &Image, me: BrokerId) -> BTreeS
     let adopted = changed.filter(|(id, change)| {
         let was_here = change.before.as_ref().is_some_and(|it| it.replicas.contains(&me));
         let reported = after.rollback.deferred.get(id).and_then(|logs| logs.get(&me));
-        let has_records = reported.is_some_and(Option::is_some)
+        let has_records = reported.is_some_and(|it| it.log().is_some())
             || change.after.is_in_isr_or_elr(me)
             || change.after.last_known_leader == Some(me);
         // A partition that was created empty since the rollback is below the floor.

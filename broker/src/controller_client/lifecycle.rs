@@ -14,7 +14,7 @@ use broker_core::log_reports;
 use ids::{BrokerEpoch, ControllerId, DirectoryId, IncarnationId, MetadataOffset};
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
-use metadata::rollback::StoredLog;
+use metadata::rollback::StoredLogs;
 use metadata::witness_report::WitnessReport;
 use millrace_proto::v1::session_client::SessionClient;
 use millrace_proto::v1::{self, RefusalKind, broker_says::Says, controller_says};
@@ -54,7 +54,7 @@ enum Incoming {
     /// The result of probing the controllers.
     Probed(ProbeOutcome),
     /// The logs are recovered for a rejoin.
-    Recovered(Vec<StoredLog>),
+    Recovered(StoredLogs),
     /// The stream with this number has delivered the response to a rejoin.
     Rejoined(u64, BrokerEpoch, v1::Rejoined),
 }
@@ -63,7 +63,7 @@ enum Incoming {
 enum Rejoin {
     NotRequired,
     RecoveringLogs,
-    Ready(Vec<StoredLog>),
+    Ready(StoredLogs),
 }
 
 struct SessionStream {
@@ -266,7 +266,7 @@ impl LifecycleManager {
 
     async fn complete_rejoin(&mut self, epoch: BrokerEpoch, rejoined: v1::Rejoined) -> Event {
         if let Rejoin::Ready(logs) = &self.rejoin
-            && let Err(fault) = rollback::complete_rejoin(&self.node, rejoined, logs).await
+            && let Err(fault) = rollback::complete_rejoin(&self.node, rejoined, &logs.found).await
         {
             self.node.stop.request(StopReason::Rejoin(fault.to_string()));
             return Event::Tick;
@@ -356,9 +356,7 @@ impl LifecycleManager {
             followed: self.node.followed(),
             lineage: Some(self.node.lineage()),
             rejoin: match &self.rejoin {
-                Rejoin::Ready(logs) => Some(v1::StoredLogs {
-                    logs: logs.iter().map(Into::into).collect(),
-                }),
+                Rejoin::Ready(logs) => Some(logs.into()),
                 Rejoin::NotRequired | Rejoin::RecoveringLogs => None,
             },
         }

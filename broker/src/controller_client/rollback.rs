@@ -31,13 +31,15 @@ impl Node {
     /// Returns the lineage for a request. A broker without logs has nothing that another history could destroy.
     pub fn lineage(&self) -> v1::Lineage {
         let mut lineage = self.lineage_file().current();
-        lineage.is_discarded |= !self.dirs.has_logs();
+        lineage.is_discarded |= !self.dirs.may_have_logs();
         lineage
     }
 
     /// Returns the lineage in the form that a controller of an earlier release checks.
     pub(super) fn followed(&self) -> Option<v1::Followed> {
-        self.lineage_file().followed().filter(|_| self.dirs.has_logs())
+        self.lineage_file()
+            .followed()
+            .filter(|_| self.dirs.may_have_logs())
     }
 }
 
@@ -77,10 +79,12 @@ pub(super) async fn offer(node: Arc<Node>, address: String) {
 
 fn inventory(node: &Node) -> v1::Inventory {
     let image = Arc::clone(&node.published.load().image);
+    let v1::StoredLogs { logs, is_incomplete } = (&node.dirs.list_stored_logs()).into();
     v1::Inventory {
         broker: node.id.0,
         lineage: Some(node.lineage()),
-        logs: node.dirs.list_stored_logs().iter().map(Into::into).collect(),
+        logs,
+        is_incomplete,
         records: inventory_records(&image).map(|record| record.encode()).collect(),
     }
 }

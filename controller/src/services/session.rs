@@ -231,11 +231,7 @@ fn registration(
     Ok(Command::RejoinBroker(RejoinBroker {
         registration,
         lineage: lineage.unwrap_or_default(),
-        logs: rejoin
-            .logs
-            .into_iter()
-            .map(TryInto::try_into)
-            .collect::<Result<_, _>>()?,
+        logs: rejoin.try_into()?,
     }))
 }
 

@@ -4,7 +4,9 @@ use ids::{BrokerId, DirectoryId, LeaderEpoch, MetadataOffset, Offset, PartitionE
 use metadata::image::Image;
 use metadata::inventory::Inventory;
 use metadata::record::Record;
-use metadata::rollback::{BrokerLineage, Counters, Lineage, ReplicaLog, StoredLog, TermHistory, TermStart};
+use metadata::rollback::{
+    BrokerLineage, Counters, Lineage, ReplicaLog, StoredLog, StoredLogs, TermHistory, TermStart,
+};
 use metadata::snapshot::SnapshotHeader;
 
 use super::{MalformedField, parse_id, parse_partition};
@@ -111,6 +113,27 @@ impl TryFrom<v1::StoredLog> for StoredLog {
     }
 }
 
+impl From<&StoredLogs> for v1::StoredLogs {
+    fn from(stored: &StoredLogs) -> Self {
+        Self {
+            logs: stored.found.iter().map(Into::into).collect(),
+            is_incomplete: stored.is_incomplete,
+        }
+    }
+}
+
+impl TryFrom<v1::StoredLogs> for StoredLogs {
+    type Error = MalformedField;
+
+    fn try_from(message: v1::StoredLogs) -> Result<Self, MalformedField> {
+        let found = message.logs.into_iter().map(TryInto::try_into);
+        Ok(Self {
+            found: found.collect::<Result<_, _>>()?,
+            is_incomplete: message.is_incomplete,
+        })
+    }
+}
+
 impl v1::Inventory {
     /// Decodes the inventory for a quorum with this founding ID.
     ///
@@ -126,14 +149,13 @@ impl v1::Inventory {
             last_term: lineage.lineage.last_term,
         };
         let image = (!records.is_empty()).then(|| Image::from_snapshot(header, records));
+        let logs = v1::StoredLogs {
+            logs: self.logs.clone(),
+            is_incomplete: self.is_incomplete,
+        };
         Ok(Inventory {
             broker: BrokerId(self.broker),
-            logs: self
-                .logs
-                .iter()
-                .cloned()
-                .map(TryInto::try_into)
-                .collect::<Result<_, _>>()?,
+            logs: logs.try_into()?,
             image: image.transpose().map_err(|it| malformed(&it))?,
             lineage,
         })

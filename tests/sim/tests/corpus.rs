@@ -420,3 +420,45 @@ fn a_topic_created_while_a_broker_has_no_log_directory_gets_a_leader() {
     };
     assert_passes(15_801_207, &limits);
 }
+
+/// After a metadata rollback, the only complete replica could not be read and was reported as missing, so a short log was elected.
+#[test]
+fn an_unreadable_log_keeps_the_election_after_a_rollback_waiting() {
+    let limits = Constraints {
+        faults: Some(vec![0, 6, 14, 15]),
+        without: vec![
+            Extension::NearlyFullDisks,
+            Extension::Directories,
+            Extension::StopAll,
+            Extension::Reassign,
+            Extension::Compaction,
+            Extension::Upgrades,
+            Extension::Unclean,
+            Extension::Witnesses,
+        ],
+        ..Constraints::default()
+    };
+    assert_passes(15_821_309, &limits);
+}
+
+/// A full disk kept the log of a deleted topic, and the recovery from a metadata rollback adopted it.
+#[test]
+fn a_deleted_topic_is_not_adopted_from_a_leftover_log() {
+    let limits = Constraints {
+        faults: Some(vec![8, 9, 11]),
+        safety_max: Some(Duration::from_millis(11_011)),
+        without: vec![
+            Extension::BitRot,
+            Extension::Configs,
+            Extension::FailedSyncs,
+            Extension::Directories,
+            Extension::Reassign,
+            Extension::Compaction,
+            Extension::Transactions,
+            Extension::Upgrades,
+            Extension::Unclean,
+        ],
+        ..Constraints::default()
+    };
+    assert_passes(15_821_685, &limits);
+}

@@ -25,9 +25,9 @@ impl LogDirs {
         self.locations.lock().keys().cloned().collect()
     }
 
-    /// Returns true if any partition has a log on disk.
-    pub fn has_logs(&self) -> bool {
-        !self.locations.lock().is_empty()
+    /// Returns true if the broker has a log, or an offline directory that may hold one.
+    pub fn may_have_logs(&self) -> bool {
+        !self.locations.lock().is_empty() || (0..self.dirs.len()).any(|dir| self.is_offline(DirIndex(dir)))
     }
 
     /// Opens a partition's log, or creates it in the assigned directory (R3.80) or else in the one with the fewest

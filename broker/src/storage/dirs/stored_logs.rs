@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ids::{PartitionId, PartitionIndex};
-use metadata::rollback::{ReplicaLog, StoredLog};
+use ids::{Offset, PartitionId, PartitionIndex};
+use metadata::rollback::{ReplicaLog, StoredLog, StoredLogs};
 use partition_log::{LogDir, LogFault, PartitionDir, StoredEnd};
 use tracing::{info, warn};
 
@@ -12,25 +12,30 @@ use super::directory::DirIndex;
 
 impl LogDirs {
     /// Lists every log and stray. The logs in place may be open, so their ends are not read. Blocks on the disks.
-    pub fn list_stored_logs(&self) -> Vec<StoredLog> {
+    pub fn list_stored_logs(&self) -> StoredLogs {
         self.stored_logs(|_, _| Ok(StoredEnd::default()))
     }
 
     /// Recovers every log, none of which may be open, and lists them with their ends. Blocks on the disks.
-    pub fn recover_stored_logs(&self) -> Vec<StoredLog> {
+    pub fn recover_stored_logs(&self) -> StoredLogs {
         self.stored_logs(|log_dir, log| log_dir.recover_end(&log.partition, self.clock.wall()))
     }
 
-    /// A log that cannot be read is left out, so that it cannot be elected.
     fn stored_logs(
         &self,
         end_of: impl Fn(&LogDir, &PartitionDir) -> Result<StoredEnd, LogFault>,
-    ) -> Vec<StoredLog> {
-        let mut stored = Vec::new();
-        for (dir, log, is_stray) in self.partition_dirs() {
+    ) -> StoredLogs {
+        let (listed, mut is_incomplete) = self.partition_dirs();
+        let mut found = Vec::new();
+        for (dir, log, is_stray) in listed {
             // The lock is taken for each log, because lanes need it to open and checkpoint logs.
             let log_dir = self.dirs[dir.0].log_dir.lock();
             let Some(partition) = partition_id(&log_dir, &log) else {
+                // A crash while a log is created leaves an empty directory without a topic ID.
+                if !is_stray && Offset::ZERO < log_dir.stray_end(&log).log_end {
+                    warn!(partition = %log.partition, "cannot read the topic ID of a log for the report to the controller");
+                    is_incomplete = true;
+                }
                 continue;
             };
             match if is_stray {
@@ -38,7 +43,7 @@ impl LogDirs {
             } else {
                 end_of(&log_dir, &log)
             } {
-                Ok(end) => stored.push(StoredLog {
+                Ok(end) => found.push(StoredLog {
                     topic_name: log.partition.topic,
                     partition,
                     directory: self.id(dir),
@@ -46,29 +51,34 @@ impl LogDirs {
                     log: replica_log(end),
                 }),
                 Err(fault) => {
-                    warn!(partition = %log.partition, %fault, "cannot read a log for the report to the controller")
+                    warn!(partition = %log.partition, %fault, "cannot read a log for the report to the controller");
+                    is_incomplete = true;
                 }
             }
         }
-        stored
+        StoredLogs { found, is_incomplete }
     }
 
-    /// Returns each partition directory in the online log directories, and whether it is a stray.
-    fn partition_dirs(&self) -> Vec<(DirIndex, PartitionDir, bool)> {
-        let mut found = Vec::new();
-        for dir in (0..self.dirs.len())
-            .map(DirIndex)
-            .filter(|dir| !self.is_offline(*dir))
-        {
+    /// Returns each partition directory and whether it is a stray, and true if a log directory could not be listed.
+    fn partition_dirs(&self) -> (Vec<(DirIndex, PartitionDir, bool)>, bool) {
+        let (mut found, mut is_incomplete) = (Vec::new(), false);
+        for dir in (0..self.dirs.len()).map(DirIndex) {
+            if self.is_offline(dir) {
+                is_incomplete = true;
+                continue;
+            }
             let log_dir = self.dirs[dir.0].log_dir.lock();
             for (listed, is_stray) in [(log_dir.partitions(), false), (log_dir.strays(), true)] {
                 match listed {
                     Ok(logs) => found.extend(logs.into_iter().map(|log| (dir, log, is_stray))),
-                    Err(fault) => warn!(%fault, "cannot list the logs of a log directory"),
+                    Err(fault) => {
+                        warn!(%fault, "cannot list the logs of a log directory");
+                        is_incomplete = true;
+                    }
                 }
             }
         }
-        found
+        (found, is_incomplete)
     }
 
     /// Puts the best stray of each of these partitions back in place, unless the partition has a log.
@@ -77,7 +87,7 @@ impl LogDirs {
     /// Disk errors.
     pub fn restore_strays(&self, partitions: &BTreeSet<PartitionId>) -> Result<(), LogFault> {
         let mut best: BTreeMap<PartitionId, (_, DirIndex, PartitionDir)> = BTreeMap::new();
-        for (dir, log, is_stray) in self.partition_dirs() {
+        for (dir, log, is_stray) in self.partition_dirs().0 {
             let log_dir = self.dirs[dir.0].log_dir.lock();
             if is_stray && let Some(id) = partition_id(&log_dir, &log).filter(|id| partitions.contains(id)) {
                 let end = log_dir.stray_end(&log);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use metadata::inventory::Inventory;
-use metadata::rollback::{BrokerLineage, StoredLog};
+use metadata::rollback::{BrokerLineage, StoredLogs};
 
 use super::brokers::RegisterBroker;
 
@@ -13,7 +13,7 @@ pub struct RejoinBroker {
     pub registration: RegisterBroker,
     pub lineage: BrokerLineage,
     /// Every log, recovered and closed.
-    pub logs: Vec<StoredLog>,
+    pub logs: StoredLogs,
 }
 
 /// An operator's decision to continue from the rolled-back metadata.

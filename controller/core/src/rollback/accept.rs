@@ -23,11 +23,12 @@ pub fn accept(
     let (mut seen, mut fork) = (Counters::default(), None);
     for inventory in &command.inventories {
         if admission::has_diverged(image, &inventory.lineage) {
-            seen = seen.max(inventory.lineage.seen_with(&inventory.logs));
+            seen = seen.max(inventory.lineage.seen_with(&inventory.logs.found));
             fork = fork.max(Some(image.lineage().fork_offset(&inventory.lineage.lineage)));
         }
         let adopted = inventory
             .logs
+            .found
             .iter()
             .filter(|it| it.is_stray && command.policy.set_aside.contains(&it.topic_name));
         let last_epoch = adopted.filter_map(|it| it.log.last_epoch).max();

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ids::{BrokerId, DirectoryId, PartitionId, PartitionIndex, TopicId};
 use metadata::image::{Image, Partition};
 use metadata::record::{ConfigResource, LeaderRecovery, PartitionChanged, PartitionCreated, Record};
-use metadata::rollback::{ReportedLogs, StoredLog};
+use metadata::rollback::{LogReport, ReportedLogs, StoredLog};
 
 use super::admission::{followed_lost_history, has_diverged};
 use super::draft::Draft;
@@ -31,8 +31,16 @@ struct FoundTopic<'a> {
 struct Evidence<'a> {
     /// The newest metadata of the lost history.
     lost: Option<&'a Image>,
-    /// The brokers that sent an inventory, and whether each will rejoin with a report of its logs.
-    reporters: BTreeMap<BrokerId, bool>,
+    /// The brokers that sent an inventory.
+    reporters: BTreeMap<BrokerId, Reporter>,
+}
+
+/// A broker that sent an inventory.
+struct Reporter {
+    /// The broker will rejoin with a report of its logs.
+    will_rejoin: bool,
+    /// The report on a partition that the inventory does not list.
+    unlisted: LogReport,
 }
 
 /// Returns the newest metadata that a broker has and `image` lacks.
@@ -48,12 +56,13 @@ pub fn newest_lost_image<'a>(image: &Image, inventories: &'a [Inventory]) -> Opt
 /// Adds the topics that the command selects. `before` is the image from before the counters were raised.
 pub(super) fn adopt(draft: &mut Draft, before: &Image, command: &AcceptRollback) {
     let inventories = &command.inventories;
+    let reporter = |it: &Inventory| Reporter {
+        will_rejoin: has_diverged(before, &it.lineage),
+        unlisted: it.logs.report_for_unlisted(),
+    };
     let evidence = Evidence {
         lost: newest_lost_image(before, inventories).filter(|_| command.policy.adopts_served),
-        reporters: inventories
-            .iter()
-            .map(|it| (it.broker, has_diverged(before, &it.lineage)))
-            .collect(),
+        reporters: inventories.iter().map(|it| (it.broker, reporter(it))).collect(),
     };
     let found = find_topics(before, command, evidence.lost);
     // Of several topics with one name, the one that was served last gets it.
@@ -87,12 +96,15 @@ fn find_topics<'a>(
     }
     for inventory in &command.inventories {
         let adopts_served = command.policy.adopts_served && followed_lost_history(image, &inventory.lineage);
-        for (id, stored) in best_copies(&inventory.logs) {
+        // A broker keeps the log of a deleted topic while it lags, or while its disk is too full to delete it.
+        let newer = lost.filter(|lost| lost.lineage().contains(&inventory.lineage.lineage));
+        let is_deleted = |topic| newer.is_some_and(|lost| !lost.topics.contains_key(&topic));
+        for (id, stored) in best_copies(&inventory.logs.found) {
             let is_selected = match stored.is_stray {
                 true => {
                     command.policy.set_aside.contains(&stored.topic_name) && image.partition(id).is_none()
                 }
-                false => adopts_served,
+                false => adopts_served && !is_deleted(id.topic),
             };
             if is_selected && id.index.0 <= PARTITION_INDEX_MAX {
                 let topic = found.entry(id.topic).or_default();
@@ -115,7 +127,7 @@ fn claim_name(draft: &mut Draft, id: TopicId, topic: &FoundTopic<'_>, inventorie
     }
     if let Some(other) = draft.image.topic_by_name(topic.name) {
         // The lost history deleted the other topic if no broker has served it since, and none has its logs.
-        let mut logs = inventories.iter().flat_map(|it| &it.logs);
+        let mut logs = inventories.iter().flat_map(|it| &it.logs.found);
         let mut partitions = other.partitions.keys().map(|index| PartitionId {
             topic: other.id,
             index: *index,
@@ -246,7 +258,10 @@ fn choose_replicas(
     id: PartitionId,
     logs: &BTreeMap<BrokerId, &StoredLog>,
 ) -> Vec<BrokerId> {
-    let is_silent = |broker: &BrokerId| !evidence.reporters.contains_key(broker);
+    let may_have_unlisted_log = |broker: &BrokerId| {
+        let reporter = evidence.reporters.get(broker);
+        reporter.is_none_or(|it| it.unlisted == LogReport::Unreadable)
+    };
     let mut replicas = match (
         evidence.lost.and_then(|lost| lost.partition(id)),
         image.partition(id),
@@ -254,7 +269,7 @@ fn choose_replicas(
         (Some(lost), _) => lost.replicas.clone(),
         (None, Some(state)) if logs.keys().all(|it| state.replicas.contains(it)) => state.replicas.clone(),
         (None, Some(state)) => {
-            let may_have_log = |it: &BrokerId| logs.contains_key(it) || is_silent(it);
+            let may_have_log = |it: &BrokerId| logs.contains_key(it) || may_have_unlisted_log(it);
             state.replicas.iter().copied().filter(may_have_log).collect()
         }
         (None, None) => {
@@ -264,7 +279,7 @@ fn choose_replicas(
                 .unwrap_or(0)
                 .checked_rem(holders.len());
             holders.rotate_left(shift.unwrap_or(0));
-            holders.extend(image.brokers.keys().copied().filter(is_silent));
+            holders.extend(image.brokers.keys().copied().filter(may_have_unlisted_log));
             holders
         }
     };
@@ -316,12 +331,15 @@ fn deferred_record(
     id: PartitionId,
     logs: &BTreeMap<BrokerId, &StoredLog>,
 ) -> Record {
-    let staying = evidence
-        .reporters
-        .iter()
-        .filter(|(_, will_rejoin)| !**will_rejoin);
+    let staying = evidence.reporters.iter().filter(|(_, it)| !it.will_rejoin);
     let reported: ReportedLogs = staying
-        .map(|(broker, _)| (*broker, logs.get(broker).map(|it| it.log)))
+        .map(|(broker, reporter)| {
+            (
+                *broker,
+                logs.get(broker)
+                    .map_or(reporter.unlisted, |it| LogReport::Found(it.log)),
+            )
+        })
         .collect();
     Record::ElectionDeferred {
         partition: id,

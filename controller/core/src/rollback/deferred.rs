@@ -7,7 +7,7 @@
 use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::record::{PartitionChanged, Record};
-use metadata::rollback::{ReplicaLog, ReportedLogs};
+use metadata::rollback::{LogReport, ReplicaLog, ReportedLogs};
 
 use super::draft::Draft;
 use crate::command::Reply;
@@ -49,7 +49,8 @@ fn elect_in(settings: &Settings, draft: &mut Draft) {
         let min_isr = config.for_topic(image.topics.get(&id.topic)?).min_isr;
         let logs = reported_logs(state, reported);
         // A replica without a log suggests that the lost history moved the partition to another broker.
-        let is_complete = all_rejoined && state.replicas.iter().all(|it| reported.contains_key(it));
+        let has_reported = |id| reported.get(id).is_some_and(|it| *it != LogReport::Unreadable);
+        let is_complete = all_rejoined && state.replicas.iter().all(has_reported);
         let intact = logs.iter().filter(|(_, log)| !log.is_after_crash).count();
         let has_committed_records =
             logs.len() == state.replicas.len() || state.replicas.len().saturating_sub(min_isr) < intact;
@@ -67,7 +68,7 @@ fn reported_logs(state: &Partition, reported: &ReportedLogs) -> Vec<(BrokerId, R
     let logs = state
         .replicas
         .iter()
-        .filter_map(|id| Some((*id, (*reported.get(id)?)?)));
+        .filter_map(|id| Some((*id, reported.get(id)?.log()?)));
     logs.collect()
 }
 

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 use metadata::record::{PartitionChanged, Record};
-use metadata::rollback::{ReplicaLog, StoredLog};
+use metadata::rollback::{LogReport, ReplicaLog, StoredLog};
 
 use super::draft::Draft;
 use super::{admission, deferred, reset};
 use crate::brokers::registration;
-use crate::command::{RegisterBroker, RejoinBroker, Reply};
+use crate::command::{RejoinBroker, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::liveness::BrokerLiveness;
 use crate::refusal::Refusal;
@@ -33,7 +33,7 @@ pub fn rejoin(
             context,
             liveness,
             &mut draft,
-            theirs.seen_with(&command.logs),
+            theirs.seen_with(&command.logs.found),
             Some(fork),
         )?;
     }
@@ -43,13 +43,13 @@ pub fn rejoin(
     };
     let registered = registration::register(&after_reset, liveness, &command.registration)?;
     draft.extend(registered.records);
-    let logs = best_copies(&command.logs);
+    let logs = best_copies(&command.logs.found);
     let mut set_aside = Vec::new();
     if admission::followed_lost_history(context.image, theirs) {
         set_aside = ambiguous_logs(&draft.image, broker, &logs);
         draft.extend(add_moved_replicas(&draft.image, broker, &logs));
     }
-    draft.extend(log_records(&draft.image, &command.registration, &logs));
+    draft.extend(log_records(&draft.image, command, &logs));
     deferred::elect_if_all_rejoined(context.settings, &mut draft);
     let epoch = draft.image.brokers[&broker].epoch;
     Ok(draft.into_decision(
@@ -111,17 +111,19 @@ fn add_moved_replicas(image: &Image, broker: BrokerId, logs: &LogsByPartition<'_
 }
 
 /// Adds the broker's logs to the deferred elections of its partitions.
-fn log_records(image: &Image, registration: &RegisterBroker, logs: &LogsByPartition<'_>) -> Vec<Record> {
+fn log_records(image: &Image, command: &RejoinBroker, logs: &LogsByPartition<'_>) -> Vec<Record> {
+    let registration = &command.registration;
     let (broker, is_after_crash) = (registration.broker, registration.previous_epoch.is_none());
     let records = image.lookup().assigned_to(broker).filter_map(|partition| {
         let mut reported = image.rollback.deferred.get(&partition)?.clone();
-        reported.insert(
-            broker,
-            logs.get(&partition).map(|it| ReplicaLog {
+        let report = match logs.get(&partition) {
+            Some(it) => LogReport::Found(ReplicaLog {
                 is_after_crash,
                 ..it.log
             }),
-        );
+            None => command.logs.report_for_unlisted(),
+        };
+        reported.insert(broker, report);
         Some(Record::ElectionDeferred {
             partition,
             logs: reported,

@@ -11,7 +11,7 @@ use ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionId, PartitionInde
 use metadata::image::{Image, Partition};
 use metadata::inventory::Inventory;
 use metadata::record::ConfigResource;
-use metadata::rollback::{BrokerLineage, ReplicaLog, StoredLog, recovery_term};
+use metadata::rollback::{BrokerLineage, ReplicaLog, StoredLog, StoredLogs, recovery_term};
 
 use crate::fixture::{Fixture, settings};
 
@@ -87,7 +87,7 @@ impl Disaster {
     }
 
     /// Rejoins a broker whose lineage file was deleted, unfences it, and returns the logs that it must set aside.
-    fn rejoin(&self, cluster: &mut Fixture, broker: i32, logs: Vec<StoredLog>) -> Vec<PartitionId> {
+    fn rejoin(&self, cluster: &mut Fixture, broker: i32, logs: StoredLogs) -> Vec<PartitionId> {
         let mut registration = cluster.registration(BrokerId(broker));
         registration.previous_epoch = Some(self.lost.brokers[&BrokerId(broker)].epoch);
         let command = RejoinBroker {
@@ -112,7 +112,7 @@ impl Disaster {
     }
 
     fn rejoin_with_old(&self, cluster: &mut Fixture, broker: i32, log: ReplicaLog) -> Vec<PartitionId> {
-        self.rejoin(cluster, broker, vec![self.log("old", broker, log)])
+        self.rejoin(cluster, broker, listing([self.log("old", broker, log)]))
     }
 }
 
@@ -162,6 +162,20 @@ fn ending(epoch: i32, start: i64, end: i64) -> ReplicaLog {
         log_end: Offset(end),
         high_watermark: Offset(end),
         is_after_crash: false,
+    }
+}
+
+fn listing<const N: usize>(found: [StoredLog; N]) -> StoredLogs {
+    StoredLogs {
+        found: found.to_vec(),
+        is_incomplete: false,
+    }
+}
+
+fn unreadable() -> StoredLogs {
+    StoredLogs {
+        found: Vec::new(),
+        is_incomplete: true,
     }
 }
 
@@ -276,7 +290,7 @@ fn with_a_minimum_isr_of_two_one_broker_may_stay_away_but_an_empty_disk_does_not
     let disaster = Disaster::new(&[("min.insync.replicas", "2")], |_| {});
     let mut cluster = disaster.recovered_quorum();
     disaster.rejoin_with_old(&mut cluster, 1, ending(0, 0, 4));
-    disaster.rejoin(&mut cluster, 2, Vec::new());
+    disaster.rejoin(&mut cluster, 2, listing([]));
     cluster.advance(SESSION_AND_GRACE);
     assert_eq!(state(&cluster, "old").leader, None);
 
@@ -327,7 +341,7 @@ fn adoption_takes_the_newer_topic_with_its_configuration_and_replaces_a_recreate
     let inventory = Inventory {
         broker: BrokerId(1),
         lineage: disaster.lineage(false),
-        logs: vec![disaster.log("new", 1, ReplicaLog::default()), recreated],
+        logs: listing([disaster.log("new", 1, ReplicaLog::default()), recreated]),
         image: Some(disaster.lost.clone()),
     };
     let mut with_image = disaster.recovered_quorum();
@@ -399,7 +413,7 @@ fn a_set_aside_topic_is_adopted_without_disturbing_the_brokers() {
         Inventory {
             broker: BrokerId(broker),
             lineage: BrokerLineage::default(),
-            logs: vec![stray],
+            logs: listing([stray]),
             image: None,
         }
     });
@@ -411,4 +425,56 @@ fn a_set_aside_topic_is_adopted_without_disturbing_the_brokers() {
         (state(&cluster, "new").leader, state(&cluster, "old")),
         (Some(BrokerId(2)), &old)
     );
+}
+
+#[test]
+fn an_election_waits_for_a_log_that_could_not_be_read() {
+    let disaster = Disaster::new(&[], |_| {});
+    let mut cluster = disaster.recovered_quorum();
+    disaster.rejoin_with_old(&mut cluster, 1, ending(0, 0, 4));
+    disaster.rejoin(&mut cluster, 3, listing([]));
+    disaster.rejoin(&mut cluster, 2, unreadable());
+    cluster.advance(SESSION_AND_GRACE);
+    assert_eq!(state(&cluster, "old").leader, None);
+
+    cluster.brokers.remove(&BrokerId(2));
+    cluster.advance(SESSION_AND_GRACE);
+    disaster.rejoin_with_old(&mut cluster, 2, ending(0, 0, 9));
+
+    assert_eq!(state(&cluster, "old").isr, [BrokerId(2)]);
+}
+
+#[test]
+fn a_broker_with_an_unreadable_disk_becomes_a_replica_of_an_adopted_topic() {
+    let disaster = Disaster::new(&[], |cluster| create(cluster, "new", &[]));
+    let mut cluster = disaster.recovered_quorum();
+    let short = listing([disaster.log("new", 1, ReplicaLog::default())]);
+    let inventories = [(1, short), (2, unreadable()), (3, listing([]))].map(|(broker, logs)| Inventory {
+        broker: BrokerId(broker),
+        lineage: disaster.lineage(false),
+        logs,
+        image: None,
+    });
+
+    accept(&mut cluster, inventories.to_vec(), &[]);
+
+    assert_eq!(state(&cluster, "new").replicas, [BrokerId(1), BrokerId(2)]);
+}
+
+#[test]
+fn the_leftover_log_of_a_deleted_topic_is_not_adopted() {
+    let disaster = Disaster::new(&[], |_| {});
+    let mut cluster = disaster.recovered_quorum();
+    let mut leftover = disaster.log("old", 1, ending(0, 0, 3));
+    (leftover.partition.topic.0, leftover.topic_name) = (Uuid(77), "deleted".to_owned());
+    let inventory = Inventory {
+        broker: BrokerId(1),
+        lineage: disaster.lineage(false),
+        logs: listing([leftover]),
+        image: Some(disaster.lost.clone()),
+    };
+
+    accept(&mut cluster, vec![inventory], &[]);
+
+    assert!(cluster.image().topic_by_name("deleted").is_none());
 }

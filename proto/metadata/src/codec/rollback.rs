@@ -6,7 +6,7 @@ use prost::Message;
 use super::error::DecodeError;
 use super::fields::FieldReader;
 use crate::record::Record;
-use crate::rollback::{Counters, ReplicaLog, ReportedLogs, Rollback, TermHistory, TermStart};
+use crate::rollback::{Counters, LogReport, ReplicaLog, ReportedLogs, Rollback, TermHistory, TermStart};
 use ids::{BrokerId, LeaderEpoch, MetadataOffset, Offset, PartitionEpoch, PartitionId, ProducerId, Term};
 
 /// A no-op record. In a snapshot it may carry the term history, which an earlier release skips as an unknown field. The
@@ -76,7 +76,7 @@ pub(super) struct ElectionDeferred {
 struct StoredReport {
     #[prost(int32, tag = "1")]
     broker: i32,
-    /// Absent if the broker has no log.
+    /// Absent if the broker could read no log.
     #[prost(int64, optional, tag = "2")]
     log_end: Option<i64>,
     #[prost(int32, optional, tag = "3")]
@@ -87,6 +87,8 @@ struct StoredReport {
     high_watermark: i64,
     #[prost(bool, tag = "6")]
     is_after_crash: bool,
+    #[prost(bool, tag = "7")]
+    is_unreadable: bool,
 }
 
 pub(super) fn encode_terms(history: &TermHistory) -> NoOp {
@@ -173,7 +175,8 @@ pub(super) fn decode_rollback(fields: FieldReader, it: &RollbackSet) -> Result<R
 }
 
 pub(super) fn encode_deferred(partition: PartitionId, logs: &ReportedLogs) -> ElectionDeferred {
-    let logs = logs.iter().map(|(broker, log)| {
+    let logs = logs.iter().map(|(broker, report)| {
+        let log = report.log();
         let known = log.unwrap_or_default();
         StoredReport {
             broker: broker.0,
@@ -182,6 +185,7 @@ pub(super) fn encode_deferred(partition: PartitionId, logs: &ReportedLogs) -> El
             last_epoch_start: known.last_epoch_start.0,
             high_watermark: known.high_watermark.0,
             is_after_crash: known.is_after_crash,
+            is_unreadable: *report == LogReport::Unreadable,
         }
     });
     ElectionDeferred {
@@ -200,7 +204,12 @@ pub(super) fn decode_deferred(fields: FieldReader, it: &ElectionDeferred) -> Res
             high_watermark: Offset(stored.high_watermark),
             is_after_crash: stored.is_after_crash,
         });
-        Ok((fields.broker("broker", stored.broker)?, log))
+        let report = match log {
+            Some(log) => LogReport::Found(log),
+            None if stored.is_unreadable => LogReport::Unreadable,
+            None => LogReport::Missing,
+        };
+        Ok((fields.broker("broker", stored.broker)?, report))
     });
     Ok(Record::ElectionDeferred {
         partition: fields.partition(&it.topic, it.index)?,

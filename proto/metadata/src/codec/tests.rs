@@ -3,7 +3,7 @@
 use super::*;
 use crate::image::Partition;
 use crate::record::*;
-use crate::rollback::{Counters, ReplicaLog, Rollback, TermHistory, TermStart};
+use crate::rollback::{Counters, LogReport, ReplicaLog, Rollback, TermHistory, TermStart};
 use crate::security::{
     Acl, EntityName, Operation, PatternType, Permission, QuotaEntity, QuotaKey, Rate, ResourceType,
     ScramCredential, ScramMechanism,
@@ -119,7 +119,12 @@ fn golden_rollback() -> Vec<(Record, &'static str)> {
         high_watermark: Offset(8),
         is_after_crash: true,
     };
-    let logs = [(BrokerId(1), Some(log)), (BrokerId(2), None)].into();
+    let logs = [
+        (BrokerId(1), LogReport::Found(log)),
+        (BrokerId(2), LogReport::Missing),
+        (BrokerId(3), LogReport::Unreadable),
+    ]
+    .into();
     let start = TermStart {
         term: Term(2),
         offset: MetadataOffset(3),
@@ -147,7 +152,7 @@ fn golden_rollback() -> Vec<(Record, &'static str)> {
                 partition: partition(),
                 logs,
             },
-            "08ec0710011a260a1000112233445566778899aabbccddeeff10031a0c0801100918002007280830011a020802",
+            "08ec0710011a2c0a1000112233445566778899aabbccddeeff10031a0c0801100918002007280830011a0208021a0408033801",
         ),
     ]
 }

@@ -4,7 +4,7 @@ use ids::BrokerId;
 
 use super::explanation::{Explanation, Finding, Health, format_list};
 use crate::image::{Image, Partition};
-use crate::rollback::ReportedLogs;
+use crate::rollback::{LogReport, ReportedLogs};
 
 /// Explains the partition called `name`.
 pub(super) fn explain(image: &Image, name: &str, state: &Partition, reported: &ReportedLogs) -> Explanation {
@@ -20,12 +20,16 @@ pub(super) fn explain(image: &Image, name: &str, state: &Partition, reported: &R
     let silent: Vec<BrokerId> = (state.replicas.iter().copied())
         .filter(|id| !reported.contains_key(id))
         .collect();
+    let unreadable = reported.iter().find(|(_, it)| **it == LogReport::Unreadable);
     let fallback =
         format!("`millrace partition recover {name} --preview` shows what an unclean election would lose");
-    let start = match silent.as_slice() {
-        [] => "start the brokers that are down, one of which may have the log".to_owned(),
-        [one] => format!("start broker {one} if it is down"),
-        several => format!("start brokers {} if they are down", format_list(several)),
+    let start = match (silent.as_slice(), unreadable) {
+        ([], Some((id, _))) => {
+            format!("repair the disk of broker {id}, whose log names the error, and restart that broker")
+        }
+        ([], None) => "start the brokers that are down, one of which may have the log".to_owned(),
+        ([one], _) => format!("start broker {one} if it is down"),
+        (several, _) => format!("start brokers {} if they are down", format_list(several)),
     };
     let accept = match image.rollback.last.is_some_and(|last| last.is_accepted) {
         true => "",
@@ -40,11 +44,14 @@ pub(super) fn explain(image: &Image, name: &str, state: &Partition, reported: &R
 fn describe_report(id: BrokerId, reported: &ReportedLogs) -> String {
     match reported.get(&id) {
         None => format!("broker {id} has not reported its log"),
-        Some(None) => format!("broker {id} has no log of the partition"),
-        Some(Some(log)) if log.is_after_crash => format!(
+        Some(LogReport::Unreadable) => {
+            format!("broker {id} could not read all of its logs, and may have this one")
+        }
+        Some(LogReport::Missing) => format!("broker {id} has no log of the partition"),
+        Some(LogReport::Found(log)) if log.is_after_crash => format!(
             "broker {id} has a log up to offset {}, but may have lost records in an unclean shutdown",
             log.log_end
         ),
-        Some(Some(log)) => format!("broker {id} has a log up to offset {}", log.log_end),
+        Some(LogReport::Found(log)) => format!("broker {id} has a log up to offset {}", log.log_end),
     }
 }

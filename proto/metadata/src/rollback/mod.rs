@@ -11,5 +11,5 @@ mod state;
 
 pub use counters::{Counters, is_recovery_term, recovery_term};
 pub use lineage::{Lineage, TermHistory, TermStart};
-pub use report::{BrokerLineage, StoredLog};
-pub use state::{ReplicaLog, ReportedLogs, Rollback, RollbackImage};
+pub use report::{BrokerLineage, StoredLog, StoredLogs};
+pub use state::{LogReport, ReplicaLog, ReportedLogs, Rollback, RollbackImage};

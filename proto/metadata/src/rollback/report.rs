@@ -2,7 +2,7 @@
 
 use ids::{DirectoryId, PartitionId};
 
-use super::{Counters, Lineage, ReplicaLog};
+use super::{Counters, Lineage, LogReport, ReplicaLog};
 
 /// The metadata history that a broker's logs belong to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,6 +25,25 @@ pub struct StoredLog {
     /// The broker has set the log aside, because the metadata did not assign it to the broker.
     pub is_stray: bool,
     pub log: ReplicaLog,
+}
+
+/// The partition directories on all of a broker's disks.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StoredLogs {
+    pub found: Vec<StoredLog>,
+    /// A log or a log directory could not be read, so the broker may have logs that are not listed.
+    pub is_incomplete: bool,
+}
+
+impl StoredLogs {
+    /// Returns the report on a partition whose log is not listed.
+    #[must_use]
+    pub fn report_for_unlisted(&self) -> LogReport {
+        match self.is_incomplete {
+            true => LogReport::Unreadable,
+            false => LogReport::Missing,
+        }
+    }
 }
 
 impl BrokerLineage {

@@ -29,8 +29,29 @@ pub struct Rollback {
     pub may_share_epochs: bool,
 }
 
-/// The log of each broker that has reported on a partition; `None` if the broker has no log for it.
-pub type ReportedLogs = BTreeMap<BrokerId, Option<ReplicaLog>>;
+/// The report of each broker that has reported on a partition.
+pub type ReportedLogs = BTreeMap<BrokerId, LogReport>;
+
+/// What a broker has reported about its log of one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogReport {
+    Found(ReplicaLog),
+    /// The broker has no log of the partition.
+    Missing,
+    /// The broker may have a log that it could not read. It reports again after a restart.
+    Unreadable,
+}
+
+impl LogReport {
+    /// Returns the log, if the broker could read one.
+    #[must_use]
+    pub fn log(self) -> Option<ReplicaLog> {
+        match self {
+            Self::Found(log) => Some(log),
+            Self::Missing | Self::Unreadable => None,
+        }
+    }
+}
 
 /// The facts about a replica's log from which the best one is chosen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -144,7 +144,7 @@ pub struct Broker {
     lifecycle: BrokerLifecycle,
     last_epoch: Option<BrokerEpoch>,
     /// The logs to report with every registration, once a controller has asked for them.
-    rejoin_logs: Option<Vec<metadata::rollback::StoredLog>>,
+    rejoin_logs: Option<metadata::rollback::StoredLogs>,
     loader: MetadataLoader,
     witness: Witness,
     witness_reports: Vec<WitnessReport>,
@@ -339,9 +339,9 @@ impl Broker {
         self.loader.published()
     }
 
-    /// Returns true if a log directory has failed, which needs a restart by an operator.
+    /// Returns true if a log directory has failed or a log could not be reported, which needs a restart by an operator.
     pub fn has_failed_directory(&self) -> bool {
-        self.dirs.any_failed()
+        self.dirs.any_failed() || self.rejoin_logs.as_ref().is_some_and(|it| it.is_incomplete)
     }
 
     /// Returns the lifecycle state.

@@ -3,7 +3,7 @@
 use ids::{PartitionId, PartitionIndex};
 use metadata::image::Image;
 use metadata::inventory::Inventory;
-use metadata::rollback::{BrokerLineage, ReplicaLog, StoredLog};
+use metadata::rollback::{BrokerLineage, ReplicaLog, StoredLog, StoredLogs};
 use partition_log::{LogDir, StoredEnd};
 
 use super::Broker;
@@ -39,14 +39,19 @@ impl Broker {
     fn stored_logs(
         &self,
         end_of: impl Fn(&LogDir, &partition_log::TopicPartition) -> Option<StoredEnd>,
-    ) -> Vec<StoredLog> {
+    ) -> StoredLogs {
+        let mut is_incomplete = self.dirs.any_failed();
         let logs = self.dirs.partitions().into_iter().filter_map(|name| {
             let dir = self.dirs.log_dir(self.dirs.dir_of(&name)?);
             let stored = partition_log::PartitionDir {
                 path: dir.partition_path(&name),
                 partition: name,
             };
-            let (topic, end) = (dir.topic_id_of(&stored)?, end_of(dir, &stored.partition)?);
+            let topic = dir.topic_id_of(&stored)?;
+            let Some(end) = end_of(dir, &stored.partition) else {
+                is_incomplete = true;
+                return None;
+            };
             Some(StoredLog {
                 partition: PartitionId {
                     topic,
@@ -64,7 +69,8 @@ impl Broker {
                 },
             })
         });
-        logs.collect()
+        let found = logs.collect();
+        StoredLogs { found, is_incomplete }
     }
 
     /// Sets aside the logs that the controller names, and adopts its history.
@@ -75,7 +81,11 @@ impl Broker {
         out: &mut Vec<Output>,
     ) {
         let logs = self.rejoin_logs.clone().unwrap_or_default();
-        for stored in logs.into_iter().filter(|it| set_aside.contains(&it.partition)) {
+        for stored in logs
+            .found
+            .into_iter()
+            .filter(|it| set_aside.contains(&it.partition))
+        {
             let name = partition_log::TopicPartition {
                 topic: stored.topic_name,
                 partition: stored.partition.index.0,

@@ -144,6 +144,7 @@ pub struct World {
     /// Brokers that lost unsynced data or a whole disk and are not back in every ISR, with their boot number at that
     /// time.
     lost_data: BTreeMap<i32, u32>,
+    deleted_topics: BTreeSet<ids::TopicId>,
     /// Brokers that were killed, or exited on a full disk, and are not back in every ISR.
     killed: BTreeMap<i32, u32>,
     /// Brokers with a disk fault that can make them exit, once for each fault. A failed sync (`None`) lasts until a power loss.
@@ -210,6 +211,7 @@ impl World {
             invariants: invariants::all(),
             refuse_until: Duration::ZERO,
             lost_data: BTreeMap::new(),
+            deleted_topics: BTreeSet::new(),
             killed: BTreeMap::new(),
             may_exit: BTreeSet::new(),
             power_cuts: BTreeMap::new(),

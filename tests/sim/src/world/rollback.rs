@@ -9,6 +9,7 @@ use controller_core::driver::event::Entry;
 use ids::{MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
 use metadata::image::Image;
+use metadata::inventory::Inventory;
 use metadata::rollback::recovery_term;
 
 use super::{World, WorldEvent};
@@ -115,7 +116,7 @@ impl World {
         }
         let brokers = self.brokers.values();
         let inventories: Option<Vec<_>> = brokers
-            .map(|slot| Some(slot.process.as_ref()?.inventory()))
+            .map(|slot| Some(self.without_unrecognisable_leftovers(slot.process.as_ref()?.inventory())))
             .collect();
         if let Some((active, inventories)) = self.active().zip(inventories) {
             let policy = AdoptionPolicy {
@@ -140,10 +141,24 @@ impl World {
     }
 
     pub(super) fn track_adoption(&mut self, before: &Image, after: &Image) {
+        let deleted = before.topics.keys().filter(|id| !after.topics.contains_key(*id));
+        self.deleted_topics.extend(deleted);
         let is_adopted = |id| before.partition(id).is_none();
         if after.rollback.deferred.keys().copied().any(is_adopted) {
             self.coverage.hit(Mark::TopicAdopted);
         }
+    }
+
+    /// A broker without metadata cannot tell the leftover log of a deleted topic from the log of a newer topic. The
+    /// deleted topic would come back with only some of its records, which the checkers would count as lost.
+    fn without_unrecognisable_leftovers(&self, mut inventory: Inventory) -> Inventory {
+        if inventory.image.is_none() {
+            inventory
+                .logs
+                .found
+                .retain(|it| !self.deleted_topics.contains(&it.partition.topic));
+        }
+        inventory
     }
 }
 

@@ -141,6 +141,7 @@ fn unknown_topics(image: &Image, inventories: &[Inventory], lost: Option<&Image>
         let is_ahead = followed_lost_history(image, &inventory.lineage);
         let unknown = inventory
             .logs
+            .found
             .iter()
             .filter(|it| image.partition(it.partition).is_none());
         // A broker that follows this history deletes or sets aside such a log by itself.
