@@ -40,4 +40,6 @@ metadata::define_mutants! {
     TransactionAnsweredBeforeWritten = "transaction_answered_before_written",
     /// The offsets of an aborted transaction take effect (breaks G-49).
     AbortedOffsetsCount = "aborted_offsets_count",
+    /// A group coordinator ignores the failure of a write that is queued behind another, and never responds (breaks G-2).
+    FailedWriteStaysQueued = "failed_write_stays_queued",
 }

@@ -12,7 +12,7 @@ use super::refusal::Refusal;
 use super::reply::{JoinGroupError, Reply};
 use super::request::{OffsetFetch, Request, TxnCommit};
 use super::txn_offsets::PendingTxnOffsets;
-use super::types::{Generation, GroupId, InstanceId, MemberId, Now, ReplyId, WriteId};
+use super::types::{Generation, GroupId, InstanceId, MemberId, Now, OffsetKey, ReplyId, WriteId};
 use crate::shard::{Timers, WriteOutcome};
 use crate::transaction::TxnMarker;
 
@@ -98,11 +98,12 @@ pub(super) enum Timer {
 }
 
 /// The action to run when a write completes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum AfterWrite {
+    #[default]
     Nothing,
-    /// The operation continues in the next write. Its last write carries the reply.
-    Continue,
+    /// The operation continues up to this write, which carries the reply.
+    ContinuesUntil(WriteId),
     /// The write creates a group.
     GroupCreated(GroupId),
     /// The write stores the leader's assignment.
@@ -128,12 +129,28 @@ pub(super) struct PendingWrite {
     pub id: WriteId,
     pub records: Vec<Record>,
     pub transactional: Option<TxnWrite>,
-    pub after_write: Option<AfterWrite>,
+    pub status: WriteStatus,
+    pub waiters: WriteWaiters,
+}
+
+/// The progress of a write. A failed write is removed at once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum WriteStatus {
+    InFlight,
+    /// Nothing waits for the write any more, but it may still be committed.
+    TimedOut,
+    /// The write takes effect after the writes before it.
+    Committed,
+}
+
+/// Everything that waits for a write.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct WriteWaiters {
+    pub after_write: AfterWrite,
     /// Replies to send once the write is committed.
     pub replies: Vec<(ReplyId, Reply)>,
     /// OffsetFetch requests to serve once the write completes, whatever its outcome.
-    pub deferred_fetches: Vec<(ReplyId, OffsetFetch)>,
-    pub outcome: Option<WriteOutcome>,
+    pub fetches: Vec<(ReplyId, OffsetFetch)>,
 }
 
 /// The in-flight writes, oldest first. They complete in this order, which is the log order.
@@ -155,18 +172,26 @@ impl PendingWrites {
             id: self.last_id,
             records,
             transactional,
-            after_write: Some(after_write),
-            replies: Vec::new(),
-            deferred_fetches: Vec::new(),
-            outcome: None,
+            status: WriteStatus::InFlight,
+            waiters: WriteWaiters {
+                after_write,
+                ..WriteWaiters::default()
+            },
         });
         self.last_id
     }
 
-    /// Returns the last write of the operation that write `id` belongs to.
-    pub fn last_part(&mut self, id: WriteId) -> Option<&mut PendingWrite> {
-        let mut behind = self.queue.iter_mut().filter(|write| id.0 < write.id.0);
-        behind.find(|write| write.after_write != Some(AfterWrite::Continue))
+    /// Returns the ID of the last of the next `count` writes.
+    pub fn id_after(&self, count: usize) -> WriteId {
+        WriteId(self.last_id.0 + count as u64)
+    }
+
+    /// Returns true if a write in flight changes this offset.
+    pub fn changes_offset(&self, key: &OffsetKey) -> bool {
+        let mut records = self.queue.iter().flat_map(|write| &write.records);
+        records.any(|record| {
+            matches!(record, Record::Offset { group, topic, partition, .. } if (group, topic, partition) == (&key.0, &key.1, &key.2))
+        })
     }
 
     /// Returns the write with this ID.
@@ -247,7 +272,7 @@ impl GroupContext<'_> {
     /// Sends a reply once this event's writes are committed, or immediately if there are none.
     pub fn reply_when_written(&mut self, to: ReplyId, reply: Reply) {
         match self.last_write.and_then(|write| self.writes.get(write)) {
-            Some(write) => write.replies.push((to, reply)),
+            Some(write) => write.waiters.replies.push((to, reply)),
             None => self.reply(to, reply),
         }
     }

@@ -14,6 +14,7 @@
 
 mod admin;
 mod classic;
+mod completion;
 mod context;
 mod expiry;
 mod offsets;

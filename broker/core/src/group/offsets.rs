@@ -10,8 +10,7 @@ use super::record::{OffsetValue, Record};
 use super::refusal::Refusal;
 use super::reply::{FetchedTopic, Reply};
 use super::request::{CommittedOffset, OffsetCommit, OffsetFetch, OffsetStability, TxnCommit};
-use super::txn_offsets::PendingTxnOffsets;
-use super::types::{GroupId, ReplyId, TopicName};
+use super::types::{GroupId, OffsetKey, ReplyId, TopicName};
 use super::{subscription, tombstones};
 
 impl ClassicGroup {
@@ -102,7 +101,7 @@ fn offset_record(
 /// Returns the committed offsets of a group, which need not exist (G-50, G-51).
 pub(super) fn fetch(
     group: Option<&ClassicGroup>,
-    pending_offsets: &PendingTxnOffsets,
+    is_unstable: impl Fn(&OffsetKey) -> bool,
     fetch: OffsetFetch,
 ) -> Vec<FetchedTopic> {
     let (name, stability) = (fetch.group.clone(), fetch.stability);
@@ -110,7 +109,7 @@ pub(super) fn fetch(
     if stability == OffsetStability::RequireStable {
         for topic in &mut topics {
             for (index, value) in &mut topic.partitions {
-                if pending_offsets.contains(&(name.clone(), topic.name.clone(), *index)) {
+                if is_unstable(&(name.clone(), topic.name.clone(), *index)) {
                     *value = None;
                     topic.unstable.insert(*index);
                 }

@@ -1,4 +1,4 @@
-//! The group shard: routes each request to its group and completes writes in log order.
+//! The group shard: routes each request and each timer to its group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,16 +6,14 @@ use std::time::Duration;
 use ids::{Moment, TopicId};
 
 use super::classic::{ClassicGroup, dedup_protocols};
-use super::context::{
-    AfterWrite, Effect, Event, PendingWrite, PendingWrites, Settings, ShardServices, Timer, TxnWrite,
-};
+use super::context::{AfterWrite, Effect, Event, PendingWrites, Settings, ShardServices, Timer, TxnWrite};
 use super::refusal::Refusal;
 use super::reply::Reply;
-use super::request::{JoinGroup, OffsetCommit, OffsetFetch, OffsetStability, Request, TxnCommit};
+use super::request::{JoinGroup, OffsetCommit, Request, TxnCommit};
 use super::txn_offsets::PendingTxnOffsets;
-use super::types::{GroupId, Now, ReplyId, WriteId};
+use super::types::{GroupId, Now, ReplyId};
 use super::{expiry, offsets};
-use crate::shard::{Timers, WriteError, WriteOutcome};
+use crate::shard::Timers;
 
 /// The groups of one partition of `__consumer_offsets`, on the broker that leads it.
 #[derive(Clone, Debug)]
@@ -183,22 +181,6 @@ impl Shard {
         offsets::commit(&mut ctx, to, commit, txn_commit);
     }
 
-    fn fetch(&mut self, out: &mut Vec<Effect>, to: ReplyId, fetch: OffsetFetch) {
-        if fetch.stability == OffsetStability::RequireStable
-            && let Some(last) = self.services.writes.queue.back_mut()
-        {
-            last.deferred_fetches.push((to, fetch));
-            return;
-        }
-        self.fetch_now(out, to, fetch);
-    }
-
-    fn fetch_now(&self, out: &mut Vec<Effect>, to: ReplyId, fetch: OffsetFetch) {
-        let group = self.groups.get(&fetch.group);
-        let reply = Reply::Fetch(offsets::fetch(group, &self.services.txn_offsets, fetch));
-        out.push(Effect::Reply { to, reply });
-    }
-
     fn tick(&mut self, out: &mut Vec<Effect>, at: Now) {
         while let Some(timer) = self.services.timers.pop_due(at.now) {
             let mut ctx = self.services.context(out, at);
@@ -217,135 +199,6 @@ impl Shard {
             }
         }
     }
-
-    /// Completes writes in log order, whatever order their outcomes arrive in.
-    fn on_write_completed(&mut self, out: &mut Vec<Effect>, at: Now, id: WriteId, outcome: WriteOutcome) {
-        let Some(write) = self.services.writes.get(id) else {
-            return;
-        };
-        if outcome == WriteOutcome::TimedOut {
-            if write.outcome.is_none() {
-                self.on_write_timeout(out, at, id);
-            }
-            return;
-        }
-        write.outcome = Some(outcome);
-        while let Some(Some(outcome)) = self.services.writes.queue.front().map(|write| write.outcome) {
-            let Some(write) = self.services.writes.queue.pop_front() else {
-                return;
-            };
-            self.complete_write(out, at, write, outcome);
-        }
-    }
-
-    /// Fails the requests that wait for a write. The write still takes effect if it is committed later.
-    fn on_write_timeout(&mut self, out: &mut Vec<Effect>, at: Now, id: WriteId) {
-        let Some(write) = self.services.writes.get(id) else {
-            return;
-        };
-        let reason = Refusal::WriteFailed(WriteError::NotEnoughReplicas);
-        let (after_write, replies) = (write.after_write.take(), std::mem::take(&mut write.replies));
-        fail_replies(out, replies, reason);
-        if let Some(after_write) = after_write {
-            self.run_after_write(out, at, id, after_write, Err(reason));
-        }
-    }
-
-    fn complete_write(&mut self, out: &mut Vec<Effect>, at: Now, write: PendingWrite, outcome: WriteOutcome) {
-        let result = match outcome {
-            WriteOutcome::Committed => Ok(()),
-            WriteOutcome::Failed(reason) => Err(Refusal::WriteFailed(reason)),
-            WriteOutcome::TimedOut => Err(Refusal::WriteFailed(WriteError::NotEnoughReplicas)),
-        };
-        match result {
-            Ok(()) => {
-                self.apply_committed_write(write.records, write.transactional, at);
-                let replies = write.replies.into_iter();
-                out.extend(replies.map(|(to, reply)| Effect::Reply { to, reply }));
-            }
-            Err(reason) => fail_replies(out, write.replies, reason),
-        }
-        if let Some(after_write) = write.after_write {
-            self.run_after_write(out, at, write.id, after_write, result);
-        }
-        for (to, fetch) in write.deferred_fetches {
-            self.fetch_now(out, to, fetch);
-        }
-    }
-
-    fn run_after_write(
-        &mut self,
-        out: &mut Vec<Effect>,
-        at: Now,
-        id: WriteId,
-        after_write: AfterWrite,
-        result: Result<(), Refusal>,
-    ) {
-        let mut ctx = self.services.context(out, at);
-        let name = match &after_write {
-            AfterWrite::Nothing => return,
-            AfterWrite::Continue => {
-                // The client must not see success just because the later writes succeed.
-                if let (Err(reason), Some(last)) = (result, ctx.writes.last_part(id)) {
-                    fail_replies(ctx.effects, std::mem::take(&mut last.replies), reason);
-                }
-                return;
-            }
-            AfterWrite::GroupCreated(group)
-            | AfterWrite::Assigned { group, .. }
-            | AfterWrite::StaticMemberReplaced { group, .. } => group.clone(),
-        };
-        let Some(group) = self.groups.get_mut(&name) else {
-            return;
-        };
-        match (after_write, result) {
-            (AfterWrite::Nothing | AfterWrite::Continue, _) | (AfterWrite::GroupCreated(_), Ok(())) => {}
-            (AfterWrite::GroupCreated(_), Err(reason)) => group.on_create_failed(&mut ctx, reason),
-            (
-                AfterWrite::Assigned {
-                    generation,
-                    assignments,
-                    ..
-                },
-                Ok(()),
-            ) => group.on_assignment_written(&mut ctx, generation, &assignments),
-            (AfterWrite::Assigned { generation, .. }, Err(reason)) => {
-                group.on_assignment_failed(&mut ctx, generation, reason)
-            }
-            (
-                AfterWrite::StaticMemberReplaced {
-                    new_member_id,
-                    previous_leader,
-                    skip_assignment,
-                    ..
-                },
-                Ok(()),
-            ) => {
-                group.on_static_member_replaced(&mut ctx, &new_member_id, previous_leader, skip_assignment);
-            }
-            (
-                AfterWrite::StaticMemberReplaced {
-                    instance,
-                    old_member,
-                    new_member_id,
-                    ..
-                },
-                Err(reason),
-            ) => {
-                group.revert_static_member(&mut ctx, &instance, *old_member, &new_member_id, reason);
-            }
-        }
-        if group.is_removable() {
-            self.groups.remove(&name);
-        }
-    }
-}
-
-fn fail_replies(out: &mut Vec<Effect>, replies: Vec<(ReplyId, Reply)>, reason: Refusal) {
-    out.extend(replies.into_iter().map(|(to, reply)| Effect::Reply {
-        to,
-        reply: reply.with_write_error(reason),
-    }));
 }
 
 /// Returns the group of a member's request. The group ID must not be empty (G-6), and the group must exist.

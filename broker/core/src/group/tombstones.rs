@@ -46,14 +46,14 @@ pub(super) fn for_group(group: GroupId) -> Record {
 
 /// Appends tombstones in order, in as many writes as needed.
 pub(super) fn append(ctx: &mut GroupContext<'_>, tombstones: Vec<Record>) {
-    let mut parts = shard::split_into_batches(tombstones, name_bytes)
-        .into_iter()
-        .peekable();
-    while let Some(part) = parts.next() {
-        ctx.append(
-            part,
-            parts.peek().map_or(AfterWrite::Nothing, |_| AfterWrite::Continue),
-        );
+    let parts = shard::split_into_batches(tombstones, name_bytes);
+    let (count, last) = (parts.len(), ctx.writes.id_after(parts.len()));
+    for (number, part) in (1..).zip(parts) {
+        let after_write = match number < count {
+            true => AfterWrite::ContinuesUntil(last),
+            false => AfterWrite::Nothing,
+        };
+        ctx.append(part, after_write);
     }
 }
 

@@ -611,10 +611,13 @@ fn client_response(
     let mut notify = |observation| out.push(Output::Observe(observation));
     match (audit, reply) {
         (ReplyAudit::Fetch(keys), Reply::Fetch(topics)) => {
-            let values = topics.into_iter().flat_map(|topic| topic.partitions);
             let mut offsets = Vec::new();
-            for (key, (_, value)) in keys.into_iter().zip(values) {
+            for (key, mut topic) in keys.into_iter().zip(topics) {
+                let (_, value) = topic.partitions.swap_remove(0);
                 offsets.push((key.partition, value.as_ref().map(|value| value.offset)));
+                if !topic.unstable.is_empty() {
+                    continue;
+                }
                 let commit = value.map(|value| value.metadata);
                 notify(Observation::OffsetFetched {
                     by,

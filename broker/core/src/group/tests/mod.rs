@@ -6,5 +6,6 @@ mod failover;
 pub(crate) mod fixture;
 mod membership;
 mod offsets;
+mod stalled_writes;
 mod static_members;
 mod txn_offsets;
