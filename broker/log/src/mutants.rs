@@ -18,6 +18,7 @@ static CLEANED_SEGMENT_NOT_SYNCED: AtomicBool = AtomicBool::new(false);
 static OLD_SEGMENTS_GO_FIRST: AtomicBool = AtomicBool::new(false);
 static ABORTED_NOT_INDEXED_AGAIN: AtomicBool = AtomicBool::new(false);
 static STABLE_PAST_OPEN_TRANSACTION: AtomicBool = AtomicBool::new(false);
+static FINISHED_TRANSACTION_REOPENS: AtomicBool = AtomicBool::new(false);
 
 /// Enables a mutant for the life of the process. Returns false if this crate has none of that name.
 #[must_use]
@@ -36,6 +37,7 @@ pub fn select(name: &str) -> bool {
         "old_segments_go_first" => &OLD_SEGMENTS_GO_FIRST,
         "aborted_not_indexed_again" => &ABORTED_NOT_INDEXED_AGAIN,
         "stable_past_open_transaction" => &STABLE_PAST_OPEN_TRANSACTION,
+        "finished_transaction_reopens" => &FINISHED_TRANSACTION_REOPENS,
         _ => return false,
     };
     fault.store(true, Ordering::Relaxed);
@@ -105,4 +107,9 @@ pub(crate) fn aborted_not_indexed_again() -> bool {
 /// `read_committed` consumers can read past an open transaction (breaks F-7).
 pub(crate) fn stable_past_open_transaction() -> bool {
     STABLE_PAST_OPEN_TRANSACTION.load(Ordering::Relaxed)
+}
+
+/// An old snapshot reopens a transaction whose records were deleted and whose marker was compacted (breaks L-21).
+pub(crate) fn finished_transaction_reopens() -> bool {
+    FINISHED_TRANSACTION_REOPENS.load(Ordering::Relaxed)
 }

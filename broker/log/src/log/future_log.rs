@@ -20,6 +20,7 @@ use crate::files::{
 };
 use crate::producer_state::snapshot;
 use crate::segment::Segment;
+use crate::segment::txn_index_checkpoint::{self, TXN_INDEX_CHECKPOINT, TxnIndexChecksums};
 use ids::{Offset, TopicId};
 
 /// The most that the owner copies itself. Its other logs wait meanwhile.
@@ -200,7 +201,9 @@ impl FutureLog {
 /// Proof that a copy is complete and durable. It is valid until the log changes. Pass it to [`Log::switch_to_future`].
 #[derive(Debug)]
 #[must_use = "the log moves only in Log::switch_to_future"]
-pub struct CompletedCopy(());
+pub struct CompletedCopy {
+    txn_checksums: TxnIndexChecksums,
+}
 
 impl Log {
     /// Copies the remainder. Returns `None` if too much is left to copy.
@@ -229,13 +232,18 @@ impl Log {
             EPOCH_CHECKPOINT,
             checkpoint::format_epochs(self.epochs.entries()).as_bytes(),
         )?;
+        let txn_checksums = txn_index_checkpoint::compute(&self.segments)?;
+        copy.write_synced(
+            TXN_INDEX_CHECKPOINT,
+            txn_index_checkpoint::format(&txn_checksums).as_bytes(),
+        )?;
         let metadata = checkpoint::format_partition_metadata(topic);
         let path = copy.dir.join(PARTITION_METADATA);
         let disk = &*copy.host.disk;
         disk.sync_dir(&copy.dir)
             .map_err(LogFault::io("sync", &copy.dir))?;
         host::replace_file(disk, &path, metadata.as_bytes()).map_err(LogFault::io("write", &path))?;
-        Ok(Some(CompletedCopy(())))
+        Ok(Some(CompletedCopy { txn_checksums }))
     }
 
     /// Switches the log to its copy. `rename` moves the copy to `dir` and renames the current directory away. Readers
@@ -245,7 +253,7 @@ impl Log {
     /// Errors from `rename`, which must have undone its changes. The log then stays where it was.
     pub fn switch_to_future(
         &mut self,
-        _: CompletedCopy,
+        copy: CompletedCopy,
         dir: &Path,
         rename: impl FnOnce() -> Result<(), LogFault>,
     ) -> Result<(), LogFault> {
@@ -258,6 +266,7 @@ impl Log {
                 *segment = Arc::new(segment.relocated(&self.host.disk, dir));
             }
             self.dir = dir.to_owned();
+            self.txn_checksums = copy.txn_checksums;
             self.mark_all_durable();
         }
         // A reader that missed a file retries, even if the rename was undone.
@@ -273,7 +282,6 @@ impl Log {
         self.recovery_point = self.bounds.log_end;
         self.snapshot_offset = Some(self.bounds.log_end);
         (self.identity_state, self.sidecar_state) = (IdentityState::Durable, SidecarState::Trusted);
-        self.txn_checksums.clear();
         self.active.has_partial_write = false;
     }
 }

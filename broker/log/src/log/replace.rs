@@ -7,12 +7,15 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use host::OpenMode;
+
 use super::{DirState, Log, PendingRename};
 use crate::cleaner::{SegmentReplacement, SourceSegment};
 use crate::errors::{CleaningError, LogFault};
 use crate::files::{CLEANED, DELETED, LogHost, SWAP, file_name, remove_if_exists, with_suffix};
 use crate::roll_markers::ROLL_MARKER;
 use crate::segment::Segment;
+use crate::segment::txn_index_checkpoint::TXN_INDEX_CHECKPOINT;
 
 /// The files of segments that were replaced.
 #[derive(Debug)]
@@ -24,13 +27,20 @@ pub struct ReplacedFiles {
 }
 
 impl ReplacedFiles {
-    /// Makes the new names durable and removes the old files. Readers with open handles are unaffected. Blocks on the
+    /// Makes the new names and `txnindex-checkpoint` durable, and removes the old files. Readers with open handles are unaffected. Blocks on the
     /// disk, and may run on any thread.
     ///
     /// # Errors
     /// I/O errors. Leftover files are removed at the next startup.
     pub fn remove(self) -> Result<(), LogFault> {
         let disk = &*self.host.disk;
+        let checkpoint = self.dir.join(TXN_INDEX_CHECKPOINT);
+        match disk.open(&checkpoint, OpenMode::Write) {
+            Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}
+            opened => opened
+                .and_then(|file| file.sync_data())
+                .map_err(LogFault::io("sync", &checkpoint))?,
+        }
         disk.sync_dir(&self.dir)
             .map_err(LogFault::io("sync", &self.dir))?;
         self.paths

@@ -12,7 +12,7 @@ use super::{IdentityState, Log, SidecarState};
 use crate::errors::LogFault;
 use crate::files::{PARTITION_METADATA, file_name, replace_unsynced};
 use crate::producer_state::{ProducerStateTable, snapshot};
-use crate::segment::txn_index_checkpoint;
+use crate::segment::txn_index_checkpoint::{self, TXN_INDEX_CHECKPOINT};
 
 /// Reads a producer snapshot. Returns `None` if it is missing or corrupt.
 pub(crate) fn read_snapshot(disk: &dyn Disk, path: &Path) -> Result<Option<ProducerStateTable>, LogFault> {
@@ -49,6 +49,7 @@ impl Log {
         let result = txn_index_checkpoint::compute(&self.segments).and_then(|current| {
             if current != self.txn_checksums {
                 txn_index_checkpoint::write(&*self.host.disk, &self.dir, &current)?;
+                self.mark_unsynced(self.dir.join(TXN_INDEX_CHECKPOINT));
                 self.txn_checksums = current;
             }
             Ok(())

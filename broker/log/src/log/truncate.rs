@@ -162,12 +162,7 @@ impl Log {
             }
             remove_if_exists(&*self.host.disk, &path)?;
         }
-        replay_from(
-            &self.segments,
-            &mut producers,
-            from.max(self.segments[0].base),
-            Offset(i64::MAX),
-        )?;
+        replay_from(&self.segments, &mut producers, from, Offset(i64::MAX))?;
         self.producers = producers;
         self.truncate_epochs_from_end()?;
         self.publish_snapshot();

@@ -6,6 +6,7 @@
 
 mod rebuild;
 mod recent_batches;
+mod recordless_txns;
 pub(crate) mod snapshot;
 mod verification;
 

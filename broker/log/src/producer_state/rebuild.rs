@@ -2,17 +2,17 @@
 //!
 //! An abort marker also adds an entry to its segment's transaction index.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use wire::batch::{Batch, BatchHeader, EndTxnMarker};
 
 use super::recent_batches::reload_recent_batches;
+use super::recordless_txns::RecordlessTxns;
 use super::{ProducerStateTable, TransactionResult};
 use crate::errors::LogFault;
 use crate::segment::{AbortedTxn, ReadAhead, ScanError, Segment};
 use crate::types::CoordinatorEpoch;
-use ids::{Offset, ProducerId};
+use ids::Offset;
 
 /// Replays all batches from `from` on into the producer state. Batches from `index_from` on also fill the transaction
 /// indexes.
@@ -23,12 +23,13 @@ pub(crate) fn replay_from(
     index_from: Offset,
 ) -> Result<(), LogFault> {
     reload_recent_batches(segments, producers, from)?;
-    close_compacted_txns(segments, producers, from)?;
+    let mut recordless = RecordlessTxns::find(segments, producers, from).map_err(ScanError::into_fault)?;
     let first = segments
         .partition_point(|segment| segment.base <= from)
         .saturating_sub(1);
     for segment in &segments[first..] {
         let fault = |error: ScanError| error.into_fault();
+        recordless.skip_to(producers, segment.base);
         let Some(start) = segment.find(from, segment.size()).map_err(fault)? else {
             continue;
         };
@@ -46,6 +47,7 @@ pub(crate) fn replay_from(
             if found.header.base_offset < from.0 {
                 continue;
             }
+            recordless.on_batch(producers, &found.header);
             let marker = match found.header.attributes.is_control() {
                 false => None,
                 true => {
@@ -63,49 +65,6 @@ pub(crate) fn replay_from(
         }
     }
     Ok(())
-}
-
-/// Closes transactions that compaction has removed. A snapshot may predate a pass that deleted an open transaction's
-/// batches and then its marker. Nothing else would end that transaction.
-fn close_compacted_txns(
-    segments: &[Arc<Segment>],
-    producers: &mut ProducerStateTable,
-    offset: Offset,
-) -> Result<(), LogFault> {
-    for (first, id) in producers.ongoing_txns.clone() {
-        if segments[0].base <= first
-            && !has_producer_batch(segments, id, first..offset).map_err(ScanError::into_fault)?
-        {
-            producers.close_txn(id);
-        }
-    }
-    Ok(())
-}
-
-fn has_producer_batch(
-    segments: &[Arc<Segment>],
-    id: ProducerId,
-    range: Range<Offset>,
-) -> Result<bool, ScanError> {
-    let first = segments.partition_point(|segment| segment.base <= range.start) - 1;
-    for segment in segments[first..]
-        .iter()
-        .take_while(|segment| segment.base < range.end)
-    {
-        let Some(start) = segment.find(range.start, segment.size())? else {
-            continue;
-        };
-        let scanner = segment.scan(start.position, segment.size(), ReadAhead::Small);
-        let mut scanner = scanner.map_err(ScanError::Fault)?;
-        while let Some(found) = scanner.next_header()?
-            && found.header.base_offset < range.end.0
-        {
-            if found.header.producer_id == id.0 {
-                return Ok(true);
-            }
-        }
-    }
-    Ok(false)
 }
 
 /// Replays one batch into the producer state. An aborted transaction is added to the segment's transaction index.

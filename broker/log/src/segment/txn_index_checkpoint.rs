@@ -8,7 +8,7 @@
 //! its line or has none. Correctness never depends on this file: if it is stale, torn or missing, startup only takes
 //! longer.
 //!
-//! This module must not trigger an fsync.
+//! This module must not trigger an fsync. The log syncs the file with its other sidecar files.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -54,10 +54,18 @@ pub(crate) fn write(disk: &dyn Disk, dir: &Path, checksums: &TxnIndexChecksums) 
     if checksums.is_empty() {
         return remove_if_exists(disk, &dir.join(TXN_INDEX_CHECKPOINT));
     }
+    replace_unsynced(
+        disk,
+        &dir.join(TXN_INDEX_CHECKPOINT),
+        format(checksums).as_bytes(),
+    )
+}
+
+pub(crate) fn format(checksums: &TxnIndexChecksums) -> String {
     let mut text = String::new();
     for (base, IndexChecksum { size_bytes, crc }) in checksums {
         // Writing to a string cannot fail.
         let _ = writeln!(text, "{base} {size_bytes} {crc}");
     }
-    replace_unsynced(disk, &dir.join(TXN_INDEX_CHECKPOINT), text.as_bytes())
+    text
 }

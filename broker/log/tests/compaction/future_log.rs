@@ -122,3 +122,24 @@ fn crash_at_any_step_of_a_move_leaves_one_log_or_a_complete_copy() {
         "{found_in:?}"
     );
 }
+
+#[test]
+fn a_moved_log_keeps_its_transaction_indexes() {
+    let (disk, mut log) = compacted_log();
+    append(
+        &mut log,
+        &build_batch(producer_builder(7, 0).transactional(), &[("a", Some("aborted"))]),
+    );
+    end_transaction(&mut log, 7, false);
+    roll_and_sync(&mut log);
+    let mut dirs = directories(&disk);
+    let (future_dir, copy) = start_move(&disk, &dirs[1]).unwrap();
+    complete_move(&mut log, &mut dirs, &future_dir, copy).unwrap();
+    drop((log, dirs));
+    disk.crash(1);
+
+    let moved = Path::new("/other/orders-0");
+    let (_, report) = Log::open(&host_on(disk), moved, compacted_config(), unclean_options(2), NOW).unwrap();
+
+    assert_eq!(report.rebuilt_txn_indexes, 0);
+}
