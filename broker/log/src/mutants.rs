@@ -19,6 +19,7 @@ static OLD_SEGMENTS_GO_FIRST: AtomicBool = AtomicBool::new(false);
 static ABORTED_NOT_INDEXED_AGAIN: AtomicBool = AtomicBool::new(false);
 static STABLE_PAST_OPEN_TRANSACTION: AtomicBool = AtomicBool::new(false);
 static FINISHED_TRANSACTION_REOPENS: AtomicBool = AtomicBool::new(false);
+static FENCED_OFFSETS_ACCEPTED: AtomicBool = AtomicBool::new(false);
 
 /// Enables a mutant for the life of the process. Returns false if this crate has none of that name.
 #[must_use]
@@ -38,6 +39,7 @@ pub fn select(name: &str) -> bool {
         "aborted_not_indexed_again" => &ABORTED_NOT_INDEXED_AGAIN,
         "stable_past_open_transaction" => &STABLE_PAST_OPEN_TRANSACTION,
         "finished_transaction_reopens" => &FINISHED_TRANSACTION_REOPENS,
+        "fenced_offsets_accepted" => &FENCED_OFFSETS_ACCEPTED,
         _ => return false,
     };
     fault.store(true, Ordering::Relaxed);
@@ -112,4 +114,9 @@ pub(crate) fn stable_past_open_transaction() -> bool {
 /// An old snapshot reopens a transaction whose records were deleted and whose marker was compacted (breaks L-21).
 pub(crate) fn finished_transaction_reopens() -> bool {
     FINISHED_TRANSACTION_REOPENS.load(Ordering::Relaxed)
+}
+
+/// Without verification, a coordinator may append the batch of a fenced producer (breaks T-23).
+pub(crate) fn fenced_offsets_accepted() -> bool {
+    FENCED_OFFSETS_ACCEPTED.load(Ordering::Relaxed)
 }

@@ -4,7 +4,7 @@ mod support;
 
 use host::Disk;
 use ids::{Offset, ProducerId};
-use partition_log::{AbortedTransaction, Log, LogConfig};
+use partition_log::{AbortedTransaction, AppendOrigin, AppendRefusal, LeaderAppendParams, Log, LogConfig};
 use support::*;
 
 fn aborted(log: &Log, from: i64, upto: i64) -> Vec<(i64, i64)> {
@@ -231,4 +231,23 @@ fn abort_is_reported_when_the_txn_index_cannot_be_created() {
         (aborted(&log, 0, 4), report.rebuilt_txn_indexes),
         (vec![(1, 0), (2, 1)], 0)
     );
+}
+
+#[test]
+fn a_fenced_producer_is_rejected_without_verification_whatever_the_origin() {
+    for origin in [AppendOrigin::Client, AppendOrigin::Coordinator] {
+        let (_, mut log) = new_log(LogConfig::default());
+        append(&mut log, &idempotent_batch(1, 3, 0, 1));
+        let params = LeaderAppendParams {
+            origin,
+            ..leader_params(0)
+        };
+
+        let rejected = refusal(log.append_as_leader(None, &txn_batch(1, 0), params));
+
+        assert!(
+            matches!(rejected, AppendRefusal::StaleProducerEpoch { .. }),
+            "{rejected:?}"
+        );
+    }
 }

@@ -168,7 +168,10 @@ impl Log {
         }
         match append.origin {
             AppendOrigin::Client => producers.check(header),
-            AppendOrigin::Coordinator => Ok(()),
+            #[cfg(feature = "mutants")]
+            AppendOrigin::Coordinator if crate::mutants::fenced_offsets_accepted() => Ok(()),
+            // A coordinator's batches have no sequence numbers, but must not come from a fenced producer.
+            AppendOrigin::Coordinator => producers.check_batch_epoch(header),
         }
     }
 

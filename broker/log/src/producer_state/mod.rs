@@ -251,6 +251,11 @@ impl ProducerStateTable {
         Ok(())
     }
 
+    /// Checks that the batch's producer, if it has one, is not fenced.
+    pub(crate) fn check_batch_epoch(&self, header: &BatchHeader) -> Result<(), AppendRefusal> {
+        producer_id_and_epoch(header).map_or(Ok(()), |(id, epoch)| self.check_epoch(id, epoch))
+    }
+
     /// Checks that no newer epoch of the producer has written (T-3).
     fn check_epoch(&self, id: ProducerId, actual: ProducerEpoch) -> Result<(), AppendRefusal> {
         match self.by_id.get(&id) {
