@@ -157,6 +157,13 @@ pub struct LogConfig {
     pub max_decompressed_bytes: u32,
 }
 
+impl LogConfig {
+    /// Returns the size of the largest batch that a log accepts.
+    pub(crate) fn batch_bytes_max(&self) -> u32 {
+        self.max_message_bytes.min(self.segment_bytes)
+    }
+}
+
 impl Default for LogConfig {
     fn default() -> LogConfig {
         LogConfig {

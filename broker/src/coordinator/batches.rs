@@ -3,7 +3,7 @@
 //! This module must not append.
 
 use broker_core::coordinator::{Record, WriteEntry};
-use broker_core::shard::{TOMBSTONES_BYTES_MAX, WriteId};
+use broker_core::shard::{BatchLimit, WriteId};
 use bytes::Bytes;
 use partition_log::TxnAppend;
 use wire::EncodeError;
@@ -11,9 +11,6 @@ use wire::batch::{Batch, BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
 use crate::convert;
-
-/// The target batch size, well below the log's limit.
-const BATCH_BYTES: usize = 256 << 10;
 
 /// A batch of complete writes.
 pub struct PendingBatch {
@@ -25,6 +22,7 @@ pub struct PendingBatch {
 /// Collects the writes of one coordinator partition into batches.
 pub struct BatchAccumulator {
     codec: Codec,
+    limit: BatchLimit,
     wall_ms: i64,
     /// The batch that still accepts records.
     open: Option<(BatchBuilder, Vec<WriteId>)>,
@@ -35,9 +33,10 @@ type EncodedRecords = Vec<(Bytes, Option<Bytes>)>;
 
 impl BatchAccumulator {
     /// Creates an empty accumulator whose records get the timestamp `wall_ms`.
-    pub fn new(codec: Codec, wall_ms: i64) -> BatchAccumulator {
+    pub fn new(codec: Codec, limit: BatchLimit, wall_ms: i64) -> BatchAccumulator {
         BatchAccumulator {
             codec,
+            limit,
             wall_ms,
             open: None,
             completed: Vec::new(),
@@ -91,15 +90,10 @@ impl BatchAccumulator {
         let sizes = records
             .iter()
             .map(|(key, value)| key.len() + value.as_ref().map_or(0, Bytes::len));
-        // Tombstones come by the thousand, already split into parts that must not be merged again.
-        let size_max = match records.iter().all(|(_, value)| value.is_none()) {
-            true => TOMBSTONES_BYTES_MAX,
-            false => BATCH_BYTES,
-        };
         if self
             .open
             .as_ref()
-            .is_some_and(|(open, _)| size_max < open.body_size() + sizes.sum::<usize>())
+            .is_some_and(|(open, _)| !self.limit.has_room(open.body_size(), sizes))
         {
             self.close();
         }

@@ -179,8 +179,7 @@ impl Lane {
             }
             Event::TopicsDeleted(deleted) => {
                 for runtime in self.runtimes.values_mut() {
-                    let effects = runtime.context.on_topics_deleted(&deleted, now);
-                    runtime.apply_effects(effects);
+                    runtime.handle_deleted_topics(now, &deleted);
                 }
             }
         }

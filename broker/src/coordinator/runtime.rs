@@ -3,7 +3,7 @@
 //!
 //! This module must not wait, or decide.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,8 +12,9 @@ use broker_core::coordinator::{
 };
 use broker_core::group::ExpiredOffsets;
 use broker_core::produce::Acks;
-use broker_core::shard::{Now, ReplyId, WriteError, WriteId, WriteOutcome};
+use broker_core::shard::{BatchLimit, Now, ReplyId, WriteError, WriteId, WriteOutcome};
 use broker_core::transaction::{TxnNotice, TxnResult};
+use ids::TopicId;
 use partition_log::AppendOrigin;
 use tokio::sync::oneshot;
 use tracing::{info, warn};
@@ -47,7 +48,7 @@ pub struct CoordinatorRuntime {
 impl CoordinatorRuntime {
     /// Passes a request to the coordinator and registers its reply channel.
     pub fn handle_request(&mut self, now: Now, reply_id: ReplyId, request: Request, reply_tx: ReplySender) {
-        self.provide_producer_id(Some(&request));
+        self.prepare_step(Some(&request));
         match self.context.handle_request(reply_id, request, now) {
             Ok(effects) => {
                 self.pending_replies.insert(reply_id, reply_tx);
@@ -67,7 +68,7 @@ impl CoordinatorRuntime {
                 writes.into_iter().flat_map(written).collect()
             }
             CoordinatorReport::MarkersWritten(marker_result) => {
-                self.provide_producer_id(None);
+                self.prepare_step(None);
                 self.context.on_markers_written(marker_result, now)
             }
         };
@@ -77,13 +78,26 @@ impl CoordinatorRuntime {
     /// Runs the coordinator's timers if any is due.
     pub fn tick(&mut self, now: Now) {
         if self.context.is_due(now.now) {
-            self.provide_producer_id(None);
+            self.prepare_step(None);
             let effects = self.context.tick(now);
             self.apply_effects(effects);
         }
     }
 
-    fn provide_producer_id(&mut self, request: Option<&Request>) {
+    /// Removes the offsets of deleted topics.
+    pub fn handle_deleted_topics(&mut self, now: Now, deleted: &BTreeSet<TopicId>) {
+        self.prepare_step(None);
+        let effects = self.context.on_topics_deleted(deleted, now);
+        self.apply_effects(effects);
+    }
+
+    fn batch_limit(&self) -> BatchLimit {
+        BatchLimit::for_log(self.handle.log.batch_bytes_max())
+    }
+
+    /// Gives the coordinator the inputs that can change between its steps.
+    fn prepare_step(&mut self, request: Option<&Request>) {
+        self.context.set_batch_limit(self.batch_limit());
         if self.kind == CoordinatorType::Transactions {
             self.context
                 .provide_producer_id(&self.services.image(), request, || {
@@ -93,7 +107,7 @@ impl CoordinatorRuntime {
     }
 
     /// Applies the coordinator's effects. Writes are queued until the next flush.
-    pub fn apply_effects(&mut self, effects: Vec<Effect>) {
+    fn apply_effects(&mut self, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
                 Effect::Append(write, entry) => self.pending_writes.push((write, entry)),
@@ -154,7 +168,7 @@ impl CoordinatorRuntime {
 
     /// Appends the pending writes in order. Must be called inside the runtime.
     pub fn flush(&mut self, codec: Codec, wall_ms: i64, timeout: Duration) {
-        let mut batches = BatchAccumulator::new(codec, wall_ms);
+        let mut batches = BatchAccumulator::new(codec, self.batch_limit(), wall_ms);
         for (write, entry) in self.pending_writes.drain(..) {
             if let Err(error) = batches.push(write, &entry) {
                 warn!(partition = %self.handle.name, %error, "cannot encode a coordinator record");

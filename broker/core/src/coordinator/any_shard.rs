@@ -4,7 +4,7 @@ use ids::ProducerId;
 
 use super::partitioning::CoordinatorType;
 use crate::group::{self, TxnCommit, TxnWrite};
-use crate::shard::{ReplyId, WriteId};
+use crate::shard::{BatchLimit, ReplyId, WriteId};
 use crate::transaction::{self, MarkerRequest, TxnMarker, TxnNotice, TxnResult};
 
 /// The configuration of both coordinator types.
@@ -31,6 +31,14 @@ impl Shard {
             CoordinatorType::Transactions => {
                 Self::Transactions(Box::new(transaction::Shard::new(settings.transactions)))
             }
+        }
+    }
+
+    /// Sets the size limit for later writes.
+    pub fn set_batch_limit(&mut self, limit: BatchLimit) {
+        match self {
+            Self::Groups(shard) => shard.set_batch_limit(limit),
+            Self::Transactions(shard) => shard.set_batch_limit(limit),
         }
     }
 

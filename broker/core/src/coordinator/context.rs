@@ -24,7 +24,7 @@ use crate::mutants::{self, Mutant};
 use crate::offsets::LogOffsets;
 use crate::produce::{ProduceRefusal, WaitOutcome};
 use crate::replica::{ReplicaView, ServingState};
-use crate::shard::{Now, ReplyId, WriteError, WriteId, WriteOutcome};
+use crate::shard::{BatchLimit, Now, ReplyId, WriteError, WriteId, WriteOutcome};
 use crate::transaction::{MarkerResult, TransactionVersion};
 use crate::{group, transaction};
 
@@ -125,6 +125,13 @@ impl CoordinatorContext {
         });
         if let Some(Shard::Transactions(shard)) = self.shard() {
             shard.provide_producer_id(TransactionVersion::finalized(image), request, new_id);
+        }
+    }
+
+    /// Calls [`Shard::set_batch_limit`]. The log's limit can change at any time, so call it before each step.
+    pub fn set_batch_limit(&mut self, limit: BatchLimit) {
+        if let Some(shard) = self.shard() {
+            shard.set_batch_limit(limit);
         }
     }
 

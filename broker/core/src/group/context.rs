@@ -13,7 +13,7 @@ use super::reply::{JoinGroupError, Reply};
 use super::request::{OffsetFetch, Request, TxnCommit};
 use super::txn_offsets::PendingTxnOffsets;
 use super::types::{Generation, GroupId, InstanceId, MemberId, Now, OffsetKey, ReplyId, WriteId};
-use crate::shard::{Timers, WriteOutcome};
+use crate::shard::{BatchLimit, Timers, WriteOutcome};
 use crate::transaction::TxnMarker;
 
 /// The configuration of the group coordinator.
@@ -204,6 +204,7 @@ impl PendingWrites {
 #[derive(Clone, Debug)]
 pub(super) struct ShardServices {
     pub settings: Settings,
+    pub batch_limit: BatchLimit,
     pub timers: Timers<Timer>,
     pub txn_offsets: PendingTxnOffsets,
     pub writes: PendingWrites,
@@ -214,6 +215,7 @@ impl ShardServices {
     pub fn context<'a>(&'a mut self, out: &'a mut Vec<Effect>, at: Now) -> GroupContext<'a> {
         GroupContext {
             settings: &self.settings,
+            batch_limit: self.batch_limit,
             timers: &mut self.timers,
             txn_offsets: &self.txn_offsets,
             writes: &mut self.writes,
@@ -227,6 +229,7 @@ impl ShardServices {
 /// The shard state that a group uses while it handles one event.
 pub(super) struct GroupContext<'a> {
     pub settings: &'a Settings,
+    pub batch_limit: BatchLimit,
     pub timers: &'a mut Timers<Timer>,
     pub txn_offsets: &'a PendingTxnOffsets,
     pub writes: &'a mut PendingWrites,

@@ -13,7 +13,7 @@ use super::request::{JoinGroup, OffsetCommit, Request, TxnCommit};
 use super::txn_offsets::PendingTxnOffsets;
 use super::types::{GroupId, Now, ReplyId};
 use super::{expiry, offsets};
-use crate::shard::Timers;
+use crate::shard::{BatchLimit, Timers};
 
 /// The groups of one partition of `__consumer_offsets`, on the broker that leads it.
 #[derive(Clone, Debug)]
@@ -33,11 +33,17 @@ impl Shard {
             groups: BTreeMap::new(),
             services: ShardServices {
                 settings,
+                batch_limit: BatchLimit::default(),
                 timers: Timers::default(),
                 txn_offsets: PendingTxnOffsets::default(),
                 writes: PendingWrites::default(),
             },
         }
+    }
+
+    /// Sets the size limit for later writes of tombstones.
+    pub fn set_batch_limit(&mut self, limit: BatchLimit) {
+        self.services.batch_limit = limit;
     }
 
     /// Handles an event and returns the effects to execute.

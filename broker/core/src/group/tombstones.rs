@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use super::context::{AfterWrite, GroupContext};
 use super::record::{OffsetValue, Record};
 use super::types::{GroupId, OffsetKey};
-use crate::shard;
 
 /// The newest value of each key that is in flight or waits for its transaction marker.
 pub(super) type PendingOffsets = BTreeMap<OffsetKey, Option<OffsetValue>>;
@@ -46,7 +45,7 @@ pub(super) fn for_group(group: GroupId) -> Record {
 
 /// Appends tombstones in order, in as many writes as needed.
 pub(super) fn append(ctx: &mut GroupContext<'_>, tombstones: Vec<Record>) {
-    let parts = shard::split_into_batches(tombstones, name_bytes);
+    let parts = ctx.batch_limit.split_tombstones(tombstones, name_bytes);
     let (count, last) = (parts.len(), ctx.writes.id_after(parts.len()));
     for (number, part) in (1..).zip(parts) {
         let after_write = match number < count {

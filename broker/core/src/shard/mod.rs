@@ -2,8 +2,10 @@
 //!
 //! This module must not know groups or transactions.
 
+mod batch_limit;
 mod timers;
 
+pub use batch_limit::{BatchLimit, TOMBSTONES_BYTES_MAX};
 pub(crate) use timers::Timers;
 
 use ids::Moment;
@@ -59,30 +61,6 @@ name!(
     /// A topic's name.
     TopicName
 );
-
-/// The maximum size of a batch of tombstones, unless a single one is larger. It is far below the usual
-/// `max.message.bytes`, which an operator may have lowered: an oversized batch would fail on every retry.
-pub const TOMBSTONES_BYTES_MAX: usize = 16_000;
-
-/// The maximum size of a tombstone in a batch, excluding its names.
-const RECORD_OVERHEAD_BYTES: usize = 32;
-
-/// Splits tombstones into batches of one write each, keeping their order.
-pub(crate) fn split_into_batches<T>(tombstones: Vec<T>, name_bytes: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
-    let (mut batches, mut size): (Vec<Vec<T>>, usize) = (Vec::new(), 0);
-    for tombstone in tombstones {
-        let more = RECORD_OVERHEAD_BYTES + name_bytes(&tombstone);
-        match batches.last_mut() {
-            Some(batch) if size + more <= TOMBSTONES_BYTES_MAX => batch.push(tombstone),
-            _ => {
-                batches.push(vec![tombstone]);
-                size = 0;
-            }
-        }
-        size += more;
-    }
-    batches
-}
 
 /// The ID of a request to a shard. The shell generates unique IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -16,7 +16,7 @@ use super::transitions::{self, Transition, TxnStateMachine};
 use super::types::{TopicPartition, TransactionVersion, TransactionalId, TxnMarker};
 use super::writes::{PendingWrite, PendingWrites};
 use crate::mutants::{Mutant, is_selected};
-use crate::shard::{self, Now, ReplyId, Timers, WriteOutcome};
+use crate::shard::{BatchLimit, Now, ReplyId, Timers, WriteOutcome};
 
 /// The delay before a failed Complete record is written again.
 const COMPLETE_RETRY_BACKOFF: Duration = Duration::from_millis(100);
@@ -39,6 +39,7 @@ enum Timer {
 #[doc(alias = "TransactionStateManager")]
 pub struct Shard {
     settings: Settings,
+    batch_limit: BatchLimit,
     state_machine: TxnStateMachine,
     coordinator_epoch: LeaderEpoch,
     /// True if some producer in this shard has exhausted its epochs.
@@ -63,6 +64,7 @@ impl Shard {
     pub fn new(settings: Settings) -> Self {
         Self {
             settings,
+            batch_limit: BatchLimit::default(),
             state_machine: TxnStateMachine {
                 timeout_ms_max: settings.timeout_ms_max,
                 txn_version: TransactionVersion::Zero,
@@ -128,6 +130,11 @@ impl Shard {
         if self.has_seen_exhausted || matches!(request, Some(Request::Init(id, _)) if is_new(id)) {
             self.state_machine.spare_producer_id = self.state_machine.spare_producer_id.or_else(new_id);
         }
+    }
+
+    /// Sets the size limit for later writes of tombstones.
+    pub fn set_batch_limit(&mut self, limit: BatchLimit) {
+        self.batch_limit = limit;
     }
 
     /// Handles an event and returns the effects to execute.
@@ -382,7 +389,10 @@ impl Shard {
             ctx.effects
                 .push(Effect::Notice(TxnNotice::Expired(tombstones.len())));
         }
-        for part in shard::split_into_batches(tombstones, |record| record.id.as_str().len()) {
+        for part in self
+            .batch_limit
+            .split_tombstones(tombstones, |record| record.id.as_str().len())
+        {
             self.writes.enqueue(part, &mut ctx.effects);
         }
         self.timers

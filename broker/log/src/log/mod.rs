@@ -226,6 +226,7 @@ impl Log {
             bounds: parts.bounds,
             end_position,
             epochs: epochs.clone(),
+            batch_bytes_max: parts.config.batch_bytes_max(),
         };
         Log {
             host: parts.host,
@@ -279,6 +280,7 @@ impl Log {
             self.cleaner_state.abort();
         }
         self.config = config;
+        self.publish_snapshot();
     }
 
     /// Returns a handle for readers.
@@ -376,6 +378,7 @@ impl Log {
             bounds: self.bounds,
             end_position: self.active_segment().size(),
             epochs: self.epochs.clone(),
+            batch_bytes_max: self.config.batch_bytes_max(),
         }));
     }
 

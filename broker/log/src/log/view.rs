@@ -91,6 +91,7 @@ pub(super) struct LogSnapshot {
     /// The size of the active segment in this snapshot.
     pub end_position: u32,
     pub epochs: Arc<LeaderEpochCache>,
+    pub batch_bytes_max: u32,
 }
 
 /// The reading side of a log. Clones show the same log.
@@ -104,6 +105,11 @@ impl ReadView {
     /// Returns the current boundary offsets.
     pub fn bounds(&self) -> LogBounds {
         self.current.load().bounds
+    }
+
+    /// Returns the size of the largest batch that the log accepts.
+    pub fn batch_bytes_max(&self) -> u32 {
+        self.current.load().batch_bytes_max
     }
 
     /// Returns the log's leader epochs.
@@ -207,7 +213,10 @@ impl ReadView {
     }
 
     /// Runs a query on the current snapshot, and retries if its segments were replaced meanwhile.
-    fn with_snapshot<T>(&self, query: impl Fn(&LogSnapshot) -> Result<T, ScanError>) -> Result<T, LogFault> {
+    pub(super) fn with_snapshot<T>(
+        &self,
+        query: impl Fn(&LogSnapshot) -> Result<T, ScanError>,
+    ) -> Result<T, LogFault> {
         let mut snapshot = self.current.load_full();
         loop {
             let error = match query(&snapshot) {

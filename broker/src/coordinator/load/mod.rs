@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use broker_core::coordinator::{self, CommitStatus, CoordinatorType, Settings, Shard};
 use broker_core::fetch::FetchIsolation;
+use broker_core::shard::BatchLimit;
 use broker_core::transaction::TxnResult;
 use bytes::Bytes;
 use ids::{LeaderEpoch, Offset, ProducerId};
@@ -90,6 +91,7 @@ pub async fn run(handle: Arc<PartitionHandle>, options: LoadOptions, coordinator
 
 fn read(log: &ReadView, options: LoadOptions) -> Result<(Shard, Offset), LoadError> {
     let mut shard = Shard::new(options.kind, options.settings);
+    shard.set_batch_limit(BatchLimit::for_log(log.batch_bytes_max()));
     let bounds = log.bounds();
     let end = coordinator::load_end_offset(convert::log_offsets(bounds));
     let mut next = bounds.log_start;

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::catalogue::{Scope, catalogue};
 use super::error::{ConfigError, ConfigErrorKind};
 use super::listeners::{
     BrokerListener, broker_listeners, controller_sasl_settings, controller_tls_settings,
@@ -208,6 +209,7 @@ impl BrokerSettings {
             "replica.lag.time.max.ms",
             &mut errors,
         );
+        check_internal_segment_sizes(config, &mut errors);
         if settings.replica_fetch.socket_timeout < settings.replica_fetch.wait_max {
             let provided = settings.replica_fetch.socket_timeout.as_millis().to_string();
             let allowed = "must be at least replica.fetch.wait.max.ms";
@@ -222,6 +224,23 @@ impl BrokerSettings {
         } else {
             Err(errors)
         }
+    }
+}
+
+/// An internal topic gets these sizes as its `segment.bytes`. With an invalid one it could never be created.
+fn check_internal_segment_sizes(config: &NodeConfig, errors: &mut Vec<ConfigError>) {
+    let segment_bytes = catalogue()
+        .find(Scope::Topic, "segment.bytes")
+        .expect("segment.bytes is a topic key");
+    for key in [
+        "offsets.topic.segment.bytes",
+        "transaction.state.log.segment.bytes",
+    ] {
+        let error = segment_bytes.parse(&config.integer(key).to_string()).err();
+        errors.extend(error.map(|error| ConfigError {
+            key: key.to_owned(),
+            ..error
+        }));
     }
 }
 
