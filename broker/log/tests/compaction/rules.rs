@@ -412,3 +412,24 @@ fn a_replica_that_copies_a_compacted_log_learns_where_each_leader_epoch_starts()
     assert_eq!(render(&replica), "10:k=v");
     assert_eq!(replica.open_transactions().count(), 0);
 }
+
+#[test]
+fn a_full_scan_sees_the_tombstone_of_a_value_that_it_has_seen() {
+    let (_, mut log) = compacted_log();
+    for pair in [("k", Some("v")), ("k", None), ("other", Some("1"))] {
+        append(&mut log, &plain_batch(&[pair]));
+        roll_and_sync(&mut log);
+    }
+    let mut scan = log.view().scan_all(1).unwrap();
+    scan.next().unwrap().unwrap();
+
+    clean(&mut log, NOW).unwrap();
+    clean(&mut log, after(RETENTION_MS)).unwrap();
+
+    assert_eq!(render(&log), "2:other=1");
+    let rest: Vec<_> = scan
+        .flat_map(|batch| records_of(&batch.unwrap()))
+        .map(|it| it.offset)
+        .collect();
+    assert_eq!(rest, [1, 2]);
+}

@@ -12,10 +12,10 @@ use broker_core::shard::BatchLimit;
 use broker_core::transaction::TxnResult;
 use bytes::Bytes;
 use ids::{LeaderEpoch, Offset, ProducerId};
-use partition_log::{FirstBatch, LogFault, ReadError, ReadView};
+use partition_log::{LogFault, ReadView};
 use tokio::sync::Notify;
 use tracing::{debug, error, info, warn};
-use wire::batch::{Batch, Batches, EndTxnMarker};
+use wire::batch::{Batch, EndTxnMarker};
 
 use super::event::{CoordinatorHandle, CoordinatorReport};
 use crate::convert;
@@ -92,38 +92,17 @@ pub async fn run(handle: Arc<PartitionHandle>, options: LoadOptions, coordinator
 fn read(log: &ReadView, options: LoadOptions) -> Result<(Shard, Offset), LoadError> {
     let mut shard = Shard::new(options.kind, options.settings);
     shard.set_batch_limit(BatchLimit::for_log(log.batch_bytes_max()));
-    let bounds = log.bounds();
-    let end = coordinator::load_end_offset(convert::log_offsets(bounds));
-    let mut next = bounds.log_start;
-    while next < end {
-        let slice = log.read(next, end, options.read_bytes, FirstBatch::Always);
-        let slice = match slice {
-            Ok(Some(slice)) => slice,
-            // Compaction removed all remaining records.
-            Ok(None) => break,
-            // Retention advanced the log start offset meanwhile.
-            Err(ReadError::OffsetOutOfRange { log_start, .. }) if next < log_start => {
-                next = log_start;
-                continue;
-            }
-            Err(ReadError::OffsetOutOfRange { .. }) => break,
-            Err(ReadError::Fault(fault)) => return Err(fault.into()),
-        };
-        let before = next;
-        let corrupt = |reason: String| LoadError::Record {
-            at: before.0,
-            why: reason,
-        };
-        let bytes = slice.read().map_err(|error| corrupt(error.to_string()))?;
-        for batch in Batches::new(Bytes::from(bytes)) {
-            let batch = batch.map_err(|error| corrupt(error.to_string()))?;
-            replay(&mut shard, options.kind, &batch, next)?;
-            let last = batch.header.base_offset + i64::from(batch.header.last_offset_delta);
-            next = Offset(last + 1).max(next);
+    let scan = log.scan_all(options.read_bytes)?;
+    let (start, end) = (
+        scan.bounds.log_start,
+        coordinator::load_end_offset(convert::log_offsets(scan.bounds)),
+    );
+    for batch in scan {
+        let batch = batch?;
+        if end.0 <= batch.header.base_offset {
+            break;
         }
-        if next == before {
-            return Err(corrupt("incomplete batch".to_owned()));
-        }
+        replay(&mut shard, options.kind, &batch, start)?;
     }
     Ok((shard, end))
 }

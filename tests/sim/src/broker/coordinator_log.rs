@@ -8,8 +8,8 @@ use broker_core::shard::WriteId;
 use broker_core::transaction::{TransactionVersion, TxnMarker, TxnResult};
 use bytes::Bytes;
 use ids::{PartitionId, PartitionIndex, ProducerId};
-use partition_log::{EpochPolicy, FirstBatch, LogFault, ReadError, TxnAppend, VerificationGuard};
-use wire::batch::{Batch, BatchBuilder, Batches, ProducerState};
+use partition_log::{EpochPolicy, LogFault, TxnAppend, VerificationGuard};
+use wire::batch::{Batch, BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
 use super::coordinator_state::{LoadedShard, WriteBatch};
@@ -18,6 +18,8 @@ use crate::observation::OffsetKey;
 
 /// Far above the size of any decompressed batch in the simulation.
 const BODY_BYTES_MAX: usize = 1 << 20;
+/// `offsets.load.buffer.size`
+const READ_BYTES: u32 = 4096;
 
 pub(super) fn epoch_policy(version: TransactionVersion) -> EpochPolicy {
     match version {
@@ -119,57 +121,58 @@ pub(super) enum LoadError {
     Corrupt,
 }
 
+impl From<LogFault> for LoadError {
+    fn from(fault: LogFault) -> Self {
+        match fault {
+            LogFault::Corrupt { .. } => Self::Corrupt,
+            _ => Self::Disk,
+        }
+    }
+}
+
 /// Replays a coordinator partition up to the offset that must be committed before it serves.
 pub(super) fn load(
     local: &LocalPartition,
     kind: CoordinatorType,
     settings: Settings,
 ) -> Result<LoadedShard, LoadError> {
-    let (view, bounds) = (local.log.view(), local.log.bounds());
+    let scan = local.log.view().scan_all(READ_BYTES)?;
+    let bounds = scan.bounds;
     let end = coordinator::load_end_offset(LogOffsets {
         start: LogStart(bounds.log_start),
         end: LogEnd(bounds.log_end),
         high_watermark: local.high_watermark(),
     });
-    let (mut shard, mut from) = (Shard::new(kind, settings), bounds.log_start);
-    while from < end {
-        let slice = view.read(from, end, u32::MAX, FirstBatch::Always);
-        let slice = match slice {
-            Err(ReadError::Fault(LogFault::Io { .. })) => return Err(LoadError::Disk),
-            Err(_) => return Err(LoadError::Corrupt),
-            // Compaction removed the rest.
-            Ok(None) => break,
-            Ok(Some(slice)) => slice,
-        };
-        let bytes = slice.read().map_err(|_| LoadError::Disk)?;
-        from = replay(bytes.into(), kind, &mut shard).ok_or(LoadError::Corrupt)?;
+    let mut shard = Shard::new(kind, settings);
+    for batch in scan {
+        let batch = batch?;
+        if end.0 <= batch.header.base_offset {
+            break;
+        }
+        replay(&batch, kind, &mut shard).ok_or(LoadError::Corrupt)?;
     }
     Ok(LoadedShard { shard, end })
 }
 
-/// Replays whole batches and returns the offset after them.
-fn replay(bytes: Bytes, kind: CoordinatorType, shard: &mut Shard) -> Option<ids::Offset> {
-    let mut end = None;
-    for batch in Batches::new(bytes) {
-        let batch = batch.ok().filter(|batch| batch.check().is_ok())?;
-        end = Some(ids::Offset(batch.header.last_offset() + 1));
-        let (attributes, producer) = (batch.header.attributes, ProducerId(batch.header.producer_id));
-        if let Some(marker) = wire::batch::EndTxnMarker::from_batch(&batch) {
-            shard.replay_marker(producer, TxnResult::from_committed(marker.committed));
-        }
-        if batch.header.record_count == 0 || attributes.is_control() {
-            continue;
-        }
-        let body = batch.body(BODY_BYTES_MAX).ok()?;
-        for record in batch.records(&body) {
-            let record = record.ok()?;
-            let (key, value) = (
-                Bytes::copy_from_slice(record.key?),
-                record.value.map(Bytes::copy_from_slice),
-            );
-            let record = coordinator_records::decode(kind, &key, value).ok()??;
-            shard.replay(record, attributes.is_transactional().then_some(producer));
-        }
+/// Replays one batch. Returns `None` if it is corrupt.
+fn replay(batch: &Batch, kind: CoordinatorType, shard: &mut Shard) -> Option<()> {
+    batch.check().ok()?;
+    let (attributes, producer) = (batch.header.attributes, ProducerId(batch.header.producer_id));
+    if let Some(marker) = wire::batch::EndTxnMarker::from_batch(batch) {
+        shard.replay_marker(producer, TxnResult::from_committed(marker.committed));
     }
-    end
+    if batch.header.record_count == 0 || attributes.is_control() {
+        return Some(());
+    }
+    let body = batch.body(BODY_BYTES_MAX).ok()?;
+    for record in batch.records(&body) {
+        let record = record.ok()?;
+        let (key, value) = (
+            Bytes::copy_from_slice(record.key?),
+            record.value.map(Bytes::copy_from_slice),
+        );
+        let record = coordinator_records::decode(kind, &key, value).ok()??;
+        shard.replay(record, attributes.is_transactional().then_some(producer));
+    }
+    Some(())
 }

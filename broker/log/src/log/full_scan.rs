@@ -1,0 +1,55 @@
+//! Reads a whole log as it is at one moment.
+//!
+//! A sequence of ordinary reads is not consistent: it can see a value and then miss its tombstone, or see a transaction's
+//! records and miss its marker, because compaction removed them in between.
+
+use std::collections::VecDeque;
+
+use wire::batch::Batch;
+
+use super::view::{LogBounds, ReadView};
+use crate::errors::LogFault;
+use crate::segment::{BatchScanner, ReadAhead, ScanError};
+
+/// An iterator over all batches of a log, without verifying their checksums. It holds the segment files open, so
+/// compaction and retention do not affect it.
+pub struct FullScan {
+    /// The log's offsets when the scan started. The first batches may be below the log start offset.
+    pub bounds: LogBounds,
+    segments: VecDeque<BatchScanner>,
+}
+
+impl ReadView {
+    /// Starts a scan that reads `read_bytes` at a time.
+    ///
+    /// # Errors
+    /// A segment cannot be opened.
+    pub fn scan_all(&self, read_bytes: u32) -> Result<FullScan, LogFault> {
+        self.with_snapshot(|snapshot| {
+            let segments = snapshot.segments.iter().enumerate();
+            let scanners = segments
+                .map(|(index, it)| it.scan(0, snapshot.segment_size(index), ReadAhead::Bytes(read_bytes)));
+            Ok(FullScan {
+                bounds: snapshot.bounds,
+                segments: scanners.collect::<Result<_, _>>().map_err(ScanError::Fault)?,
+            })
+        })
+    }
+}
+
+impl Iterator for FullScan {
+    type Item = Result<Batch, LogFault>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        loop {
+            match self.segments.front_mut()?.next_batch() {
+                Ok(Some((_, batch))) => return Some(Ok(batch)),
+                Ok(None) => drop(self.segments.pop_front()),
+                Err(error) => {
+                    self.segments.clear();
+                    return Some(Err(error.into_fault()));
+                }
+            }
+        }
+    }
+}
