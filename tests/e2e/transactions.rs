@@ -1,7 +1,7 @@
 //! Transactions, and what `read_committed` sees of them. Stock clients under kills are `cargo show exactly-once`.
 
 use tests::scenarios::transactions::{
-    acls, coordinator, epochs, hanging, keys, metrics, offsets, peers, reading,
+    acls, coordinator, epochs, hanging, keys, metrics, offsets, peers, reading, stalls,
 };
 
 #[test]
@@ -112,4 +112,19 @@ fn two_phase_transaction_has_no_timeout() {
 #[test]
 fn leader_backs_off_as_configured_for_the_previous_transaction() {
     keys::backoff().unwrap();
+}
+
+#[test]
+fn a_marker_follows_a_new_leader() {
+    stalls::marker_follows_a_new_leader().unwrap();
+}
+
+#[test]
+fn a_verification_ends_with_its_coordinator() {
+    stalls::verification_ends_with_its_coordinator().unwrap();
+}
+
+#[test]
+fn groups_get_responses_behind_a_stalled_commit() {
+    stalls::groups_get_responses_behind_a_stalled_commit().unwrap();
 }

@@ -277,6 +277,15 @@ impl Node {
         }
     }
 
+    /// Waits until the published metadata image satisfies `condition`.
+    pub async fn wait_for_image(&self, condition: impl Fn(&Image) -> bool) {
+        let mut applied = self.applied_offset();
+        while !condition(&self.published.load().image) {
+            // The sender lives in the node.
+            let _ = applied.changed().await;
+        }
+    }
+
     /// Forwards a command to the active controller within the client's timeout.
     ///
     /// # Errors

@@ -2,6 +2,7 @@
 //!
 //! This module must not report a marker as written before the whole ISR has it.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,10 +49,39 @@ pub fn send(node: &Arc<Node>, marker_request: MarkerRequest, coordinator_handle:
             coordinator_handle.clone(),
         );
         tokio::spawn(async move {
-            let codes =
-                write_to_leader(&node, &image, leader, WriteMarkers(marker, partitions.clone())).await;
-            coordinator_handle.on_markers_written(to_marker_result(id, partitions, &codes));
+            let write = write_to_leader(&node, &image, leader, WriteMarkers(marker, partitions.clone()));
+            let report = |partitions, codes: &PartitionErrors| {
+                coordinator_handle.on_markers_written(to_marker_result(id.clone(), partitions, codes));
+            };
+            await_markers(&node, leader, partitions, write, report).await;
         });
+    }
+}
+
+/// Reports each partition once: with the leader's response, or without one as soon as another broker leads it. The other
+/// partitions keep waiting, because a marker that is sent twice could end the producer's next transaction.
+async fn await_markers(
+    node: &Node,
+    leader: BrokerId,
+    mut waiting: Vec<TopicPartition>,
+    write: impl Future<Output = PartitionErrors>,
+    report: impl Fn(Vec<TopicPartition>, &PartitionErrors),
+) {
+    let mut write = pin!(write);
+    while !waiting.is_empty() {
+        let has_moved =
+            |image: &Image, partition: &TopicPartition| !transaction::is_led_by(image, partition, leader);
+        let codes = tokio::select! {
+            biased;
+            codes = &mut write => Some(codes),
+            () = node.wait_for_image(|image| waiting.iter().any(|it| has_moved(image, it))) => None,
+        };
+        if let Some(codes) = codes {
+            return report(waiting, &codes);
+        }
+        let image = Arc::clone(&node.published.load().image);
+        let moved = waiting.extract_if(.., |it| has_moved(&image, it)).collect();
+        report(moved, &PartitionErrors::new());
     }
 }
 

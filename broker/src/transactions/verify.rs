@@ -163,12 +163,17 @@ async fn call_coordinator(
         return all(ErrorCode::COORDINATOR_NOT_AVAILABLE);
     };
     let timeout = VERIFICATION_TIMEOUT + node.config.millis("add.partitions.to.txn.retry.backoff.max.ms");
-    match node
-        .peers
-        .verifications
-        .call(address, Verification(id, add), timeout)
-        .await
-    {
+    let is_replaced = |image: &Image| {
+        let current = coordinator::coordinator_partition(image, CoordinatorType::Transactions, id.as_str());
+        current.is_none_or(|(_, state)| state.leader != partition_state.leader)
+    };
+    let response = tokio::select! {
+        biased;
+        response = node.peers.verifications.call(address, Verification(id.clone(), add), timeout) => response,
+        // The client's retry reaches the new coordinator.
+        () = node.wait_for_image(is_replaced) => Err(PeerError::Unreachable),
+    };
+    match response {
         Ok(codes) => codes,
         // The peer cannot verify, so trust that the producer added the partition (T-21).
         Err(PeerError::UnsupportedVersion) if mode == AddMode::VerifyOnly => all(ErrorCode::NONE),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ids::{BrokerId, PartitionIndex};
-use metadata::image::Image;
+use metadata::image::{Image, Partition};
 
 use super::request::{MarkerRequest, MarkerResult};
 use super::types::TopicPartition;
@@ -26,9 +26,7 @@ pub fn route_markers(image: &Image, marker_request: MarkerRequest) -> MarkerRout
         ..MarkerResult::default()
     };
     for partition in marker_request.partitions {
-        let topic = image.topic_by_name(partition.0.as_str());
-        let state = topic.and_then(|topic| topic.partitions.get(&PartitionIndex(partition.1)));
-        match state.map(|state| state.leader) {
+        match partition_state(image, &partition).map(|state| state.leader) {
             Some(Some(leader)) => leaders.entry(leader).or_default().push(partition),
             Some(None) => unsent.failed.push(partition),
             None => unsent.done.push(partition),
@@ -38,4 +36,18 @@ pub fn route_markers(image: &Image, marker_request: MarkerRequest) -> MarkerRout
         leaders,
         unsent: Some(unsent).filter(|unsent| !(unsent.done.is_empty() && unsent.failed.is_empty())),
     }
+}
+
+/// Returns true if `broker` leads the partition. A marker that was sent to any other broker must be sent again.
+#[must_use]
+pub fn is_led_by(image: &Image, partition: &TopicPartition, broker: BrokerId) -> bool {
+    partition_state(image, partition).is_some_and(|state| state.leader == Some(broker))
+}
+
+fn partition_state<'a>(image: &'a Image, (topic, index): &TopicPartition) -> Option<&'a Partition> {
+    image
+        .topic_by_name(topic.as_str())?
+        .partitions
+        .get(&PartitionIndex(*index))
+        .map(AsRef::as_ref)
 }

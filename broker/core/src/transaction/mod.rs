@@ -25,7 +25,7 @@ mod transitions;
 mod types;
 mod writes;
 
-pub use marker_routing::{MarkerRoutes, route_markers};
+pub use marker_routing::{MarkerRoutes, is_led_by, route_markers};
 pub use record::{NEVER_TIMES_OUT, Record, TransactionMetadata, TxnState};
 pub use request::{
     AddMode, AddPartitions, Effect, EndTxn, Event, InitProducerId, MarkerRequest, MarkerResult, Refusal,

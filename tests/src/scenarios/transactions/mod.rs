@@ -9,6 +9,7 @@ pub mod metrics;
 pub mod offsets;
 pub mod peers;
 pub mod reading;
+pub mod stalls;
 
 use std::time::Duration;
 
