@@ -1,7 +1,7 @@
 //! Transactions, and what `read_committed` sees of them. Stock clients under kills are `cargo show exactly-once`.
 
 use tests::scenarios::transactions::{
-    acls, coordinator, epochs, hanging, keys, metrics, offsets, peers, reading, stalls,
+    acls, coordinator, epochs, hanging, keys, limits, metrics, offsets, peers, reading, stalls,
 };
 
 #[test]
@@ -127,4 +127,14 @@ fn a_verification_ends_with_its_coordinator() {
 #[test]
 fn groups_get_responses_behind_a_stalled_commit() {
     stalls::groups_get_responses_behind_a_stalled_commit().unwrap();
+}
+
+#[test]
+fn small_batches_abort_and_expire_every_transaction() {
+    limits::small_batches_abort_and_expire_every_transaction().unwrap();
+}
+
+#[test]
+fn a_fenced_producer_commits_no_offset_without_verification() {
+    limits::fenced_producer_commits_no_offset_without_verification().unwrap();
 }

@@ -5,6 +5,7 @@ pub mod coordinator;
 pub mod epochs;
 pub mod hanging;
 pub mod keys;
+pub mod limits;
 pub mod metrics;
 pub mod offsets;
 pub mod peers;

@@ -179,3 +179,19 @@ fn unsupported_keys_have_no_role() {
         assert_eq!(key.roles, None, "{}", key.name);
     }
 }
+
+#[test]
+fn an_internal_segment_size_that_no_topic_accepts_is_rejected() {
+    for key in [
+        "offsets.topic.segment.bytes",
+        "transaction.state.log.segment.bytes",
+    ] {
+        let settings = |size| BrokerSettings::from_config(&broker(&[(key, size)]).unwrap());
+
+        let errors = settings("1048575").unwrap_err();
+
+        assert!(errors[0].to_string().starts_with(&format!("{key}=1048575")));
+        assert!(errors[0].allowed.contains("1048576"));
+        assert!(settings("1048576").is_ok());
+    }
+}
