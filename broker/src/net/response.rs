@@ -86,22 +86,31 @@ impl Response {
     ///
     /// # Panics
     /// If a slot has no slice or a different size, because the length prefix would be wrong.
-    pub fn with_slices(encoded: Encoded, slices: &[FileSlice]) -> Response {
+    pub fn with_slices(encoded: Encoded, slices: &[partition_log::FileSlice]) -> Response {
         let errors = encoded.errors().clone();
-        let parts = encoded
-            .into_parts()
-            .into_iter()
-            .map(|part| match part {
-                WirePart::Bytes(bytes) => ResponsePart::Bytes(bytes),
+        let encoded = encoded.into_parts();
+        let mut parts = Vec::with_capacity(encoded.len());
+        for part in encoded {
+            match part {
+                WirePart::Bytes(bytes) => parts.push(ResponsePart::Bytes(bytes)),
                 WirePart::Slot { id, size } => {
                     let slice = slices
                         .get(id as usize)
                         .expect("every slot must have been made from a slice");
-                    assert_eq!(slice.size, size, "a slot must be as long as its slice");
-                    ResponsePart::File(slice.clone())
+                    assert_eq!(
+                        slice.size_bytes as usize, size,
+                        "a slot must be as long as its slice"
+                    );
+                    parts.extend(slice.ranges().map(|range| {
+                        ResponsePart::File(FileSlice {
+                            file: Arc::clone(&slice.file),
+                            position: range.start,
+                            size: (range.end - range.start) as usize,
+                        })
+                    }));
                 }
-            })
-            .collect();
+            }
+        }
         Response {
             parts,
             requester: Requester::Client,

@@ -337,6 +337,9 @@ impl Log {
             &mut self.active.bytes_since_index,
             self.config.index_interval_bytes,
         )?;
+        if header.record_count == 0 {
+            self.empty_batches_below = Offset(header.last_offset()).next().max(self.empty_batches_below);
+        }
         let marker = markers
             .iter()
             .find(|marker| marker.header.base_offset == header.base_offset);

@@ -54,6 +54,9 @@ impl CleanableRange {
 impl Log {
     /// Restores the first dirty offset from the checkpoint. An offset beyond the recovery point is ignored (L-35).
     pub(crate) fn restore_cleaner_state(&mut self, upto: Offset, now: WallMs) {
+        if self.config.cleanup.compacts() || self.bounds.log_start < upto {
+            self.empty_batches_below = self.bounds.log_end;
+        }
         if upto <= self.recovery_point {
             self.cleaner_state.first_dirty_offset = upto;
             self.cleaner_state.delete_horizon = DeleteHorizon::SetBefore(now);

@@ -8,6 +8,8 @@ mod active;
 mod append;
 mod cleanable;
 mod cleaner_state;
+mod consumer_read;
+mod file_slice;
 mod full_scan;
 mod future_log;
 mod leader_epoch_checkpoint;
@@ -48,6 +50,8 @@ use ids::{LeaderEpoch, Offset, TopicId};
 pub(crate) use self::active::{ActiveSegment, RollTimestamp};
 pub use self::append::{AppendInfo, AppendOutcome, FollowerAppendInfo, LeaderAppendParams, SyncAction};
 pub use self::cleanable::{CleanableRange, CleaningReason};
+pub use self::consumer_read::EmptyTail;
+pub use self::file_slice::FileSlice;
 pub use self::full_scan::FullScan;
 pub use self::future_log::{CompletedCopy, CopyProgress, FutureLog};
 pub(crate) use self::leader_epoch_checkpoint::write_epochs;
@@ -60,7 +64,7 @@ pub(crate) use self::sync_state::DirState;
 pub use self::transactions::ActiveProducer;
 pub(crate) use self::validate::record_timestamp;
 pub use self::validate::{AppendOrigin, ProduceVersionLimits, check_payload};
-pub use self::view::{AbortedTransaction, FileSlice, FirstBatch, LogBounds, ReadView, TimestampedOffset};
+pub use self::view::{AbortedTransaction, FirstBatch, LogBounds, ReadView, TimestampedOffset};
 pub use self::writeback::Writeback;
 
 /// The log of one partition.
@@ -92,6 +96,8 @@ pub struct Log {
     sidecar_state: SidecarState,
     sync_state: Arc<SyncState>,
     cleaner_state: CleanerState,
+    /// No empty batch is at or above this offset.
+    empty_batches_below: Offset,
     /// The remaining renames of a segment replacement, in order. Empty unless a rename failed.
     pending_renames: VecDeque<PendingRename>,
     published: Arc<ArcSwap<LogSnapshot>>,
@@ -229,6 +235,7 @@ impl Log {
             end_position,
             epochs: epochs.clone(),
             batch_bytes_max: parts.config.batch_bytes_max(),
+            empty_batches_below: Offset::ZERO,
         };
         Log {
             host: parts.host,
@@ -254,6 +261,7 @@ impl Log {
             sidecar_state: SidecarState::Trusted,
             sync_state: Arc::default(),
             cleaner_state: CleanerState::default(),
+            empty_batches_below: Offset::ZERO,
             pending_renames: VecDeque::new(),
             published: Arc::new(ArcSwap::from_pointee(snapshot)),
             rename_lock: Arc::default(),
@@ -381,6 +389,7 @@ impl Log {
             end_position: self.active_segment().size(),
             epochs: self.epochs.clone(),
             batch_bytes_max: self.config.batch_bytes_max(),
+            empty_batches_below: self.empty_batches_below,
         }));
     }
 

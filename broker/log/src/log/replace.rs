@@ -81,6 +81,7 @@ impl Log {
         }
         files.keep();
         self.segments.splice(indexes, new.iter().cloned());
+        self.empty_batches_below = old[old.len() - 1].end.max(self.empty_batches_below);
         self.publish_snapshot();
         old.iter().for_each(|source| source.segment.retire());
         let paths = self.queue_renames(old, new);

@@ -3,12 +3,12 @@
 //! A [`ReadView`] shows an immutable snapshot that the owner replaces after each change. Readers on any thread never
 //! wait for the owner, and never see a partial change. This module must not change anything.
 
-use std::io;
 use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
 use host::File;
 
+use super::file_slice::FileSlice;
 use super::validate::record_timestamp;
 use crate::errors::{LogFault, ReadError};
 use crate::leader_epoch_cache::{EpochEnd, LeaderEpochCache};
@@ -38,33 +38,6 @@ pub enum FirstBatch {
     WithinLimit,
 }
 
-/// A range of a segment file that is ready to send.
-///
-/// A truncation may shorten the file while it is being sent. Only uncommitted offsets are ever truncated.
-#[derive(Clone, Debug)]
-#[doc(alias = "FileRecords")]
-pub struct FileSlice {
-    /// The segment's file; it stays readable after the segment is deleted.
-    pub file: Arc<dyn File>,
-    pub position: u64,
-    /// The limit may cut the last batch short (L-45).
-    pub size_bytes: u32,
-    /// The base offset of the first batch, at or below the requested offset.
-    pub base_offset: Offset,
-}
-
-impl FileSlice {
-    /// Copies the bytes into memory, for listeners that must encrypt them and for tests.
-    ///
-    /// # Errors
-    /// I/O errors; `UnexpectedEof` if the file was truncated meanwhile.
-    pub fn read(&self) -> io::Result<Vec<u8>> {
-        let mut bytes = vec![0; self.size_bytes as usize];
-        self.file.read_exact_at(&mut bytes, self.position)?;
-        Ok(bytes)
-    }
-}
-
 /// A record found by its timestamp (L-47, L-48).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "TimestampAndOffset")]
@@ -92,6 +65,8 @@ pub(super) struct LogSnapshot {
     pub end_position: u32,
     pub epochs: Arc<LeaderEpochCache>,
     pub batch_bytes_max: u32,
+    /// No empty batch is at or above this offset.
+    pub empty_batches_below: Offset,
 }
 
 /// The reading side of a log. Clones show the same log.
@@ -144,6 +119,15 @@ impl ReadView {
         max_bytes: u32,
         first: FirstBatch,
     ) -> Result<Option<FileSlice>, ReadError> {
+        self.read_in_range(from, |snapshot| snapshot.read(from, upto, max_bytes, first))
+    }
+
+    /// Runs a read if `from` is within the log.
+    pub(super) fn read_in_range(
+        &self,
+        from: Offset,
+        read: impl Fn(&LogSnapshot) -> Result<Option<FileSlice>, ScanError>,
+    ) -> Result<Option<FileSlice>, ReadError> {
         self.with_snapshot(|snapshot| {
             let LogBounds {
                 log_start, log_end, ..
@@ -155,7 +139,7 @@ impl ReadView {
                     log_end,
                 }));
             }
-            snapshot.read(from, upto.min(log_end), max_bytes, first).map(Ok)
+            read(snapshot).map(Ok)
         })?
     }
 
@@ -253,7 +237,7 @@ impl LogSnapshot {
     }
 
     /// Finds the first batch in any segment that ends at or after `offset`.
-    fn find(&self, offset: Offset) -> Result<Option<(usize, BatchLocation)>, ScanError> {
+    pub(super) fn find(&self, offset: Offset) -> Result<Option<(usize, BatchLocation)>, ScanError> {
         for index in self.segment_index(offset)..self.segments.len() {
             if let Some(found) = self.segments[index].find(offset, self.segment_size(index))? {
                 return Ok(Some((index, found)));
@@ -262,13 +246,14 @@ impl LogSnapshot {
         Ok(None)
     }
 
-    fn read(
+    pub(super) fn read(
         &self,
         from: Offset,
         upto: Offset,
         max_bytes: u32,
         first: FirstBatch,
     ) -> Result<Option<FileSlice>, ScanError> {
+        let upto = upto.min(self.bounds.log_end);
         if upto <= from {
             return Ok(None);
         }
@@ -301,6 +286,8 @@ impl LogSnapshot {
             position,
             size_bytes,
             base_offset: start.base,
+            is_in_older_segment: !ends_here,
+            holes: Vec::new(),
         }))
     }
 
@@ -396,7 +383,7 @@ impl LogSnapshot {
     fn upper_bound_offset(&self, slice: &FileSlice) -> Result<Offset, ScanError> {
         let index = self.segment_index(slice.base_offset);
         let segment = &self.segments[index];
-        let end = slice.position + u64::from(slice.size_bytes);
+        let end = slice.end();
         let next = self
             .segments
             .get(index + 1)

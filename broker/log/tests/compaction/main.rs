@@ -1,5 +1,6 @@
 //! Tests of compaction and log moves: individual rules, properties, and crashes at every disk change.
 
+mod consumer_read;
 mod crashes;
 mod fixture;
 mod future_log;

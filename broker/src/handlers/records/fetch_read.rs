@@ -3,11 +3,12 @@
 //! This module must not wait, or touch the records.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
 use broker_core::fetch::{
-    self, ExpectedPartition, FetchBudget, FetchClient, FetchIsolation, FetchLimits, FetchRefusal,
-    IsolationLevel, LeaderHint, PartitionLimit,
+    self, ClientMetadata, ExpectedPartition, FetchBudget, FetchClient, FetchIsolation, FetchLimits,
+    FetchRefusal, IsolationLevel, LeaderHint, PartitionLimit,
 };
 use broker_core::fetch_session::{PartitionFetchParams, PartitionKey, ReaderKind, SessionId, TopicKey};
 use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
@@ -15,7 +16,7 @@ use broker_core::replica::FollowerFetch;
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId};
 use metadata::image::Topic;
 use metadata::security::Operation;
-use partition_log::{AbortedTransaction, FileSlice, FirstBatch};
+use partition_log::{AbortedTransaction, EmptyTail, FileSlice, FirstBatch};
 use wire::ErrorCode;
 
 use super::fetch_from_follower::RackRole;
@@ -231,17 +232,8 @@ pub fn read(
         FetchIsolation::HighWatermark => read.high_watermark.0,
         FetchIsolation::LastStable => read.last_stable,
     };
-    let (limit, first) = match size_max {
-        PartitionLimit::OneBatchOrUpTo(limit) => (limit, FirstBatch::Always),
-        PartitionLimit::UpTo(limit) => (limit, FirstBatch::WithinLimit),
-    };
     if requested.offset < upto {
-        let limit = u32::try_from(limit).unwrap_or(u32::MAX);
-        let slice = handle.log.read(requested.offset, upto, limit, first);
-        read.slice = slice.map_err(|error| PartitionFetchError {
-            failed_log: Some(Arc::clone(&handle)),
-            ..PartitionFetchError::new(errors::code_for_read(&error))
-        })?;
+        read.slice = read_slice(&handle, params.reader, requested.offset..upto, size_max)?;
     }
     if let FetchClient::Consumer {
         isolation: IsolationLevel::ReadCommitted,
@@ -256,6 +248,36 @@ pub fn read(
         )?);
     }
     Ok(read)
+}
+
+fn read_slice(
+    handle: &Arc<PartitionHandle>,
+    reader: FetchClient,
+    offsets: Range<Offset>,
+    size_max: PartitionLimit,
+) -> Result<Option<FileSlice>, PartitionFetchError> {
+    let (limit, first) = match size_max {
+        PartitionLimit::OneBatchOrUpTo(limit) => (limit, FirstBatch::Always),
+        PartitionLimit::UpTo(limit) => (limit, FirstBatch::WithinLimit),
+    };
+    let limit = u32::try_from(limit).unwrap_or(u32::MAX);
+    let slice = match reader {
+        FetchClient::Follower { .. } => handle.log.read(offsets.start, offsets.end, limit, first),
+        FetchClient::Consumer { client_metadata, .. } => {
+            // The clients that fail on a response without a record use Fetch versions from before client metadata.
+            let tail = match client_metadata {
+                ClientMetadata::Present => EmptyTail::LastBatch,
+                ClientMetadata::Absent => EmptyTail::Hidden,
+            };
+            handle
+                .log
+                .read_for_consumer(offsets.start, offsets.end, limit, first, tail)
+        }
+    };
+    slice.map_err(|error| PartitionFetchError {
+        failed_log: Some(Arc::clone(handle)),
+        ..PartitionFetchError::new(errors::code_for_read(&error))
+    })
 }
 
 /// Finds the local replica (F-2).

@@ -12,7 +12,7 @@ use broker_core::fetch_session::{
 use broker_core::leader_hint;
 use bytes::Bytes;
 use ids::BrokerId;
-use partition_log::AbortedTransaction as Aborted;
+use partition_log::{AbortedTransaction as Aborted, FileSlice};
 use wire::messages::fetch::{
     AbortedTransaction, EpochEndOffset, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch,
     NodeEndpoint, PartitionData,
@@ -23,7 +23,7 @@ use super::fetch_read::{PartitionFetchError, PartitionRead, Resolved};
 use crate::handlers::context::RequestContext;
 use crate::handlers::response::{HandlerResult, throttle_time_ms};
 use crate::metrics::Requester;
-use crate::net::response::{FileSlice, Response};
+use crate::net::response::Response;
 
 /// First version with leader hints.
 const LEADER_HINTS_MIN_VERSION: i16 = 16;
@@ -135,11 +135,7 @@ fn partition_data(index: i32, read: PartitionRead, slices: &mut Vec<FileSlice>) 
         Some(slice) => {
             let id = u32::try_from(slices.len()).expect("a request must have fewer than 2^32 partitions");
             let size = slice.size_bytes as usize;
-            slices.push(FileSlice {
-                file: slice.file,
-                position: slice.position,
-                size,
-            });
+            slices.push(slice);
             Records::Slot { id, size }
         }
         None => Records::Bytes(Bytes::new()),

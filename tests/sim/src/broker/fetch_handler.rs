@@ -13,7 +13,7 @@ use broker_core::replica_fetcher::{PartitionError, PartitionFetch};
 use broker_core::transaction::Request;
 use bytes::Bytes;
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId};
-use partition_log::{FileSlice, FirstBatch};
+use partition_log::{EmptyTail, FileSlice, FirstBatch};
 
 use super::Broker;
 use super::coordinator_state::Caller;
@@ -199,7 +199,14 @@ impl Broker {
             FetchIsolation::LastStable => bounds.last_stable,
         };
         let view = local.log.view();
-        let slice = slice(&view, offset, up_to);
+        let slice = view.read_for_consumer(
+            offset,
+            up_to,
+            PARTITION_BYTES_MAX,
+            FirstBatch::Always,
+            EmptyTail::LastBatch,
+        );
+        let slice = slice.ok().flatten();
         let aborted = match &slice {
             Some(slice) if isolation == IsolationLevel::ReadCommitted => {
                 view.aborted_in_slice(slice, offset, up_to)
