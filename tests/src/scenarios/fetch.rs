@@ -100,3 +100,27 @@ fn longest_wait(leader: &mut Connection, name: &str) -> Result<Duration> {
     );
     Ok(waited)
 }
+
+/// A fetch in an older segment does not wait for its minimum bytes. The wait is longer than the connection's timeout.
+pub fn backlog_is_read_without_waiting(cluster: &Cluster) -> Result<String> {
+    let name = "small-segments";
+    queries::create_topic(
+        &cluster.bootstrap(),
+        NewTopic::new(name, 1, 1).with("internal.segment.bytes", "2000"),
+    )?;
+    let mut leader = queries::leader(&cluster.bootstrap(), name, 0)?;
+    for _ in 0..4 {
+        let actual = leader.produce(name, 0, -1, &Batch::new(&[&[b'x'; 1500]]).bytes())?;
+        expect("a record", actual.error, &[code::NONE])?;
+    }
+    let limits = FetchLimits {
+        wait_ms: 3_600_000,
+        min_bytes: 4_000,
+        ..FetchLimits::default()
+    };
+    for offset in 0..3 {
+        let read = decode_records(&leader.fetch(name, 0, offset, limits)?.records)?;
+        ensure!(read.len() == 1, "{} records at offset {offset}", read.len());
+    }
+    Ok("three segments, each at once".to_owned())
+}

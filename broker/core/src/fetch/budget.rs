@@ -43,7 +43,7 @@ pub struct FetchBudget {
 pub enum ReadOutcome {
     /// Nothing needs to be reported before more records arrive.
     Normal,
-    /// Some partition has an error, a diverging epoch or a preferred replica.
+    /// Some partition has an error, a diverging epoch, a preferred replica, or more records in a later segment.
     RespondImmediately,
 }
 

@@ -11,10 +11,7 @@ mod tests;
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicId};
 
 pub use self::budget::{FetchBudget, FetchLimits, NegativeSize, PartitionLimit, ReadOutcome};
-pub use self::delayed_fetch::{
-    AtLeader, DelayedFetchPartition, LogPosition, PartitionReadiness, PartitionSnapshot, Throttled,
-    WakeReason, can_complete, should_wake,
-};
+pub use self::delayed_fetch::{WakeReason, should_wake};
 pub use self::list_offsets::{LeaderLog, ListOffsetsCaller, OffsetNotAvailable};
 pub use self::replica_selector::ReplicaSelector;
 use crate::mutants::{self, Mutant};

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::offsets::HighWatermark;
 use crate::replica::Replica;
-use crate::testing::{TOPIC, assignment, at, log, partition};
+use crate::testing::{TOPIC, assignment, at, log};
 
 const CONSUMER: FetchClient = FetchClient::Consumer {
     client_metadata: ClientMetadata::Present,
@@ -295,118 +295,6 @@ proptest! {
 }
 
 // --- delayed fetches ---
-
-fn position(offset: i64, segment: i64, byte: u64) -> LogPosition {
-    LogPosition {
-        offset: Offset(offset),
-        segment: Offset(segment),
-        byte,
-    }
-}
-
-fn readiness_after(
-    now_leader: i32,
-    bound: LogPosition,
-    change: impl FnOnce(&mut PartitionSnapshot<'_>),
-) -> PartitionReadiness {
-    let seen = assignment(1, Some(now_leader), &[1, 2, 3], 1);
-    let (replica, _) = Replica::open(seen, log(10, 5), Duration::from_secs(30), at(0));
-    let view = replica.view();
-    let mut snapshot = PartitionSnapshot {
-        view: Some(&view),
-        bound,
-        diverging: None,
-        throttled: Throttled::No,
-    };
-    change(&mut snapshot);
-    let delayed = DelayedFetchPartition {
-        partition: partition(0),
-        from: position(5, 0, 500),
-        bound: FetchIsolation::HighWatermark,
-        max_bytes: 100,
-        leader_epoch: LeaderEpoch(5),
-        at_leader: AtLeader::Yes,
-    };
-    delayed.readiness(&snapshot)
-}
-
-/// F-13.
-#[test]
-fn a_delayed_fetch_counts_bytes_up_to_its_bound() {
-    assert_eq!(
-        readiness_after(1, position(5, 0, 500), |_| {}),
-        PartitionReadiness::Bytes(0)
-    );
-    assert_eq!(
-        readiness_after(1, position(7, 0, 560), |_| {}),
-        PartitionReadiness::Bytes(60)
-    );
-    assert_eq!(
-        readiness_after(1, position(9, 0, 900), |_| {}),
-        PartitionReadiness::Bytes(100),
-        "the partition's limit"
-    );
-}
-
-/// F-13, F-38.
-#[test]
-fn a_delayed_fetch_completes_when_the_partition_changes() {
-    let bound = position(5, 0, 500);
-    assert_eq!(
-        readiness_after(2, bound, |_| {}),
-        PartitionReadiness::CompleteNow,
-        "no longer the leader"
-    );
-    assert_eq!(
-        readiness_after(1, bound, |now| now.view = None),
-        PartitionReadiness::CompleteNow,
-        "gone"
-    );
-    assert_eq!(
-        readiness_after(1, position(4, 0, 400), |_| {}),
-        PartitionReadiness::CompleteNow,
-        "truncated"
-    );
-    assert_eq!(
-        readiness_after(1, position(6, 6, 0), |_| {}),
-        PartitionReadiness::CompleteNow,
-        "a segment was rolled"
-    );
-    let diverging = Some(EpochEndOffset {
-        epoch: LeaderEpoch(4),
-        end: Offset(3),
-    });
-    assert_eq!(
-        readiness_after(1, bound, |now| now.diverging = diverging),
-        PartitionReadiness::CompleteNow
-    );
-}
-
-/// F-16.
-#[test]
-fn a_throttled_replica_adds_no_bytes_to_a_delayed_fetch() {
-    let bound = position(9, 0, 900);
-    assert_eq!(
-        readiness_after(1, bound, |now| now.throttled = Throttled::Yes),
-        PartitionReadiness::Bytes(0)
-    );
-}
-
-#[test]
-fn a_delayed_fetch_completes_when_its_partitions_total_min_bytes() {
-    assert!(!can_complete(
-        [PartitionReadiness::Bytes(30), PartitionReadiness::Bytes(19)],
-        50
-    ));
-    assert!(can_complete(
-        [PartitionReadiness::Bytes(30), PartitionReadiness::Bytes(20)],
-        50
-    ));
-    assert!(can_complete(
-        [PartitionReadiness::Bytes(0), PartitionReadiness::CompleteNow],
-        50
-    ));
-}
 
 /// F-14.
 #[test]

@@ -341,6 +341,9 @@ fn read_all(
                     follower_throttle.maybe_throttle(read, requested.offset);
                 }
                 budget.consume(read.size() as u64);
+                if read.slice.as_ref().is_some_and(|slice| slice.is_in_older_segment) {
+                    outcome = ReadOutcome::RespondImmediately;
+                }
                 if read.diverging.is_some() || read.preferred_read_replica.is_some() {
                     outcome = ReadOutcome::RespondImmediately;
                 } else if let (FetchClient::Follower { id, epoch }, ReadPass::First) = (params.reader, pass) {
