@@ -53,13 +53,13 @@ impl CleanableRange {
 
 impl Log {
     /// Restores the first dirty offset from the checkpoint. An offset beyond the recovery point is ignored (L-35).
-    pub(crate) fn restore_cleaner_state(&mut self, upto: Offset, now: WallMs) {
+    pub(crate) fn restore_cleaner_state(&mut self, upto: Offset) {
         if self.config.cleanup.compacts() || self.bounds.log_start < upto {
             self.empty_batches_below = self.bounds.log_end;
         }
-        if upto <= self.recovery_point {
+        if Offset::ZERO < upto && upto <= self.recovery_point {
             self.cleaner_state.first_dirty_offset = upto;
-            self.cleaner_state.delete_horizon = DeleteHorizon::SetBefore(now);
+            self.cleaner_state.delete_horizon = self.stored_delete_horizon();
         }
     }
 
@@ -126,22 +126,17 @@ impl Log {
         } else {
             let is_cleanable =
                 from <= self.segments[end].base && 0 < cleanable.clean_bytes + cleanable.dirty_bytes;
-            let can_delete =
-                tombstones == TombstonePolicy::Expire && self.delete_horizon().is_some_and(|at| at <= now);
+            let can_delete = tombstones == TombstonePolicy::Expire && self.may_have_expired_tombstones(now);
             (is_cleanable && can_delete).then_some(CleaningReason::DeleteHorizon)
         };
         Ok(Some(cleanable))
     }
 
-    fn delete_horizon(&self) -> Option<WallMs> {
+    fn may_have_expired_tombstones(&self, now: WallMs) -> bool {
         match self.cleaner_state.delete_horizon {
-            DeleteHorizon::At(horizon) => Some(horizon),
-            DeleteHorizon::SetBefore(time)
-                if self.bounds.log_start < self.cleaner_state.first_dirty_offset =>
-            {
-                Some(self.config.compaction.delete_horizon(time))
-            }
-            DeleteHorizon::SetBefore(_) | DeleteHorizon::None => None,
+            DeleteHorizon::At(horizon) => horizon <= now,
+            DeleteHorizon::Unknown => self.bounds.log_start < self.cleaner_state.first_dirty_offset,
+            DeleteHorizon::None => false,
         }
     }
 
@@ -218,6 +213,7 @@ impl Log {
             self.cleaner_state.delete_horizon = stats
                 .delete_horizon
                 .map_or(DeleteHorizon::None, DeleteHorizon::At);
+            self.store_delete_horizon();
         }
     }
 }

@@ -20,8 +20,8 @@ pub(super) enum DeleteHorizon {
     #[default]
     None,
     At(WallMs),
-    /// An earlier process compacted the log, at some point before this time.
-    SetBefore(WallMs),
+    /// An earlier process compacted the log and left no valid `delete-horizon` file.
+    Unknown,
 }
 
 impl CleanerState {

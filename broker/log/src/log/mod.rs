@@ -9,6 +9,7 @@ mod append;
 mod cleanable;
 mod cleaner_state;
 mod consumer_read;
+mod delete_horizon;
 mod file_slice;
 mod full_scan;
 mod future_log;

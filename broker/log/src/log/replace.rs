@@ -79,6 +79,7 @@ impl Log {
                 &self.dir.join(file_name(source.end, ROLL_MARKER)),
             )?;
         }
+        self.invalidate_delete_horizon()?;
         files.keep();
         self.segments.splice(indexes, new.iter().cloned());
         self.empty_batches_below = old[old.len() - 1].end.max(self.empty_batches_below);

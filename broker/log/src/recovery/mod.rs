@@ -99,7 +99,7 @@ impl Log {
             snapshot_offset,
             dir_state,
         });
-        log.restore_cleaner_state(options.first_dirty_offset, now);
+        log.restore_cleaner_state(options.first_dirty_offset);
         log.checkpoint_txn_indexes()?;
         log.rewrite_recovered(options.recover_from, report.truncated_tail.is_some())?;
         log.publish(high_watermark, log.last_stable_offset(high_watermark));

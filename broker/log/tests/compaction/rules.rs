@@ -1,9 +1,10 @@
 //! The records that compaction keeps, and when a log is compacted (L-35 to L-41).
 
+use host::{Disk, OpenMode};
 use ids::{LeaderEpoch, Offset};
 use partition_log::{
-    AppendOutcome, CleaningError, CleaningProgress, CleaningReason, CleanupPolicy, LogConfig, OpenOptions,
-    TimestampKind, TombstonePolicy,
+    AppendOutcome, CleaningError, CleaningProgress, CleaningReason, CleanupPolicy, Log, LogConfig,
+    OpenOptions, TimestampKind, TombstonePolicy,
 };
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;
@@ -432,4 +433,43 @@ fn a_full_scan_sees_the_tombstone_of_a_value_that_it_has_seen() {
         .map(|it| it.offset)
         .collect();
     assert_eq!(rest, [1, 2]);
+}
+
+#[test]
+fn restarts_do_not_postpone_the_removal_of_a_tombstone() {
+    // The file is intact, torn, or missing as in a directory that Kafka wrote.
+    for damage in [None, Some(Some(3)), Some(None)] {
+        let (disk, mut log) = compacted_log();
+        append(&mut log, &plain_batch(&[("k", None), ("other", Some("1"))]));
+        roll_and_sync(&mut log);
+        clean(&mut log, NOW).unwrap();
+        let path = support::dir().join("delete-horizon");
+        match damage {
+            Some(Some(size)) => disk.open(&path, OpenMode::Write).unwrap().set_len(size).unwrap(),
+            Some(None) => disk.remove_file(&path).unwrap(),
+            None => {}
+        }
+        let options = OpenOptions {
+            first_dirty_offset: log.first_dirty_offset(),
+            high_watermark: log.log_end(),
+            ..support::clean_options()
+        };
+        let mut passes = 0;
+        for now in (1..=3).map(|third| after(third * RETENTION_MS / 3)) {
+            assert_eq!(render(&log), "0:k 1:other=1");
+            drop(log);
+            (log, _) = Log::open(
+                &support::host_on(disk.clone()),
+                &support::dir(),
+                compacted_config(),
+                options,
+                now,
+            )
+            .unwrap();
+            passes += usize::from(clean(&mut log, now).is_some());
+        }
+
+        assert_eq!(render(&log), "1:other=1");
+        assert_eq!(passes, 1 + usize::from(damage.is_some()));
+    }
 }
