@@ -87,10 +87,7 @@ fn producer_over_quota_gets_an_immediate_response_and_is_muted() {
         (ErrorCode::NONE, 0)
     );
     let throttle_ms = response.throttle_time_ms;
-    assert!(
-        (TWO_HOURS_MS / 2..=TWO_HOURS_MS).contains(&throttle_ms),
-        "{throttle_ms} ms"
-    );
+    assert!(TWO_HOURS_MS < throttle_ms, "{throttle_ms} ms");
     assert!(is_muted(&broker, &mut greedy));
     let polite = broker
         .connect_as("polite")
@@ -304,4 +301,40 @@ fn fetch_session_survives_throttled_empty_responses() {
         assert_eq!(send(session, epoch), (ErrorCode::NONE, session, 0));
     }
     assert_eq!(send(0, 0), (ErrorCode::NONE, 0, 0));
+}
+
+#[test]
+fn a_muted_client_is_served_again_when_its_quota_is_raised_or_removed() {
+    let broker = Broker::start(&HOURLY_WINDOWS);
+    create_topic(&mut broker.connect(), "orders");
+    broker
+        .connect()
+        .call(9, &produce_request("orders", &[b'x'; OVER_QUOTA_BYTES]));
+    for (name, rate) in [("raised", Rate::new(1e9)), ("removed", None)] {
+        let keys = [QuotaKey::ProducerByteRate, QuotaKey::ConsumerByteRate];
+        keys.into_iter()
+            .for_each(|key| set_quota(&broker, client(name), key, 1.0));
+        let (mut producer, mut consumer) = (broker.connect_as(name), broker.connect_as(name));
+        producer.call(9, &produce_request("orders", &[b'x'; OVER_QUOTA_BYTES]));
+        consumer.call(12, &fetch_request("orders", 0));
+        assert!(is_muted(&broker, &mut producer) && is_muted(&broker, &mut consumer));
+
+        let entity = || client(name);
+        commit(
+            &broker,
+            keys.map(|key| Record::QuotaSet {
+                entity: entity(),
+                key,
+                rate,
+            })
+            .to_vec(),
+        );
+
+        for connection in [&mut producer, &mut consumer] {
+            assert_eq!(
+                connection.receive::<ApiVersionsRequest>(0).1.error_code,
+                ErrorCode::NONE
+            );
+        }
+    }
 }

@@ -43,6 +43,8 @@ use crate::replication::broker_client;
 use crate::sleep;
 use crate::small_future_set::SmallFutureSet;
 
+/// The interval at which a muted connection checks whether its quota has changed.
+const MUTE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// The amount of work after which a connection yields. Appends run on the connection's own thread, so a client that
 /// never pauses would otherwise starve other tasks, including the fetches that its appends wake.
 const YIELD_AFTER: Duration = Duration::from_micros(500);
@@ -117,7 +119,7 @@ struct Connection {
 enum Wakeup {
     Read(io::Result<ReadOutcome>),
     Reports(Vec<StepReport>),
-    Unmuted,
+    CheckMute,
     Idle,
     Stopping,
 }
@@ -190,7 +192,7 @@ pub async fn serve(
                     return Ok(CloseReason::PeerClosed);
                 }
             }
-            Wakeup::Unmuted => connection.muted_until = None,
+            Wakeup::CheckMute => connection.check_mute(),
             Wakeup::Idle => return Ok(CloseReason::Idle),
             Wakeup::Stopping => return Ok(CloseReason::Stopping),
         }
@@ -560,9 +562,23 @@ impl Connection {
         }
     }
 
+    /// Unmutes the connection when its throttle time has passed. A changed quota can shorten that time.
+    fn check_mute(&mut self) {
+        let now = self.node.clock.now();
+        let changed = self
+            .quotas
+            .refresh(&self.node.quotas, &self.node.published.load().image);
+        let until = self
+            .muted_until
+            .map(|until| changed.map_or(until, |throttle| until.min(now.after(throttle))));
+        self.muted_until = until.filter(|until| now < *until);
+    }
+
     async fn next_wakeup(&mut self, stopped: Pin<&mut impl Future<Output = ()>>) -> Wakeup {
         let now = self.node.clock.now();
-        let muted = self.muted_until.map(|until| until.since(now));
+        let muted = self
+            .muted_until
+            .map(|until| until.since(now).min(MUTE_CHECK_INTERVAL));
         let is_muted = muted.is_some();
         let may_read = !self.peer_closed && (is_muted || self.pipeline.can_read_request());
         let is_drained = self.pipeline.pending() == 0;
@@ -570,7 +586,7 @@ impl Connection {
             biased;
             reports = self.in_flight.next_completed() => Wakeup::Reports(reports),
             read = read_or_detect_close(&mut self.frame_reader, &mut self.socket, is_muted), if may_read => Wakeup::Read(read),
-            () = sleep::sleep_or_pending(muted), if is_muted => Wakeup::Unmuted,
+            () = sleep::sleep_or_pending(muted), if is_muted => Wakeup::CheckMute,
             // Also with requests in flight: one may wait for weeks for a client that is gone.
             () = self.idle_timer.expired(now, &*self.node.clock), if !is_muted => Wakeup::Idle,
             () = stopped, if is_drained => Wakeup::Stopping,

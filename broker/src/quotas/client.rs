@@ -3,6 +3,7 @@
 //! This module must not charge anything.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use broker_core::quota::QuotaBucket;
 use ids::MetadataOffset;
@@ -58,6 +59,18 @@ impl ClientQuotas {
         QuotaMeter::new(self.active.clone())
     }
 
+    /// Looks up the last client's quotas in a newer image. Returns the new throttle time if they have changed.
+    pub fn refresh(&mut self, quotas: &Arc<QuotaManager>, image: &Image) -> Option<Duration> {
+        let last = self.cached.take_if(|seen| seen.image != image.next_offset)?;
+        let before = self.resolved.clone();
+        self.look_up(quotas, image, &last.user, &last.client_id);
+        (before != self.resolved).then(|| {
+            self.active
+                .as_ref()
+                .map_or(Duration::ZERO, |it| it.byte_rate_throttle())
+        })
+    }
+
     fn look_up(&mut self, quotas: &Arc<QuotaManager>, image: &Image, user: &str, client_id: &str) {
         let resolved = KEYS.map(|key| {
             let (entity, rate) = image.security.quotas.for_client(key, user, client_id)?;
@@ -79,10 +92,10 @@ impl ClientQuotas {
 fn active_quotas(quotas: &Arc<QuotaManager>, resolved: &ResolvedQuotas) -> Option<Arc<ActiveQuotas>> {
     let quota = |index: usize, scale: f64| {
         let (entity, rate) = resolved[index].clone()?;
-        Some(Quota {
-            account: quotas.account((KEYS[index], entity), QuotaBucket::new),
-            limit: limit(rate, scale),
-        })
+        let account = quotas.account((KEYS[index], entity), QuotaBucket::new);
+        let limit = limit(rate, scale);
+        account.lock().set_rate(limit, quotas.now());
+        Some(Quota { account, limit })
     };
     let has_any = resolved.iter().any(Option::is_some);
     has_any.then(|| {

@@ -58,6 +58,15 @@ impl ActiveQuotas {
             was_throttled: AtomicBool::new(false),
         }
     }
+
+    /// Returns the time until the client is within its produce and fetch quotas again.
+    pub(super) fn byte_rate_throttle(&self) -> Duration {
+        let quotas = self.produce.iter().chain(&self.fetch);
+        quotas
+            .map(|quota| quota.throttle_time(self.quotas.now()))
+            .max()
+            .unwrap_or_default()
+    }
 }
 
 /// The quota meter of one request. For most requests it records nothing.

@@ -72,6 +72,10 @@ pub struct QuotaBucket {
     /// The usage not yet paid off at `updated_at`. The part above `windows.max_burst()` is the throttle time.
     used: Duration,
     updated_at: Moment,
+    /// The rate at which `used` was charged. `None` until there is one.
+    rate: Option<QuotaRate>,
+    /// The cost of the largest request since the client was last within its quota.
+    largest_cost: Duration,
 }
 
 impl QuotaBucket {
@@ -92,6 +96,8 @@ impl QuotaBucket {
             windows,
             used: Duration::ZERO,
             updated_at: now,
+            rate: None,
+            largest_cost: Duration::ZERO,
         }
     }
 
@@ -101,16 +107,37 @@ impl QuotaBucket {
         self.outstanding(now).saturating_sub(self.windows.max_burst())
     }
 
-    /// Records any amount of usage. `connections` is the number of connections that share the bucket. The debt is
-    /// capped at the total window length per connection, so that no client waits indefinitely for an oversized request
-    /// or for the usage of closed connections.
+    /// Applies a changed quota. A higher rate pays off the debt sooner. A lower one applies only to later usage, which
+    /// keeps a client from being throttled for hours for what it was allowed to use.
+    pub fn set_rate(&mut self, rate: QuotaRate, now: Moment) {
+        if let Some(old) = self.rate.replace(rate).filter(|old| old.0 < rate.0) {
+            let debt = self.throttle_time(now);
+            let nanos = debt.as_nanos().saturating_mul(old.0.get().into()) / u128::from(rate.0.get());
+            let remaining = Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX));
+            self.used = self.outstanding(now) - debt + remaining;
+            self.updated_at = self.updated_at.max(now);
+            self.largest_cost = self.largest_cost.min(remaining);
+        }
+    }
+
+    /// Records any amount of usage. `connections` is the number of connections that share the bucket.
+    ///
+    /// A connection is muted after one request, so the debt is capped at one request per connection, or at the total
+    /// window length if that is more. The cap only keeps clients from waiting for the usage of closed connections.
     pub fn record(&mut self, amount: u64, limit: QuotaRate, connections: u32, now: Moment) {
-        let throttle_max = self.windows.total().saturating_mul(connections.max(1));
-        let max = self.windows.max_burst().saturating_add(throttle_max);
-        self.used = self
-            .outstanding(now)
-            .saturating_add(limit.time_for(amount))
-            .min(max);
+        self.set_rate(limit, now);
+        if self.throttle_time(now).is_zero() {
+            self.largest_cost = Duration::ZERO;
+        }
+        let (cost, outstanding) = (limit.time_for(amount), self.outstanding(now));
+        self.largest_cost = self.largest_cost.max(cost);
+        let debt_max = self
+            .windows
+            .total()
+            .max(self.largest_cost)
+            .saturating_mul(connections.max(1));
+        let max = self.windows.max_burst().saturating_add(debt_max).max(outstanding);
+        self.used = outstanding.saturating_add(cost).min(max);
         self.updated_at = self.updated_at.max(now);
     }
 
@@ -119,6 +146,7 @@ impl QuotaBucket {
     /// # Errors
     /// The time until the amount is available. Nothing is recorded.
     pub fn try_record(&mut self, amount: u64, limit: QuotaRate, now: Moment) -> Result<(), Duration> {
+        self.set_rate(limit, now);
         let mut after = *self;
         after.record(amount, limit, 1, now);
         let throttle_time = after.throttle_time(now);

@@ -31,7 +31,7 @@ fn throughput_in(time: Duration, size: u64, limit: QuotaRate, bucket: &mut Quota
 #[test]
 fn throughput_over_30_seconds_matches_the_quota_for_any_request_size() {
     let limit = bytes_per_second(10_000);
-    for size in [100, 1_000, 7_000, 16_384, 60_000] {
+    for size in [100, 1_000, 7_000, 16_384, 60_000, 140_000, 540_000] {
         let mut bucket = QuotaBucket::new(KAFKA_WINDOWS, at(0));
         let taken = throughput_in(Duration::from_secs(30), size, limit, &mut bucket);
         assert!(
@@ -43,15 +43,27 @@ fn throughput_over_30_seconds_matches_the_quota_for_any_request_size() {
 
 /// In Kafka, a consumer whose next batch exceeds the quota of all windows gets empty responses forever (BC-155).
 #[test]
-fn a_request_larger_than_all_windows_passes_once_per_total_window() {
-    let limit = bytes_per_second(1);
-    let mut bucket = QuotaBucket::new(KAFKA_WINDOWS, at(0));
-    for window in 0..5 {
-        let now = at(window * 11_000);
-        assert_eq!(bucket.throttle_time(now), Duration::ZERO, "window {window}");
-        bucket.record(50 << 20, limit, 1, now);
-        assert_eq!(bucket.throttle_time(now), KAFKA_WINDOWS.total());
+fn a_request_larger_than_all_windows_passes_and_is_charged_in_full() {
+    let limit = bytes_per_second(1_000);
+    let mut bucket = QuotaBucket::full(KAFKA_WINDOWS, at(0));
+    bucket.record(10_000, limit, 1, at(0));
+    for round in 0..5 {
+        let now = at(round * 50_000);
+        assert_eq!(bucket.throttle_time(now), Duration::ZERO, "round {round}");
+        bucket.record(50_000, limit, 1, now);
+        assert_eq!(bucket.throttle_time(now), Duration::from_secs(50));
     }
+}
+
+#[test]
+fn a_raised_quota_shortens_the_throttle_time_and_a_lowered_one_does_not_extend_it() {
+    let mut bucket = QuotaBucket::full(KAFKA_WINDOWS, at(0));
+    bucket.record(110_000, bytes_per_second(1_000), 1, at(0));
+
+    bucket.set_rate(bytes_per_second(20_000), at(20_000));
+    assert_eq!(bucket.throttle_time(at(20_000)), Duration::from_secs(4));
+    bucket.set_rate(bytes_per_second(1), at(21_000));
+    assert_eq!(bucket.throttle_time(at(21_000)), Duration::from_secs(3));
 }
 
 #[test]
@@ -68,11 +80,11 @@ fn connections_that_share_a_quota_wait_for_each_other() {
 }
 
 #[test]
-fn the_throttle_time_of_one_connection_is_capped_at_the_total_window() {
+fn the_usage_of_closed_connections_does_not_pile_up() {
     let limit = bytes_per_second(1_000);
     let mut bucket = QuotaBucket::new(KAFKA_WINDOWS, at(0));
     for _ in 0..1_000 {
-        bucket.record(1 << 20, limit, 1, at(0));
+        bucket.record(5_000, limit, 1, at(0));
     }
     assert_eq!(bucket.throttle_time(at(0)), Duration::from_secs(11));
 }
@@ -123,7 +135,7 @@ fn rates_can_be_fractional_and_are_never_zero() {
     );
     let mut bucket = QuotaBucket::full(KAFKA_WINDOWS, at(0));
     bucket.record(u64::MAX, QuotaRate::from_millionths(0), 1, at(0));
-    assert_eq!(bucket.throttle_time(at(0)), KAFKA_WINDOWS.total());
+    assert!(KAFKA_WINDOWS.total() < bucket.throttle_time(at(0)));
 }
 
 #[test]
@@ -147,18 +159,18 @@ fn model_client() -> impl Strategy<Value = ModelClient> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(200) })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(100) })]
 
     /// Every client that honours its throttle time makes progress. Together the clients never exceed the quota plus the
-    /// burst plus one request each. A request larger than all windows is not charged in full.
+    /// burst plus one request each.
     #[test]
-    fn clients_that_share_a_quota_stay_within_it(clients in prop::collection::vec(model_client(), 1..8), rate in 3_000_u64..50_000) {
+    fn clients_that_share_a_quota_stay_within_it(clients in prop::collection::vec(model_client(), 1..8), rate in 500_u64..50_000) {
         let limit = bytes_per_second(rate);
         let connections = u32::try_from(clients.len()).expect("a few");
         let mut bucket = QuotaBucket::new(KAFKA_WINDOWS, at(0));
         let mut next: Vec<Moment> = vec![at(0); clients.len()];
         let mut taken = vec![0_u64; clients.len()];
-        let end = at(120_000);
+        let end = at(900_000);
         while let Some((who, now)) = next.iter().copied().enumerate().min_by_key(|(_, at)| *at)
             && now < end
         {
@@ -171,7 +183,7 @@ proptest! {
 
         let all: u64 = clients.iter().zip(&taken).map(|(client, times)| client.size * times).sum();
         let pieces: u64 = clients.iter().map(|client| client.size).sum();
-        prop_assert!(all <= limit.amount_in(Duration::from_secs(120 + 10)) + pieces);
+        prop_assert!(all <= limit.amount_in(Duration::from_secs(900 + 10)) + pieces);
         prop_assert!(taken.iter().all(|times| 1 < *times), "{taken:?}");
     }
 }
