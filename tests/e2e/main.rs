@@ -10,6 +10,7 @@ mod cli_usage;
 mod clients;
 mod compaction;
 mod config;
+mod cordons;
 mod directories;
 mod drills;
 mod examples;

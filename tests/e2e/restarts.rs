@@ -174,3 +174,26 @@ fn strays(cluster: &Cluster) -> Vec<String> {
     let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
     names.filter(|name| name.ends_with("-stray")).collect()
 }
+
+#[test]
+fn a_first_group_can_start_while_one_of_three_brokers_is_shut_down() {
+    let mut cluster = Cluster::builder()
+        .brokers(3)
+        .set("offsets.topic.num.partitions", 3)
+        .set("offsets.topic.replication.factor", 3)
+        .start()
+        .unwrap();
+    let bootstrap = cluster.address(broker(1)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("orders", 6, 3)).unwrap();
+    cluster.terminate(broker(3)).unwrap();
+
+    wait::until("a coordinator", TIMEOUT, || {
+        queries::coordinator(&bootstrap, "readers")
+    })
+    .unwrap();
+
+    cluster.start_all().unwrap();
+    queries::wait_for_full_isr(&bootstrap, "__consumer_offsets", TIMEOUT).unwrap();
+    let partitions = queries::partitions(&bootstrap, "__consumer_offsets").unwrap();
+    assert!(partitions.iter().all(|it| it.isr.len() == 3), "{partitions:?}");
+}

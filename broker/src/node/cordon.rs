@@ -2,6 +2,7 @@
 
 use ids::DirectoryId;
 use metadata::config::cordoned_indexes;
+use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::reassignment_keys::CORDONED_LOG_DIRS;
 use metadata::record::ConfigResource;
@@ -10,9 +11,20 @@ use super::Node;
 use crate::storage::dirs::DirIndex;
 
 impl Node {
+    /// Returns the directories whose cordon is in effect. Below its feature levels, the controller ignores a cordon.
+    pub fn cordoned_dirs(&self, image: &Image) -> Vec<DirIndex> {
+        let is_supported = RequiredLevel::FOR_DIRECTORY_CORDONS
+            .iter()
+            .all(|level| level.is_met(image));
+        match is_supported || image.is_cordoned_dynamically(self.id) {
+            true => self.configured_cordons(image),
+            false => Vec::new(),
+        }
+    }
+
     /// Returns the cordoned directories from the dynamic override, or else from the config file. Paths no longer in
     /// `log.dirs` are ignored.
-    pub fn cordoned_dirs(&self, image: &Image) -> Vec<DirIndex> {
+    fn configured_cordons(&self, image: &Image) -> Vec<DirIndex> {
         let configured = image
             .config(&ConfigResource::Broker(self.id), CORDONED_LOG_DIRS)
             .or(self.config.raw_value(CORDONED_LOG_DIRS));
@@ -27,7 +39,7 @@ impl Node {
     /// Returns the cordoned directories to report to the controller. The controller reads a `*` override itself.
     pub fn cordoned_dirs_to_report(&self, image: &Image) -> Vec<DirectoryId> {
         let dirs = self
-            .cordoned_dirs(image)
+            .configured_cordons(image)
             .into_iter()
             .filter(|_| !image.is_cordoned_dynamically(self.id));
         dirs.map(|dir| self.dirs.id(dir)).collect()

@@ -50,14 +50,13 @@ pub enum PlacementError {
 
 impl ReplicaPlacer {
     /// Collects the brokers that may take replicas: all that are not shutting down or cordoned, with fenced brokers as
-    /// a last resort (R2.20).
+    /// a last resort (R2.20). A broker that has finished its shutdown is fenced like any other.
     #[must_use]
     pub fn from_image(image: &Image) -> Self {
         let mut candidates = Self::default();
-        let staying = image
-            .brokers
-            .iter()
-            .filter(|(id, broker)| !broker.in_controlled_shutdown && !image.is_cordoned(**id));
+        let staying = image.brokers.iter().filter(|(id, broker)| {
+            (broker.fenced || !broker.in_controlled_shutdown) && !image.is_cordoned(**id)
+        });
         for (id, broker) in staying {
             let rack = candidates.racks.entry(broker.rack.clone()).or_default();
             if broker.fenced {
