@@ -7,4 +7,5 @@ mod reading;
 mod session;
 mod tool_output;
 mod transactions;
+mod unresponsive;
 mod writing;

@@ -200,6 +200,21 @@ impl Cluster {
         }
     }
 
+    /// Connects to the first of the known brokers that responds, and returns its ID. Use it for a request that must name
+    /// the broker that receives it.
+    ///
+    /// # Errors
+    /// No broker responds.
+    pub async fn connect_to_responsive(&self) -> Result<(i32, Client), CliError> {
+        let addresses = self.brokers.values().cloned().collect();
+        let client = Client::connect(&self.conn_config.with_brokers(addresses)).await?;
+        let found = self
+            .brokers
+            .iter()
+            .find(|(_, address)| *address == client.address());
+        Ok((*found.expect("the client has one of these addresses").0, client))
+    }
+
     /// Returns a connection to the pool.
     pub fn checkin(&mut self, broker: i32, client: Client) {
         self.idle_clients.insert(broker, client);

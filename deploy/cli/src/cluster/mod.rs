@@ -3,7 +3,7 @@
 //! Each layer imports only from those before it:
 //!
 //! 1. `connection_config`, `sasl_client`, `client` (one connection), `errors` and `retry`.
-//! 2. `describe`, `acls` and `connections` (one per broker).
+//! 2. `describe`, `acls`, `connections` (one per broker) and `fan_out` (several brokers at once).
 //! 3. Requests that need a specific broker: `temp_topic`, `unavailable`, `sizes`, `offsets`, `producer_id`,
 //!    `coordinator`, `group_offsets`, `following` and `transactions`.
 //!
@@ -20,6 +20,7 @@ pub mod controllers;
 pub mod coordinator;
 pub mod describe;
 pub mod errors;
+pub mod fan_out;
 pub mod following;
 pub mod group_offsets;
 pub mod metadata_history;

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use futures::future::join_all;
 use wire::messages::DescribeLogDirsRequest;
 use wire::messages::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsPartition};
 
+use super::client::Client;
 use super::connections::Cluster;
 use super::describe::TopicView;
 use super::errors::check_error;
@@ -47,8 +49,11 @@ pub async fn query(
         .filter(|id| only_broker.is_none_or(|only_broker| only_broker == *id))
         .collect();
     let mut sizes = TopicSizes::default();
-    for broker in brokers {
-        let logs = describe_log_dirs(cluster, broker, &request).await;
+    let queries = brokers
+        .iter()
+        .map(|broker| describe_log_dirs(cluster.checkout(*broker), &request));
+    let responses = join_all(queries).await;
+    for (broker, logs) in brokers.into_iter().zip(responses) {
         let mut is_complete = logs.is_ok();
         for (topic, log) in logs.unwrap_or_default() {
             match u64::try_from(if retention.is_some() {
@@ -66,13 +71,10 @@ pub async fn query(
 }
 
 async fn describe_log_dirs(
-    cluster: &mut Cluster,
-    broker: i32,
+    client: impl Future<Output = Result<Client, CliError>>,
     request: &DescribeLogDirsRequest,
 ) -> Result<Vec<(String, DescribeLogDirsPartition)>, CliError> {
-    let mut client = cluster.checkout(broker).await?;
-    let (_, response) = client.call(5, request).await?;
-    cluster.checkin(broker, client);
+    let (_, response) = client.await?.call(5, request).await?;
     check_error(response.error_code, None, "cannot describe the log directories")?;
     let topics = response.results.into_iter().flat_map(|dir| dir.topics);
     let logs = topics.flat_map(|topic| {

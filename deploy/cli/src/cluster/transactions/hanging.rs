@@ -6,10 +6,10 @@
 
 use std::collections::BTreeSet;
 
-use super::BrokerFanOut;
 use super::coordinator_state::TxnDescription;
 use super::open::{self, OpenTransaction, OpenTransactions};
 use super::probe::{self, CoordinatorProbe};
+use crate::cluster::fan_out::BrokerFanOut;
 
 /// The classification of a transaction that is open in a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -9,10 +9,10 @@ use wire::messages::describe_producers::{ProducerState, TopicRequest};
 use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::{DescribeProducersRequest, ListOffsetsRequest};
 
-use super::BrokerFanOut;
 use crate::cluster::client::Client;
 use crate::cluster::describe::TopicView;
 use crate::cluster::errors::check_error;
+use crate::cluster::fan_out::BrokerFanOut;
 use crate::cluster::offsets::{IsolationLevel, LATEST_TIMESTAMP};
 use crate::error::CliError;
 

@@ -10,12 +10,12 @@ use metadata::security::{Acl, AclFilter, PatternType, ResourceType};
 use wire::ErrorCode;
 use wire::messages::ListTransactionsRequest;
 
-use super::BrokerFanOut;
 use super::coordinator_state::{self, TxnDescription};
 use crate::cluster::acls;
 use crate::cluster::client::Client;
 use crate::cluster::coordinator::{TXN_STATE_TOPIC, partition_for};
 use crate::cluster::errors::check_error;
+use crate::cluster::fan_out::BrokerFanOut;
 use crate::cluster::retry::{RETRY_BACKOFF, Retry};
 use crate::error::CliError;
 

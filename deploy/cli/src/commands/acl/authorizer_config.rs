@@ -39,8 +39,7 @@ type ConfigEntry = (String, Option<String>);
 
 async fn config_entries(cluster: &mut Cluster) -> Result<Vec<ConfigEntry>, CliError> {
     cluster.metadata(&[]).await?;
-    let id = cluster.brokers().keys().next().copied();
-    let id = id.ok_or_else(|| CliError::Failed("the cluster reports no brokers".to_owned()))?;
+    let (id, mut client) = cluster.connect_to_responsive().await?;
     let target = ConfigTarget::Broker(id);
     let (resource_type, resource_name) = wire_resource(&target);
     let request = DescribeConfigsRequest {
@@ -51,7 +50,6 @@ async fn config_entries(cluster: &mut Cluster) -> Result<Vec<ConfigEntry>, CliEr
         }],
         ..Default::default()
     };
-    let mut client = cluster.checkout(id).await?;
     let (_, response) = client.call(4, &request).await?;
     let result = single_result(&target, &response.results)?;
     check_error(

@@ -9,7 +9,7 @@ use wire::messages::describe_configs::DescribeConfigsResource;
 
 use super::change::ConfigChangeArgs;
 use super::suggest::scope;
-use super::target::{ConfigTarget, client_for, single_result, wire_resource};
+use super::target::{ConfigTarget, single_result, wire_resource};
 use crate::cluster::describe::{self, TopicView};
 use crate::cluster::errors::check_error;
 use crate::cluster::{Cluster, sizes};
@@ -254,8 +254,12 @@ fn apply(change: &ConfigChangeArgs, target: &ConfigTarget, values: &mut ConfigVa
 
 /// Fetches the layers of `broker`, or the shared layers from any broker.
 async fn fetch_layers(cluster: &mut Cluster, broker: Option<i32>) -> Result<BrokerConfigLayers, CliError> {
-    let any = cluster.brokers().keys().next().copied();
-    let target = ConfigTarget::Broker(broker.or(any).unwrap_or_default());
+    cluster.metadata(&[]).await?;
+    let (id, mut client) = match broker {
+        Some(id) => (id, cluster.checkout(id).await?),
+        None => cluster.connect_to_responsive().await?,
+    };
+    let target = ConfigTarget::Broker(id);
     let (resource_type, resource_name) = wire_resource(&target);
     let request = DescribeConfigsRequest {
         resources: vec![DescribeConfigsResource {
@@ -266,7 +270,7 @@ async fn fetch_layers(cluster: &mut Cluster, broker: Option<i32>) -> Result<Brok
         include_synonyms: true,
         ..Default::default()
     };
-    let (_, response) = client_for(cluster, &target).await?.call(4, &request).await?;
+    let (_, response) = client.call(4, &request).await?;
     let result = single_result(&target, &response.results)?;
     check_error(
         result.error_code,

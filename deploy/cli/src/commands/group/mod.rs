@@ -47,10 +47,7 @@ pub enum GroupCommand {
 /// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(command: &GroupCommand, style: Style) -> Result<(), CliError> {
     match command {
-        GroupCommand::List { at } => {
-            let mut cluster = Cluster::connect(&at.conn_config()?).await?;
-            list::run(&mut cluster, style).await
-        }
+        GroupCommand::List { at } => list::run(&at.conn_config()?, style).await,
         GroupCommand::Describe { at, groups } => {
             let mut cluster = Cluster::connect(&at.conn_config()?).await?;
             describe::run(&mut cluster, groups, style).await

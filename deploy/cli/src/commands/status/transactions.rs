@@ -9,7 +9,7 @@ use wire::ApiKey;
 
 use crate::cluster::client::Client;
 use crate::cluster::describe::TopicView;
-use crate::cluster::transactions::BrokerFanOut;
+use crate::cluster::fan_out::BrokerFanOut;
 use crate::cluster::transactions::hanging::{self, HangingStatus};
 use crate::cluster::transactions::open::{self, OpenTransaction, OpenTransactions, TopicPartition};
 use crate::commands::transaction::outcome::{TransactionOutcome, abort_command};

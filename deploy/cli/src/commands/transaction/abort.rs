@@ -8,7 +8,7 @@ use super::abort_hanging::{self, TxnSelector};
 use super::describe;
 use super::fence::{self, FenceOutcome};
 use super::outcome::quote_id;
-use crate::cluster::transactions::BrokerFanOut;
+use crate::cluster::fan_out::BrokerFanOut;
 use crate::cluster::transactions::coordinator_state::TxnPhase;
 use crate::cluster::transactions::open::TopicPartition;
 use crate::commands::options::BootstrapArgs;

@@ -9,7 +9,7 @@ use wire::messages::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopi
 
 use super::outcome::quote_id;
 use crate::cluster::errors::check_write_error;
-use crate::cluster::transactions::BrokerFanOut;
+use crate::cluster::fan_out::BrokerFanOut;
 use crate::cluster::transactions::hanging::{self, HangingStatus};
 use crate::cluster::transactions::open::{self, OpenTransaction, TopicPartition};
 use crate::error::{CliError, MAY_STILL_APPLY};

@@ -4,7 +4,7 @@ use host::{Clock as _, OsClock};
 use serde::Serialize;
 
 use super::outcome::TransactionOutcome;
-use crate::cluster::transactions::BrokerFanOut;
+use crate::cluster::fan_out::BrokerFanOut;
 use crate::cluster::transactions::coordinator_state::{self, TxnDescription};
 use crate::cluster::transactions::open::{self, OpenTransactions, TopicPartition};
 use crate::error::CliError;

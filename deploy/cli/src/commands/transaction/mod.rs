@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use clap::Subcommand;
 
-use crate::cluster::transactions::BrokerFanOut;
+use crate::cluster::fan_out::BrokerFanOut;
 use crate::commands::options::BootstrapArgs;
 use crate::error::CliError;
 use crate::terminal::Style;
