@@ -14,6 +14,7 @@ mod cordons;
 mod directories;
 mod drills;
 mod examples;
+mod file_size_limit;
 mod groups;
 mod image;
 mod kills;

@@ -18,7 +18,8 @@ pub enum LogFault {
         /// The file that could not grow.
         path: PathBuf,
     },
-    /// Another resource ran out, such as file descriptors or memory. Nothing is damaged, and a retry may succeed.
+    /// Another resource ran out, such as file descriptors, memory or the file size limit. Nothing is damaged, and a retry
+    /// may succeed.
     #[error("cannot {operation} {}: {source}", path.display())]
     Exhausted {
         operation: &'static str,
@@ -47,10 +48,12 @@ pub enum LogFault {
 const EXHAUSTION_ERRNOS: [i32; 3] = [24, 23, 105];
 
 fn is_exhaustion(error: &io::Error) -> bool {
-    use io::ErrorKind::{Interrupted, OutOfMemory, WouldBlock};
+    use io::ErrorKind::{FileTooLarge, Interrupted, OutOfMemory, WouldBlock};
     let code = error.raw_os_error();
-    matches!(error.kind(), Interrupted | OutOfMemory | WouldBlock)
-        || code.is_some_and(|code| EXHAUSTION_ERRNOS.contains(&code))
+    matches!(
+        error.kind(),
+        FileTooLarge | Interrupted | OutOfMemory | WouldBlock
+    ) || code.is_some_and(|code| EXHAUSTION_ERRNOS.contains(&code))
 }
 
 impl LogFault {

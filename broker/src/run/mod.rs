@@ -42,6 +42,12 @@ pub fn run(config: NodeConfig) -> ExitReason {
     if let Err(error) = host::raise_fd_limit() {
         warn!(%error, "cannot raise the open file limit");
     }
+    if let Some(limit_bytes) = host::file_size_limit() {
+        warn!(
+            limit_bytes,
+            "this process has a file size limit; segments roll at that size if segment.bytes is larger"
+        );
+    }
     for warning in config.warnings() {
         warn!("{warning}");
     }

@@ -11,8 +11,10 @@ use partition_log::{
 
 /// Returns the config of a topic's logs. Idle producers expire after `producer_expiration`.
 pub fn log_config(topic: &TopicSettings, producer_expiration: Duration) -> LogConfig {
+    // A segment must roll before it reaches the limit, or its log could take no more records.
+    let file_bytes_max = host::file_size_limit().and_then(|limit| u32::try_from(limit).ok());
     LogConfig {
-        segment_bytes: topic.segment_bytes,
+        segment_bytes: file_bytes_max.map_or(topic.segment_bytes, |max| topic.segment_bytes.min(max)),
         segment_ms: millis(topic.segment_age),
         segment_jitter_ms: millis(topic.segment_jitter),
         index_interval_bytes: topic.index_interval_bytes,

@@ -74,7 +74,7 @@ impl LogDirs {
     ) {
         match self.exhaustion.lock()[dir.0].record_shortage(self.now()) {
             Some(refused) => warn!(refused, last = operation, whom = %subject, %fault,
-                "out of file descriptors or memory; the failed operations will be retried"),
+                "out of file descriptors or memory, or at the file size limit; the failed operations will be retried"),
             None => {
                 debug!(what = operation, whom = %subject, %fault, "operation failed: out of file descriptors or memory")
             }
