@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use tests::cluster::Cluster;
 use tests::conformance;
+use tests::raw::batch::Batch;
+use tests::raw::requests::{NewTopic, code};
 use tests::scenarios::{admin, fetch, frames, produce};
+use tests::{queries, wait};
 
 #[test]
 fn only_valid_batches_are_stored() {
@@ -28,6 +31,28 @@ fn idle_producer_can_continue_after_its_id_expires() {
         .start()
         .unwrap();
     produce::idle_producer(&cluster, expiration).unwrap();
+}
+
+#[test]
+fn an_idle_producer_is_removed_at_the_next_expiration_check() {
+    let cluster = Cluster::builder()
+        .set("producer.id.expiration.ms", 1)
+        .set("producer.id.expiration.check.interval.ms", 200)
+        .start()
+        .unwrap();
+    let bootstrap = cluster.bootstrap();
+    queries::create_topic(&bootstrap, NewTopic::new("idle", 1, 1)).unwrap();
+    let (id, epoch) = queries::producer_id(&bootstrap).unwrap();
+    let mut leader = queries::leader(&bootstrap, "idle", 0).unwrap();
+    let batch = Batch::new(&[b"0"]).with_producer(id, epoch, 0).bytes();
+
+    assert_eq!(leader.produce("idle", 0, -1, &batch).unwrap().error, code::NONE);
+
+    // With the default interval, the first check would come after ten minutes.
+    wait::until_equal("the active producers", Duration::from_secs(25), 0, || {
+        Ok(leader.describe_producers(("idle", 0))?.active_producers.len())
+    })
+    .unwrap();
 }
 
 #[test]

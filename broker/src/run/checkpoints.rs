@@ -106,6 +106,16 @@ pub async fn run_retention(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval:
     }
 }
 
+/// Triggers the expiry of idle producers on the lanes until the node stops.
+pub async fn run_producer_expiry(lanes: Vec<LaneHandle>, interval: Duration) {
+    loop {
+        tokio::time::sleep(interval).await;
+        for lane in &lanes {
+            lane.send(Event::ExpireProducers);
+        }
+    }
+}
+
 /// Deletes files after their delay, or immediately while a disk is full.
 pub async fn run_deletions(
     dirs: Arc<LogDirs>,

@@ -145,6 +145,7 @@ pub fn housekeeping(
 ) -> Vec<JoinHandle<()>> {
     let interval = node.settings.high_watermark_checkpoint_interval;
     let retention_interval = node.config.millis("log.retention.check.interval.ms");
+    let expiry_interval = node.config.millis("producer.id.expiration.check.interval.ms");
     let (lanes, dirs) = (lanes.to_vec(), Arc::clone(&node.dirs));
     let high_watermarks = checkpoints::checkpoint_high_watermarks(lanes.clone(), Arc::clone(&dirs), interval);
     let recovery = checkpoints::checkpoint_recovery_points(lanes.clone(), Arc::clone(&dirs));
@@ -154,6 +155,7 @@ pub fn housekeeping(
         tokio::spawn(cleaner::run(Arc::clone(node), lanes.clone())),
         tokio::spawn(log_mover::run(Arc::clone(node))),
         tokio::spawn(log_mover::directory_assignment::run(Arc::clone(node))),
+        tokio::spawn(checkpoints::run_producer_expiry(lanes.clone(), expiry_interval)),
         tokio::spawn(checkpoints::run_retention(
             lanes,
             Arc::clone(&dirs),

@@ -76,8 +76,10 @@ pub enum Event {
     CollectCheckpoints(oneshot::Sender<Vec<CheckpointOffsets>>),
     /// A log directory failed.
     DirectoryFailed(DirIndex),
-    /// Deletes old segments (L-30 to L-33) and expires idle producers (T-9).
+    /// Deletes old segments (L-30 to L-33).
     ApplyRetention,
+    /// Expires idle producers (T-9).
+    ExpireProducers,
     /// Collects the cleanable ranges.
     CollectCleanable(oneshot::Sender<CleanableRanges>),
     /// A step of a compaction pass.

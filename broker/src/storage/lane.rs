@@ -219,6 +219,7 @@ impl Lane {
                 self.for_each_partition(|p, s, w| p.on_directory_failed(dir, s, w));
             }
             Event::ApplyRetention => self.for_each_partition(LocalPartition::apply_retention),
+            Event::ExpireProducers => self.for_each_partition(|p, s, _| p.expire_producers(s)),
             Event::CollectCleanable(reply) => {
                 drop(reply.send(self.collect_from_each(LocalPartition::cleanable_range)))
             }

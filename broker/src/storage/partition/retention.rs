@@ -1,4 +1,4 @@
-//! Deletion from the start of a log: DeleteRecords and retention.
+//! Deletion from the start of a log: DeleteRecords and retention. Also the expiry of idle producers.
 
 use broker_core::offsets::LogStart;
 use partition_log::CleanupPolicy;
@@ -53,13 +53,17 @@ impl LocalPartition {
         self.replica.low_watermark()
     }
 
-    /// Deletes segments past their retention and expires idle producers.
+    /// Removes the state of idle producers.
+    pub fn expire_producers(&mut self, shared: &LaneContext) {
+        self.log.expire_producers(shared.wall());
+    }
+
+    /// Deletes segments past their retention.
     pub fn apply_retention(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
         if self.is_offline() {
             return;
         }
         let now = shared.wall();
-        self.log.expire_producers(now);
         match self.log.delete_old_segments(now) {
             Ok(deleted) if deleted.is_empty() => {}
             Ok(deleted) => {
