@@ -279,7 +279,8 @@ fn choose_replicas(
                 .unwrap_or(0)
                 .checked_rem(holders.len());
             holders.rotate_left(shift.unwrap_or(0));
-            holders.extend(image.brokers.keys().copied().filter(may_have_unlisted_log));
+            let others = image.brokers.keys().copied().filter(|it| !logs.contains_key(it));
+            holders.extend(others.filter(may_have_unlisted_log));
             holders
         }
     };

@@ -448,7 +448,10 @@ fn an_election_waits_for_a_log_that_could_not_be_read() {
 fn a_broker_with_an_unreadable_disk_becomes_a_replica_of_an_adopted_topic() {
     let disaster = Disaster::new(&[], |cluster| create(cluster, "new", &[]));
     let mut cluster = disaster.recovered_quorum();
-    let short = listing([disaster.log("new", 1, ReplicaLog::default())]);
+    let short = StoredLogs {
+        is_incomplete: true,
+        ..listing([disaster.log("new", 1, ReplicaLog::default())])
+    };
     let inventories = [(1, short), (2, unreadable()), (3, listing([]))].map(|(broker, logs)| Inventory {
         broker: BrokerId(broker),
         lineage: disaster.lineage(false),
