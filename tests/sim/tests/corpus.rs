@@ -462,3 +462,23 @@ fn a_deleted_topic_is_not_adopted_from_a_leftover_log() {
     };
     assert_passes(15_821_685, &limits);
 }
+
+/// The minimum ISR was raised while an election was deferred, so two short logs seemed to be enough to elect one.
+#[test]
+fn a_minimum_isr_raised_after_a_rollback_elects_no_short_log() {
+    let limits = Constraints {
+        faults: Some(vec![0, 1, 2, 10, 17]),
+        safety_max: Some(Duration::from_millis(13_458)),
+        without: vec![
+            Extension::FailedSyncs,
+            Extension::StopAll,
+            Extension::Reassign,
+            Extension::Transactions,
+            Extension::Upgrades,
+            Extension::Unclean,
+            Extension::Witnesses,
+        ],
+        ..Constraints::default()
+    };
+    assert_passes(15_823_396, &limits);
+}

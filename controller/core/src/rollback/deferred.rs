@@ -2,7 +2,8 @@
 //! committed since, so the best reported log leads instead.
 //!
 //! Every committed record is on at least `min.insync.replicas` replicas. Of `n` replicas, any `n − min.insync.replicas + 1`
-//! therefore include one that has them all. A broker that crashed does not count, because it may have lost power.
+//! therefore include one that has them all. A broker that crashed does not count, because it may have lost power. The
+//! rule is void once `min.insync.replicas` has changed, because the records were committed under the earlier value.
 
 use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, Partition};
@@ -44,9 +45,13 @@ fn elect_in(settings: &Settings, draft: &mut Draft) {
     let image = &draft.image;
     let mut config = ElectionConfigCache::new(image, settings);
     let all_rejoined = all_brokers_rejoined(image);
+    let min_isr_changed = image.rollback.last.is_some_and(|last| last.min_isr_changed);
     let records = image.rollback.deferred.iter().filter_map(|(id, reported)| {
         let state = image.partition(*id)?;
-        let min_isr = config.for_topic(image.topics.get(&id.topic)?).min_isr;
+        let min_isr = match min_isr_changed {
+            true => 1,
+            false => config.for_topic(image.topics.get(&id.topic)?).min_isr,
+        };
         let logs = reported_logs(state, reported);
         // A replica without a log suggests that the lost history moved the partition to another broker.
         let has_reported = |id| reported.get(id).is_some_and(|it| *it != LogReport::Unreadable);

@@ -117,6 +117,8 @@ fn reset(
         may_share_epochs: image
             .partitions()
             .any(|(_, it)| !image.depends_only_on(it, &distrusted)),
+        min_isr_changed: !image.rollback.deferred.is_empty()
+            && image.rollback.last.is_some_and(|last| last.min_isr_changed),
     };
     let required = RequiredLevel::FOR_ROLLBACKS;
     let mut following = image.clone();

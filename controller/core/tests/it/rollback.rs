@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use controller_core::command::{
-    AcceptRollback, AdoptionPolicy, Command, CreateTopics, NewTopic, RejoinBroker, Reply,
+    AcceptRollback, AdoptionPolicy, AlterConfigs, Command, ConfigAlteration, ConfigChange, ConfigOperation,
+    CreateTopics, NewTopic, RejoinBroker, Reply,
 };
 use controller_core::driver::event::Effect;
 use controller_core::refusal::Refusal;
@@ -299,6 +300,35 @@ fn with_a_minimum_isr_of_two_one_broker_may_stay_away_but_an_empty_disk_does_not
     disaster.rejoin_with_old(&mut cluster, 2, ending(0, 0, 6));
     cluster.advance(SESSION_AND_GRACE);
     assert_eq!(state(&cluster, "old").leader, Some(BrokerId(2)));
+}
+
+#[test]
+fn a_minimum_isr_that_is_raised_after_the_rollback_does_not_shorten_the_wait() {
+    let topic = ConfigResource::Topic("old".to_owned());
+    for resource in [topic, ConfigResource::ClusterDefault] {
+        let disaster = Disaster::new(&[], |_| {});
+        let mut cluster = disaster.recovered_quorum();
+        disaster.rejoin_with_old(&mut cluster, 1, ending(0, 0, 4));
+        let operation = (
+            "min.insync.replicas".to_owned(),
+            ConfigOperation::Set("2".to_owned()),
+        );
+        let change = ConfigChange::Incremental(vec![operation]);
+        let (resources, validate_only) = (vec![ConfigAlteration { resource, change }], false);
+        cluster
+            .call(Command::AlterConfigs(AlterConfigs {
+                resources,
+                validate_only,
+            }))
+            .unwrap();
+        disaster.rejoin_with_old(&mut cluster, 2, ending(0, 0, 6));
+        cluster.advance(SESSION_AND_GRACE);
+        assert_eq!(state(&cluster, "old").leader, None);
+
+        disaster.rejoin_with_old(&mut cluster, 3, ending(0, 0, 9));
+
+        assert_eq!(state(&cluster, "old").isr, [BrokerId(3)]);
+    }
 }
 
 #[test]

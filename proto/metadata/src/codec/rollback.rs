@@ -60,6 +60,8 @@ pub(super) struct RollbackSet {
     is_accepted: bool,
     #[prost(bool, tag = "4")]
     may_share_epochs: bool,
+    #[prost(bool, tag = "5")]
+    min_isr_changed: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -159,6 +161,7 @@ pub(super) fn encode_rollback(rollback: Option<&Rollback>) -> RollbackSet {
         offset: it.offset.0,
         is_accepted: it.is_accepted,
         may_share_epochs: it.may_share_epochs,
+        min_isr_changed: it.min_isr_changed,
     })
 }
 
@@ -171,6 +174,7 @@ pub(super) fn decode_rollback(fields: FieldReader, it: &RollbackSet) -> Result<R
         floor: decode_counters(fields, floor)?,
         is_accepted: it.is_accepted,
         may_share_epochs: it.may_share_epochs,
+        min_isr_changed: it.min_isr_changed,
     })))
 }
 

@@ -111,6 +111,7 @@ fn golden_rollback() -> Vec<(Record, &'static str)> {
         floor,
         is_accepted: true,
         may_share_epochs: true,
+        min_isr_changed: true,
     };
     let log = ReplicaLog {
         last_epoch: Some(LeaderEpoch(0)),
@@ -144,7 +145,7 @@ fn golden_rollback() -> Vec<(Record, &'static str)> {
         ),
         (
             Record::RollbackSet(Some(rollback)),
-            "08eb0710011a120a0a08011002180320042805100618012001",
+            "08eb0710011a140a0a080110021803200428051006180120012801",
         ),
         (Record::RollbackSet(None), "08eb071001"),
         (

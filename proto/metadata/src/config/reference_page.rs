@@ -103,9 +103,7 @@ fn write_rejected(page: &mut String, scope_name: &str, keys: &[&Key]) {
 }
 
 fn write_ignored(page: &mut String, scope_name: &str, keys: &[&Key]) {
-    let rows = keys
-        .iter()
-        .filter(|key| key.state == KeyState::Ignored);
+    let rows = keys.iter().filter(|key| key.state == KeyState::Ignored);
     write_line(
         page,
         &format!(

@@ -223,6 +223,9 @@ impl Image {
             .get(resource)
             .map(|values| values.as_ref().clone())
             .unwrap_or_default();
+        if key == feature::MIN_ISR_CONFIG && values.get(key) != value {
+            self.note_min_isr_change(resource);
+        }
         match value {
             Some(value) => values.insert(key.to_owned(), value.clone()),
             None => values.remove(key),

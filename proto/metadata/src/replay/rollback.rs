@@ -7,7 +7,7 @@ use ids::{BrokerId, PartitionId};
 use super::ReplayErrorKind;
 use super::changed_keys::ChangedKeys;
 use crate::image::{Image, Partition};
-use crate::record::LeaderRecovery;
+use crate::record::{ConfigResource, LeaderRecovery};
 use crate::rollback::{Counters, ReportedLogs};
 
 impl Image {
@@ -55,6 +55,18 @@ impl Image {
             .chain(&partition.elr)
             .chain(&partition.last_known_leader);
         !distrusted.is_empty() && members.all(|id| distrusted.contains(id) || !self.brokers.contains_key(id))
+    }
+
+    /// Records that `min.insync.replicas` has changed, if the change can apply to a deferred election.
+    pub(super) fn note_min_isr_change(&mut self, resource: &ConfigResource) {
+        let mut deferred = self.rollback.deferred.keys();
+        let applies = match resource {
+            ConfigResource::Topic(name) => deferred.any(|id| self.topic_names.get(name) == Some(&id.topic)),
+            _ => deferred.next().is_some(),
+        };
+        if let Some(last) = &mut self.rollback.last {
+            last.min_isr_changed |= applies;
+        }
     }
 
     pub(super) fn replay_election_deferred(

@@ -27,6 +27,9 @@ pub struct Rollback {
     /// Some partition was served from the old metadata before the rollback was noticed. The two histories may then have
     /// written different records in the same leader epoch.
     pub may_share_epochs: bool,
+    /// `min.insync.replicas` changed while elections were deferred. Its current value then does not tell how many replicas
+    /// have a committed record.
+    pub min_isr_changed: bool,
 }
 
 /// The report of each broker that has reported on a partition.
