@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use broker_core::transaction::TxnResult;
 use controller_core::command::UncleanElection;
@@ -341,6 +342,14 @@ pub enum Observation {
         high_watermark: Offset,
         /// The start offset of the leader epoch.
         epoch_start: Offset,
+    },
+    /// A coordinator has not yet responded to a request whose timeout has passed.
+    RequestOverdue {
+        by: Incarnation,
+        /// The coordinator partition.
+        partition: PartitionId,
+        /// The time since the timeout. Pauses of the process and waits for its disk do not count.
+        overdue_by: Duration,
     },
     /// A process raised an alarm.
     Alarm { by: String, message: String },

@@ -41,6 +41,8 @@ pub(super) struct Coordinators {
     pub next_reply: u64,
     pub next_member: u64,
     pub last_tick: Moment,
+    /// The last time at which the process was paused or its disk was slow.
+    pub last_stalled: Duration,
     pub rng: Rng,
 }
 
@@ -49,7 +51,7 @@ pub(super) struct CoordinatorRuntime {
     pub kind: CoordinatorType,
     pub context: CoordinatorContext,
     pub loading: Option<LoadedShard>,
-    pub waiting: BTreeMap<ReplyId, Caller>,
+    pub waiting: BTreeMap<ReplyId, WaitingRequest>,
     /// Writes waiting to be appended.
     pub outgoing: Vec<(WriteId, WriteEntry)>,
     /// Appends that are in the log but have timed out.
@@ -60,6 +62,13 @@ pub(super) struct CoordinatorRuntime {
 pub(super) struct LoadedShard {
     pub shard: Shard,
     pub end: Offset,
+}
+
+/// A request that a coordinator has not yet responded to.
+pub(super) struct WaitingRequest {
+    pub caller: Caller,
+    pub since: Duration,
+    pub timeout: Duration,
 }
 
 /// A caller waiting for a coordinator's reply.
@@ -106,6 +115,7 @@ impl Coordinators {
             next_reply: 0,
             next_member: 0,
             last_tick: Moment::START,
+            last_stalled: Duration::ZERO,
             rng: Rng::new(config.seed, &format!("groups of {process}")),
             config,
         }

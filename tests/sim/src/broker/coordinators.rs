@@ -21,8 +21,10 @@ use partition_log::{AppendError, AppendOrigin, AppendRefusal, LeaderAppendParams
 use wire::batch::Batch;
 
 use super::coordinator_log::{self, LoadError};
-use super::coordinator_state::{Caller, CoordinatorRuntime, PendingAppend, ReplyAudit, WriteBatch};
-use super::{Broker, Task};
+use super::coordinator_state::{
+    Caller, CoordinatorRuntime, PendingAppend, ReplyAudit, WaitingRequest, WriteBatch,
+};
+use super::{Broker, Task, overdue_requests};
 use crate::coverage::Mark;
 use crate::message::{NodeResponse, ResponseBody};
 use crate::node::{Output, SimTime};
@@ -131,8 +133,8 @@ impl Broker {
             .coordinators
             .as_mut()
             .and_then(|coordinators| coordinators.runtimes.remove(&id));
-        for caller in left.into_iter().flat_map(|slot| slot.waiting.into_values()) {
-            self.reply_unavailable(at, caller, CoordinatorUnavailable::NotCoordinator, out);
+        for waiting in left.into_iter().flat_map(|slot| slot.waiting.into_values()) {
+            self.reply_unavailable(at, waiting.caller, CoordinatorUnavailable::NotCoordinator, out);
         }
     }
 
@@ -245,7 +247,7 @@ impl Broker {
         for effect in effects {
             match effect {
                 Effect::Append(write, entry) => slot.outgoing.push((write, entry)),
-                Effect::Reply(to, reply) => match (slot.waiting.remove(&to), reply) {
+                Effect::Reply(to, reply) => match (slot.waiting.remove(&to).map(|it| it.caller), reply) {
                     (Some(Caller::Client(id, audit)), coordinator::Reply::Group(reply)) => {
                         responses.push((id, client_response(by, leader_epoch, audit, reply, out)));
                     }
@@ -515,9 +517,20 @@ impl Broker {
             // The image assigns the partition here, so it is about to load.
             return self.reply_unavailable(at, caller, CoordinatorUnavailable::LoadInProgress, out);
         };
+        let (since, timeout) = (
+            at.elapsed,
+            overdue_requests::timeout_of(&request, coordinators.config.write_timeout),
+        );
         match slot.context.handle_request(reply, request, now) {
             Ok(effects) => {
-                slot.waiting.insert(reply, caller);
+                slot.waiting.insert(
+                    reply,
+                    WaitingRequest {
+                        caller,
+                        since,
+                        timeout,
+                    },
+                );
                 self.apply_coordinator_effects(at, id, effects, out);
             }
             Err(reason) => self.reply_unavailable(at, caller, reason, out),
@@ -581,6 +594,7 @@ impl Broker {
         let expected = coordinators.last_tick.after(TICK_INTERVAL);
         coordinators.last_tick = now;
         if let Some(late) = coordinator::detect_pause(expected, now) {
+            coordinators.last_stalled = coordinators.last_stalled.max(at.elapsed);
             coordinators
                 .runtimes
                 .values_mut()

@@ -80,6 +80,7 @@ impl Broker {
         }
         self.expire(at, out);
         self.tick_coordinators(at, out);
+        self.report_overdue_requests(at, out);
     }
 }
 

@@ -15,6 +15,7 @@ mod lifecycle;
 mod lineage_file;
 mod metadata_loader;
 mod outbound;
+mod overdue_requests;
 mod partition;
 mod partitions;
 mod pending;

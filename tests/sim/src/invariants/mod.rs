@@ -31,6 +31,7 @@ mod one_leader_per_epoch;
 mod published_between_batches;
 mod published_monotonic;
 mod replay_is_image;
+mod requests_get_responses;
 mod responses_in_order;
 mod restarted_has_acknowledged;
 
@@ -75,5 +76,6 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<atomic_across_partitions::AtomicAcrossPartitions>::default(),
         Box::<brokers_support_features::BrokersSupportFeatures>::default(),
         Box::<best_log_elected::BestLogElected>::default(),
+        Box::<requests_get_responses::RequestsGetResponses>::default(),
     ]
 }

@@ -198,6 +198,11 @@ pub const ALL: &[Mutant] = &[
     by_sim("aborted_not_indexed_again", FEW, "no aborted read"),
     by_sim("stable_past_open_transaction", FEW, "no aborted read"),
     by_sim_with(
+        "failed_write_stays_queued",
+        "--only crash,cut-brokers --topology 3+3",
+        "every request gets a response",
+    ),
+    by_sim_with(
         "finalised_past_old_broker",
         "--only upgrade",
         "every registered broker can read the metadata",

@@ -1,5 +1,7 @@
 //! For each invariant, a synthetic history that it must reject, one step away from a history that it accepts.
 
+mod coordinators;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
