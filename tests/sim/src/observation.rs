@@ -63,6 +63,15 @@ pub struct KeyedBatch {
     pub records: Vec<KeyedRecord>,
 }
 
+/// A batch of a transaction, or the marker that ends it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TxnBatch {
+    pub offset: Offset,
+    pub producer: ProducerId,
+    pub epoch: i16,
+    pub is_marker: bool,
+}
+
 /// The key of a committed offset.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct OffsetKey {
@@ -350,6 +359,20 @@ pub enum Observation {
         partition: PartitionId,
         /// The time since the timeout. Pauses of the process and waits for its disk do not count.
         overdue_by: Duration,
+    },
+    /// Transactional batches below a replica's high watermark.
+    CommittedTxnBatches {
+        partition: PartitionId,
+        /// Only those not reported before.
+        batches: Vec<TxnBatch>,
+    },
+    /// A replica's log counts a transaction as open.
+    TransactionOpen {
+        by: Incarnation,
+        partition: PartitionId,
+        producer: ProducerId,
+        first_offset: Offset,
+        high_watermark: Offset,
     },
     /// A process raised an alarm.
     Alarm { by: String, message: String },

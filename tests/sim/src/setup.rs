@@ -176,6 +176,7 @@ pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures, lineage: L
         coordinators: plan.groups.as_ref().map(|groups| CoordinatorConfig {
             settings: COORDINATORS,
             write_timeout: groups.commit_timeout,
+            skips_verification: plan.transactions.as_ref().is_some_and(|it| it.skips_verification),
             seed: plan.seed,
         }),
     }

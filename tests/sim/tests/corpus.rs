@@ -281,6 +281,7 @@ fn abort_on_a_full_disk_is_reported_to_consumers() {
             Extension::Reassign,
             Extension::Compaction,
             Extension::Witnesses,
+            Extension::Unverified,
         ],
         ..Constraints::default()
     };
@@ -301,6 +302,7 @@ fn new_replica_recognizes_a_duplicate_of_a_compacted_batch() {
             Extension::Transactions,
             Extension::Upgrades,
             Extension::Unclean,
+            Extension::Unverified,
         ],
         ..Constraints::default()
     };
@@ -320,6 +322,7 @@ fn a_transaction_index_rebuild_on_a_full_disk_exposes_no_aborted_record() {
             Extension::Reassign,
             Extension::Upgrades,
             Extension::Unclean,
+            Extension::Unverified,
         ],
         ..Constraints::default()
     };
@@ -340,6 +343,7 @@ fn a_clean_shutdown_with_a_queued_sync_job_survives_a_power_loss() {
             Extension::Transactions,
             Extension::Upgrades,
             Extension::Unclean,
+            Extension::Unverified,
         ],
         ..Constraints::default()
     };
@@ -361,6 +365,7 @@ fn a_leader_that_copied_a_compacted_log_finds_where_a_follower_diverges() {
             Extension::Transactions,
             Extension::Upgrades,
             Extension::Unclean,
+            Extension::Unverified,
         ],
         ..Constraints::default()
     };
@@ -377,6 +382,7 @@ fn a_fenced_producer_never_shares_the_epoch_of_its_successor() {
             Extension::Compaction,
             Extension::Upgrades,
             Extension::Unclean,
+            Extension::Unverified,
         ],
         ..Constraints::default()
     };
@@ -397,6 +403,7 @@ fn no_disk_is_wiped_while_another_broker_has_one_of_two_disk_faults_left() {
             Extension::Compaction,
             Extension::Upgrades,
             Extension::Unclean,
+            Extension::Unverified,
         ],
         ..Constraints::default()
     };
@@ -415,6 +422,7 @@ fn a_topic_created_while_a_broker_has_no_log_directory_gets_a_leader() {
             Extension::Reassign,
             Extension::Upgrades,
             Extension::Unclean,
+            Extension::Unverified,
         ],
         ..Constraints::default()
     };
@@ -435,6 +443,7 @@ fn an_unreadable_log_keeps_the_election_after_a_rollback_waiting() {
             Extension::Upgrades,
             Extension::Unclean,
             Extension::Witnesses,
+            Extension::Unverified,
         ],
         ..Constraints::default()
     };
@@ -457,6 +466,7 @@ fn a_deleted_topic_is_not_adopted_from_a_leftover_log() {
             Extension::Transactions,
             Extension::Upgrades,
             Extension::Unclean,
+            Extension::Unverified,
         ],
         ..Constraints::default()
     };
@@ -477,6 +487,7 @@ fn a_minimum_isr_raised_after_a_rollback_elects_no_short_log() {
             Extension::Upgrades,
             Extension::Unclean,
             Extension::Witnesses,
+            Extension::Unverified,
         ],
         ..Constraints::default()
     };

@@ -26,6 +26,8 @@ pub struct CoordinatorConfig {
     pub settings: Settings,
     /// `offsets.commit.timeout.ms`
     pub write_timeout: Duration,
+    /// If set, a fenced producer's offsets are not verified with its transaction coordinator.
+    pub skips_verification: bool,
     /// Seed for scheduling delays.
     pub seed: u64,
 }

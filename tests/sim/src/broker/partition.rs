@@ -3,14 +3,14 @@
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::replica::{Replica, Role};
 use broker_core::replica_fetcher::LocalLog;
-use ids::{LeaderEpoch, Offset};
+use ids::{LeaderEpoch, Offset, ProducerId};
 use metadata::image::{LogEndPosition, LogReport};
 use partition_log::{FirstBatch, Log, LogFault, ReadError, TopicPartition};
 use wire::batch::{Batch, Batches};
 
 use super::dirs::DirIndex;
 use crate::digest::Digest;
-use crate::observation::{KeyedBatch, KeyedRecord, StoredBatch};
+use crate::observation::{KeyedBatch, KeyedRecord, StoredBatch, TxnBatch};
 
 /// One partition on this broker.
 pub(super) struct LocalPartition {
@@ -140,6 +140,14 @@ impl LocalPartition {
                 committed
                     .keyed
                     .extend(self.is_compacted().then(|| keyed_batch(&batch)).flatten());
+                committed
+                    .transactional
+                    .extend(header.attributes.is_transactional().then_some(TxnBatch {
+                        offset: Offset(header.base_offset),
+                        producer: ProducerId(header.producer_id),
+                        epoch: header.producer_epoch,
+                        is_marker: header.attributes.is_control(),
+                    }));
                 self.observed_below = Offset(header.last_offset() + 1);
             }
             if committed.batches.len() == before {
@@ -181,6 +189,7 @@ pub(super) struct NewlyCommitted {
     pub batches: Vec<StoredBatch>,
     /// The decoded batches of a compacted log, without corrupt ones.
     pub keyed: Vec<KeyedBatch>,
+    pub transactional: Vec<TxnBatch>,
     /// Offsets of batches with a bad checksum.
     pub corrupt: Vec<Offset>,
     /// The offset at which reading failed.

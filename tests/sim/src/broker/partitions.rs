@@ -332,6 +332,14 @@ impl Broker {
         }
         let unreadable = committed.unreadable.into_iter();
         out.extend(unreadable.map(|at| Output::Observe(Observation::Unreadable { by, partition, at })));
+        if !committed.transactional.is_empty() {
+            let batches = committed.transactional;
+            out.push(Output::Observe(Observation::CommittedTxnBatches {
+                partition,
+                batches,
+            }));
+        }
+        self.report_oldest_transaction(partition, out);
     }
 
     /// Reports each follower proposed for the ISR to the checkers, with the leader's view of its log.

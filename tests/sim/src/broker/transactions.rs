@@ -24,6 +24,7 @@ use crate::message::{
     TxnOffsetCommit,
 };
 use crate::node::{Output, SimTime};
+use crate::observation::Observation;
 
 /// Timeout for a request to another broker.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -119,7 +120,7 @@ impl Broker {
         };
         match connection.requests[&handle.request].0.body.clone() {
             RequestBody::TxnOffsetCommit(txn_offset) => {
-                self.commit_txn_offset(at, handle, *txn_offset, guard, out)
+                self.commit_txn_offset(at, handle, *txn_offset, Some(guard), out)
             }
             _ => {
                 let due = self.next_write_at(at);
@@ -142,6 +143,9 @@ impl Broker {
             CoordinatorType::Groups,
             &txn_offset.group,
         ) {
+            Some(partition) if self.skips_verification(partition, &txn_offset.writer) => {
+                self.commit_txn_offset(at, handle, txn_offset.clone(), None, out)
+            }
             Some(partition) => self.verify_txn(at, handle, (partition, 0), &txn_offset.writer, out),
             None => self.respond(
                 at,
@@ -152,12 +156,27 @@ impl Broker {
         }
     }
 
+    /// Returns true to act as if `transaction.partition.verification.enable` were false. That is safe only if the log knows a
+    /// newer epoch of the producer. Any other late commit would open a hanging transaction, as it does in Kafka.
+    fn skips_verification(&self, partition: PartitionId, writer: &TxnIdentity) -> bool {
+        let mut known = self
+            .partitions
+            .get(&partition)
+            .into_iter()
+            .flat_map(|local| local.log.active_producers());
+        self.config
+            .coordinators
+            .as_ref()
+            .is_some_and(|it| it.skips_verification)
+            && known.any(|it| it.id.0 == writer.producer.id.0 && writer.producer.epoch < it.epoch.0)
+    }
+
     fn commit_txn_offset(
         &mut self,
         at: SimTime,
         handle: RequestKey,
         txn_offset: TxnOffsetCommit,
-        guard: VerificationGuard,
+        guard: Option<VerificationGuard>,
         out: &mut Vec<Output>,
     ) {
         let offset = CommittedOffset {
@@ -179,7 +198,7 @@ impl Broker {
         };
         let txn_commit = TxnCommit {
             producer: txn_offset.writer.producer,
-            guard: Some(transaction::VerificationToken(guard.0)),
+            guard: guard.map(|guard| transaction::VerificationToken(guard.0)),
         };
         let owner = coordinator::local_coordinator_partition(
             self.image(),
@@ -316,6 +335,21 @@ impl Broker {
             }
             Err(reason) => out.push(Output::Response(call, NodeResponse::WriteMarker(Err(reason)))),
         }
+    }
+
+    /// Reports the open transaction that holds back a log's last stable offset.
+    pub(super) fn report_oldest_transaction(&self, partition: PartitionId, out: &mut Vec<Output>) {
+        let open = self.partitions.get(&partition).and_then(|local| {
+            let oldest = local.log.open_transactions().next()?;
+            Some(Observation::TransactionOpen {
+                by: self.incarnation,
+                partition,
+                producer: oldest.id,
+                first_offset: oldest.txn_first_offset?,
+                high_watermark: local.log.bounds().high_watermark,
+            })
+        });
+        out.extend(open.map(Output::Observe));
     }
 
     /// Handles the end of a marker's wait for the ISR.

@@ -10,6 +10,8 @@ mod committed_prefix_agrees;
 mod corruption_not_replicated;
 mod epochs_monotonic;
 mod fenced_not_in_isr;
+mod fenced_writes_nothing;
+mod finished_txn_stays_closed;
 mod full_disk_stays_online;
 mod granted_is_committed;
 mod high_watermark_monotonic;
@@ -77,5 +79,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<brokers_support_features::BrokersSupportFeatures>::default(),
         Box::<best_log_elected::BestLogElected>::default(),
         Box::<requests_get_responses::RequestsGetResponses>::default(),
+        Box::<finished_txn_stays_closed::FinishedTxnStaysClosed>::default(),
+        Box::<fenced_writes_nothing::FencedWritesNothing>::default(),
     ]
 }

@@ -239,6 +239,8 @@ pub enum Extension {
     Witnesses,
     /// Metadata rollbacks.
     Rollback,
+    /// Offset commits of fenced producers that skip the verification.
+    Unverified,
 }
 
 impl Extension {
@@ -258,6 +260,7 @@ impl Extension {
         Self::Unclean,
         Self::Witnesses,
         Self::Rollback,
+        Self::Unverified,
     ];
 
     /// The name on the command line.
@@ -278,6 +281,7 @@ impl Extension {
             Self::Unclean => "unclean",
             Self::Witnesses => "witnesses",
             Self::Rollback => "rollback",
+            Self::Unverified => "unverified",
         }
     }
 
@@ -306,6 +310,8 @@ pub struct TransactionPlan {
     pub producers: Vec<TxnProducerConfig>,
     /// `transaction.state.log.num.partitions`
     pub partitions: usize,
+    /// If set, only the log stands between a fenced producer and its offsets.
+    pub skips_verification: bool,
 }
 
 /// Compaction settings for a run.
@@ -637,6 +643,7 @@ fn transactions(seed: u64, limits: &Constraints) -> Option<TransactionPlan> {
     Some(TransactionPlan {
         producers: (0..count).map(txn_config).collect(),
         partitions: *rng.pick(&[1, 2]),
+        skips_verification: !limits.without.contains(&Extension::Unverified) && rng.per_mille(500),
     })
 }
 

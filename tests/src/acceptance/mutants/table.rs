@@ -203,6 +203,11 @@ pub const ALL: &[Mutant] = &[
         "every request gets a response",
     ),
     by_sim_with(
+        "fenced_offsets_accepted",
+        "--only isolate",
+        "a fenced producer writes nothing",
+    ),
+    by_sim_with(
         "finalised_past_old_broker",
         "--only upgrade",
         "every registered broker can read the metadata",

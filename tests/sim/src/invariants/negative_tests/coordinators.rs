@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
+use ids::ProducerId;
+
 use super::*;
+use crate::observation::TxnBatch;
 
 #[test]
 fn a_request_without_a_response_is_rejected() {
@@ -15,4 +18,44 @@ fn a_request_without_a_response_is_rejected() {
         rejected_by(&[overdue(1_000), overdue(1_001)]),
         ["every request gets a response"]
     );
+}
+
+fn txn_batch(offset: i64, epoch: i16, is_marker: bool) -> Observation {
+    let (offset, producer) = (Offset(offset), ProducerId(7));
+    Observation::CommittedTxnBatches {
+        partition: PARTITION,
+        batches: vec![TxnBatch {
+            offset,
+            producer,
+            epoch,
+            is_marker,
+        }],
+    }
+}
+
+#[test]
+fn a_batch_of_a_fenced_producer_is_rejected() {
+    let history = |epoch| {
+        [
+            txn_batch(3, 0, false),
+            txn_batch(5, 1, true),
+            txn_batch(3, 0, false),
+            txn_batch(6, epoch, false),
+        ]
+    };
+    assert_eq!(rejected_by(&history(1)), [""; 0]);
+    assert_eq!(rejected_by(&history(0)), ["a fenced producer writes nothing"]);
+}
+
+#[test]
+fn a_transaction_that_reopens_is_rejected() {
+    let open = |first_offset, high_watermark| Observation::TransactionOpen {
+        by: incarnation(1),
+        partition: PARTITION,
+        producer: ProducerId(7),
+        first_offset: Offset(first_offset),
+        high_watermark: Offset(high_watermark),
+    };
+    let history = [txn_batch(5, 1, true), open(3, 5), open(6, 9), open(3, 6)];
+    assert_eq!(rejected_by(&history), ["a finished transaction stays closed"]);
 }
