@@ -120,6 +120,10 @@ marks! {
     CrashAtCleanerSync = "ended_at_cleaners_sync",
     /// A broker crashed as its cleaner was about to rename or remove a file.
     CrashAtCleanerRename = "ended_at_cleaners_rename",
+    /// Retention deleted segments.
+    SegmentsExpired = "segments_expired",
+    /// A committed offset expired.
+    OffsetExpired = "offset_expired",
     /// A transaction was aborted because it was open for too long.
     TransactionTimedOut = "transaction_timed_out",
     /// A transactional producer got a fatal error.

@@ -239,7 +239,7 @@ pub enum ClientError {
     /// A sequence is missing before this one.
     OutOfOrderSequence,
     /// The offset is outside the log.
-    OffsetOutOfRange,
+    OffsetOutOfRange { log_start: Offset },
     /// A permanent rejection.
     Refused(String),
 }

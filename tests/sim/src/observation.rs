@@ -1,6 +1,7 @@
 //! Observations reported to the checkers. They are facts only; nothing here checks them.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -61,6 +62,8 @@ pub struct KeyedBatch {
     pub has_delete_horizon: bool,
     /// The records that remain.
     pub records: Vec<KeyedRecord>,
+    /// The keys that remain, instead of the records, if the batch is transactional.
+    pub txn_keys: Vec<Vec<u8>>,
 }
 
 /// A batch of a transaction, or the marker that ends it.
@@ -281,6 +284,7 @@ pub enum Observation {
         key: OffsetKey,
         /// The unique name of the commit.
         commit: String,
+        timestamp_ms: i64,
     },
     /// A coordinator acknowledged a commit.
     OffsetAcknowledged {
@@ -373,6 +377,28 @@ pub enum Observation {
         producer: ProducerId,
         first_offset: Offset,
         high_watermark: Offset,
+    },
+    /// A transaction's record was acknowledged.
+    RecordWritten {
+        name: TransactionName,
+        /// A partition of the ledger.
+        partition: i32,
+        offset: Offset,
+    },
+    /// A `read_committed` consumer moved to the log start offset, because retention had deleted these offsets.
+    RecordsSkipped {
+        reader: u32,
+        partition: i32,
+        offsets: Range<Offset>,
+    },
+    /// A coordinator is writing a tombstone for a committed offset that has expired.
+    OffsetExpired {
+        epoch: LeaderEpoch,
+        key: OffsetKey,
+        /// The end offset of the coordinator's log. Later commits are not affected.
+        log_end: Offset,
+        /// The coordinator's time minus the retention.
+        cutoff_ms: i64,
     },
     /// A process raised an alarm.
     Alarm { by: String, message: String },

@@ -49,11 +49,18 @@ pub fn log_config(config: &Config, image: &Image, topic: &str) -> LogConfig {
     let broker = compacted.unwrap_or(&config.log);
     let altered = image.configs.get(&ConfigResource::Topic(topic.to_owned()));
     let number = |key: &str| altered?.get(key)?.trim().parse().ok();
-    LogConfig {
+    let mut log = LogConfig {
         flush_messages: number(FLUSH_MESSAGES).unwrap_or(broker.flush_messages),
         segment_ms: number(SEGMENT_MS).unwrap_or(broker.segment_ms),
         ..broker.clone()
+    };
+    if let Some(retention) = config.retention.filter(|_| topic == LEDGER) {
+        (log.segment_bytes, log.retention_bytes) = (retention.segment_bytes, Some(retention.retention_bytes));
+        if log.cleanup.compacts() {
+            log.cleanup = CleanupPolicy::CompactAndDelete;
+        }
     }
+    log
 }
 
 /// Returns true for topics that plain producers and consumers use, and that may be deleted.
@@ -103,6 +110,15 @@ const COORDINATORS: Settings = Settings {
         defer_timeout: Duration::from_millis(100),
     },
 };
+
+fn coordinator_settings(plan: &Plan) -> Settings {
+    let mut settings = COORDINATORS;
+    if let Some(retention) = plan.retention {
+        settings.groups.offsets_retention = retention.offsets_retention;
+        settings.groups.expiry_interval = retention.check_interval;
+    }
+    settings
+}
 
 /// The settings of every controller.
 #[must_use]
@@ -170,11 +186,12 @@ pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures, lineage: L
             ..log.clone()
         }),
         cleaner: plan.compaction.map(|compaction| compaction.limits),
+        retention: plan.retention,
         log,
         checkpoint_interval: plan.checkpoint_interval,
         write_max: Duration::from_micros(500),
         coordinators: plan.groups.as_ref().map(|groups| CoordinatorConfig {
-            settings: COORDINATORS,
+            settings: coordinator_settings(plan),
             write_timeout: groups.commit_timeout,
             skips_verification: plan.transactions.as_ref().is_some_and(|it| it.skips_verification),
             seed: plan.seed,

@@ -282,6 +282,7 @@ fn abort_on_a_full_disk_is_reported_to_consumers() {
             Extension::Compaction,
             Extension::Witnesses,
             Extension::Unverified,
+            Extension::Retention,
         ],
         ..Constraints::default()
     };
@@ -303,6 +304,7 @@ fn new_replica_recognizes_a_duplicate_of_a_compacted_batch() {
             Extension::Upgrades,
             Extension::Unclean,
             Extension::Unverified,
+            Extension::Retention,
         ],
         ..Constraints::default()
     };
@@ -323,6 +325,7 @@ fn a_transaction_index_rebuild_on_a_full_disk_exposes_no_aborted_record() {
             Extension::Upgrades,
             Extension::Unclean,
             Extension::Unverified,
+            Extension::Retention,
         ],
         ..Constraints::default()
     };
@@ -344,6 +347,7 @@ fn a_clean_shutdown_with_a_queued_sync_job_survives_a_power_loss() {
             Extension::Upgrades,
             Extension::Unclean,
             Extension::Unverified,
+            Extension::Retention,
         ],
         ..Constraints::default()
     };
@@ -366,6 +370,7 @@ fn a_leader_that_copied_a_compacted_log_finds_where_a_follower_diverges() {
             Extension::Upgrades,
             Extension::Unclean,
             Extension::Unverified,
+            Extension::Retention,
         ],
         ..Constraints::default()
     };
@@ -383,6 +388,7 @@ fn a_fenced_producer_never_shares_the_epoch_of_its_successor() {
             Extension::Upgrades,
             Extension::Unclean,
             Extension::Unverified,
+            Extension::Retention,
         ],
         ..Constraints::default()
     };
@@ -404,6 +410,7 @@ fn no_disk_is_wiped_while_another_broker_has_one_of_two_disk_faults_left() {
             Extension::Upgrades,
             Extension::Unclean,
             Extension::Unverified,
+            Extension::Retention,
         ],
         ..Constraints::default()
     };
@@ -423,6 +430,7 @@ fn a_topic_created_while_a_broker_has_no_log_directory_gets_a_leader() {
             Extension::Upgrades,
             Extension::Unclean,
             Extension::Unverified,
+            Extension::Retention,
         ],
         ..Constraints::default()
     };
@@ -444,6 +452,7 @@ fn an_unreadable_log_keeps_the_election_after_a_rollback_waiting() {
             Extension::Unclean,
             Extension::Witnesses,
             Extension::Unverified,
+            Extension::Retention,
         ],
         ..Constraints::default()
     };
@@ -467,6 +476,7 @@ fn a_deleted_topic_is_not_adopted_from_a_leftover_log() {
             Extension::Upgrades,
             Extension::Unclean,
             Extension::Unverified,
+            Extension::Retention,
         ],
         ..Constraints::default()
     };
@@ -488,6 +498,7 @@ fn a_minimum_isr_raised_after_a_rollback_elects_no_short_log() {
             Extension::Unclean,
             Extension::Witnesses,
             Extension::Unverified,
+            Extension::Retention,
         ],
         ..Constraints::default()
     };

@@ -7,7 +7,6 @@ use host::{DiskOp, SimDisk};
 use ids::PartitionId;
 use partition_log::{CleaningError, CleaningProgress, LogFault, SegmentReplacement, TombstonePolicy};
 
-use super::partition::LocalPartition;
 use super::{Broker, CleanerRun, Task};
 use crate::coverage::Mark;
 use crate::node::{Output, SimTime};
@@ -54,7 +53,7 @@ impl Broker {
         let first = self.rng.below(partitions.len().max(1) as u64);
         partitions.rotate_left(usize::try_from(first).expect("few"));
         for partition in partitions {
-            if !self.may_clean(partition) {
+            if !self.is_usable(partition) {
                 continue;
             }
             let local = self.partitions.get_mut(&partition)?;
@@ -76,19 +75,11 @@ impl Broker {
         None
     }
 
-    fn may_clean(&self, partition: PartitionId) -> bool {
-        self.owns_log_dir(partition)
-            && self
-                .partitions
-                .get(&partition)
-                .is_some_and(LocalPartition::is_served)
-    }
-
     /// Runs one step. Returns the pass unless it has finished.
     fn step_cleaning(&mut self, mut cleaner_run: CleanerRun, out: &mut Vec<Output>) -> Option<CleanerRun> {
         let partition = cleaner_run.partition;
         let stepped = match cleaner_run.written.take() {
-            _ if !self.may_clean(partition) => Err(CleaningError::Cancelled),
+            _ if !self.is_usable(partition) => Err(CleaningError::Cancelled),
             Some(replacement) => self.replace(partition, replacement, out),
             None => match cleaner_run.cleaning.advance(&mut |_| ControlFlow::Continue(())) {
                 Ok(CleaningProgress::Replace(replacement)) => {

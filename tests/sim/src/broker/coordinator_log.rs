@@ -3,6 +3,7 @@
 //! This module must not append, or decide.
 
 use broker_core::coordinator::{self, CoordinatorType, Record, Settings, Shard, WriteEntry};
+use broker_core::group::OffsetValue;
 use broker_core::offsets::{LogEnd, LogOffsets, LogStart};
 use broker_core::shard::WriteId;
 use broker_core::transaction::{TransactionVersion, TxnMarker, TxnResult};
@@ -93,8 +94,8 @@ fn build_batch(run: &[(WriteId, WriteEntry)], wall_ms: i64) -> WriteBatch {
     }
 }
 
-/// Returns the key and the unique name of the offset commit in a record, if it holds one.
-fn committed_offset(record: &Record) -> Option<(OffsetKey, String)> {
+/// Returns the key and the value of the offset commit in a record, if it holds one.
+fn committed_offset(record: &Record) -> Option<(OffsetKey, OffsetValue)> {
     let Record::Group(broker_core::group::Record::Offset {
         group,
         partition,
@@ -109,7 +110,7 @@ fn committed_offset(record: &Record) -> Option<(OffsetKey, String)> {
         index: PartitionIndex(*partition),
     };
     let group = group.as_str().to_owned();
-    Some((OffsetKey { group, partition }, value.metadata.clone()))
+    Some((OffsetKey { group, partition }, value.clone()))
 }
 
 /// The reason that a log could not be read to its end.

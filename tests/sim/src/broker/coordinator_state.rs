@@ -7,6 +7,7 @@ use std::time::Duration;
 use broker_core::coordinator::{
     CoordinatorContext, CoordinatorContexts, CoordinatorType, Settings, Shard, WriteEntry,
 };
+use broker_core::group::OffsetValue;
 use broker_core::produce::WaiterId;
 use broker_core::shard::{ReplyId, WriteId};
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
@@ -102,8 +103,8 @@ pub(super) struct WriteBatch {
     pub batch: Batch,
     pub transaction: Option<TxnAppend>,
     pub writes: Vec<WriteId>,
-    /// The offset commits in the batch: record index, key, and unique commit name.
-    pub offsets: Vec<(i64, OffsetKey, String)>,
+    /// The offset commits in the batch: record index, key and value.
+    pub offsets: Vec<(i64, OffsetKey, OffsetValue)>,
 }
 
 impl Coordinators {

@@ -235,6 +235,7 @@ impl Broker {
         effects: Vec<Effect>,
         out: &mut Vec<Output>,
     ) {
+        self.report_expired_offsets(at, partition, &effects, out);
         let by = self.incarnation;
         let Some(coordinators) = &mut self.coordinators else {
             return;
@@ -316,13 +317,14 @@ impl Broker {
             Ok(appended) => appended,
             Err(reason) => return self.complete_writes(at, &append, WriteOutcome::Failed(reason), out),
         };
-        for (delta, key, commit) in write_batch.offsets {
+        for (delta, key, value) in write_batch.offsets {
             let (by, at) = (self.incarnation, Offset(first.0 + delta));
             out.push(Output::Observe(Observation::OffsetAppended {
                 by,
                 at,
                 key,
-                commit,
+                commit: value.metadata,
+                timestamp_ms: value.commit_timestamp_ms,
             }));
         }
         let waiter = WaiterId(self.next_waiter);

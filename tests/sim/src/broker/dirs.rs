@@ -14,17 +14,19 @@ use partition_log::{
     TopicPartition,
 };
 
+use super::mounts::Mounts;
+
 /// Index of a directory in the configured list.
 pub(super) type DirIndex = usize;
 
 struct Dir {
-    host: LogHost,
     log_dir: LogDir,
     failed: bool,
 }
 
 /// All log directories, open and locked.
 pub(super) struct LogDirs {
+    host: LogHost,
     all: Vec<Dir>,
     locations: BTreeMap<TopicPartition, DirIndex>,
 }
@@ -35,18 +37,19 @@ type CheckpointWriter = fn(&mut LogDir, &[(TopicPartition, Offset)]) -> Result<(
 impl LogDirs {
     /// Opens one log directory on each disk.
     pub fn open(disks: Vec<SimDisk>, entropy: u64, owner: &DirOwner) -> Result<Self, LogDirError> {
-        let entropy = Arc::new(SeededEntropy::new(entropy));
+        let count = disks.len();
+        let host = LogHost {
+            disk: Arc::new(Mounts(disks)),
+            entropy: Arc::new(SeededEntropy::new(entropy)),
+        };
         let (mut all, mut locations) = (Vec::new(), BTreeMap::new());
-        for (index, disk) in disks.into_iter().enumerate() {
-            let (disk, entropy) = (Arc::new(disk), entropy.clone());
-            let host = LogHost { disk, entropy };
-            let log_dir = LogDir::open(&host, Path::new("/data"), owner)?;
+        for index in 0..count {
+            let log_dir = LogDir::open(&host, Path::new(&format!("/{index}/data")), owner)?;
             for existing in log_dir.partitions()? {
                 let before = locations.insert(existing.partition, index);
                 assert!(before.is_none(), "a log lies in one directory");
             }
             all.push(Dir {
-                host,
                 log_dir,
                 failed: false,
             });
@@ -58,7 +61,12 @@ impl LogDirs {
                 dir.log_dir.remove(&path)?;
             }
         }
-        Ok(Self { all, locations })
+        Ok(Self { host, all, locations })
+    }
+
+    /// Returns the file system that holds all directories.
+    pub fn host(&self) -> &LogHost {
+        &self.host
     }
 
     /// Returns the IDs of all directories.
@@ -170,7 +178,7 @@ impl LogDirs {
     ) -> Result<(Log, OpenReport), LogFault> {
         let dir = self.usable(index)?;
         let (path, options) = (dir.log_dir.partition_path(name), dir.log_dir.open_options(name));
-        Log::open(&dir.host, &path, config, options, now)
+        Log::open(&self.host, &path, config, options, now)
     }
 
     /// Creates an empty log.
@@ -185,7 +193,7 @@ impl LogDirs {
         let dir = self.usable(index)?;
         dir.log_dir.remove_from_checkpoints(name)?;
         let path = dir.log_dir.partition_path(name);
-        let log = Log::create(&dir.host, &path, config, topic, now)?;
+        let log = Log::create(&self.host, &path, config, topic, now)?;
         self.locations.insert(name.clone(), index);
         Ok(log)
     }

@@ -27,6 +27,7 @@ impl Broker {
                     .schedule(at.elapsed + self.config.checkpoint_interval, Task::Checkpoint);
             }
             Task::Clean => self.clean(at, out),
+            Task::Retention => self.apply_retention(at, out),
             Task::UpdateCoordinators => self.update_coordinators(at, out),
             Task::LoadCoordinator(partition, leader_epoch) => {
                 self.load_coordinator(at, partition, leader_epoch, out)

@@ -191,7 +191,8 @@ impl Broker {
         })?;
         let bounds = local.log.bounds();
         let (start, end) = (LogStart(bounds.log_start), LogEnd(bounds.log_end));
-        fetch::check_offset_range(offset, start, end).map_err(|_| ClientError::OffsetOutOfRange)?;
+        fetch::check_offset_range(offset, start, end)
+            .map_err(|_| ClientError::OffsetOutOfRange { log_start: start.0 })?;
         let high_watermark = bounds.high_watermark;
         let up_to = match bound {
             FetchIsolation::LogEnd => end.0,

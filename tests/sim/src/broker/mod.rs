@@ -14,12 +14,14 @@ mod groups;
 mod lifecycle;
 mod lineage_file;
 mod metadata_loader;
+mod mounts;
 mod outbound;
 mod overdue_requests;
 mod partition;
 mod partitions;
 mod pending;
 mod produce;
+mod retention;
 mod rollback;
 mod transactions;
 mod witness_probe;
@@ -62,6 +64,7 @@ use crate::event_queue::EventQueue;
 use crate::message::{CallKey, NodeId, StreamKey};
 use crate::node::{Exit, Output, SimTime};
 use crate::observation::{Incarnation, Observation};
+use crate::plan::RetentionPlan;
 use crate::rng::Rng;
 
 /// The cluster ID of every run.
@@ -90,6 +93,7 @@ pub struct Config {
     /// Configuration of compacted logs, if the run has any.
     pub compacted_log: Option<LogConfig>,
     pub cleaner: Option<CleanerLimits>,
+    pub retention: Option<RetentionPlan>,
     pub checkpoint_interval: Duration,
     /// Maximum duration of a write on a healthy disk.
     pub write_max: Duration,
@@ -113,6 +117,8 @@ enum Task {
     Checkpoint,
     /// The log cleaner takes a step.
     Clean,
+    /// Segments past their retention are deleted.
+    Retention,
     /// Updates the coordinators from the latest image.
     UpdateCoordinators,
     /// Replays the log of a coordinator partition.
@@ -211,11 +217,6 @@ impl Broker {
     ) -> Result<Self, LogDirError> {
         let dirs = LogDirs::open(disks, rng.next_u64(), &owner(config.me))?;
         let lanes = NonZeroUsize::new(2).expect("two is not zero");
-        let mut tasks = EventQueue::default();
-        tasks.schedule(now + config.checkpoint_interval, Task::Checkpoint);
-        if config.cleaner.is_some() {
-            tasks.schedule(now, Task::Clean);
-        }
         let id = IncarnationId(Uuid::from_random_bits(rng.next_u128()));
         let incarnation = Incarnation {
             broker: config.me,
@@ -264,7 +265,7 @@ impl Broker {
             delayed_fetches: VecDeque::new(),
             cleaner_run: None,
             cleaner_paused: false,
-            tasks,
+            tasks: periodic_tasks(&config, now),
             disk_free_at: now,
             disk_delay: Duration::ZERO,
             stopped: false,
@@ -363,6 +364,19 @@ impl Broker {
     fn wall(at: SimTime) -> WallMs {
         WallMs(at.wall_ms)
     }
+}
+
+/// Schedules the first run of each periodic task.
+fn periodic_tasks(config: &Config, now: Duration) -> EventQueue<Task> {
+    let mut tasks = EventQueue::default();
+    tasks.schedule(now + config.checkpoint_interval, Task::Checkpoint);
+    if config.cleaner.is_some() {
+        tasks.schedule(now, Task::Clean);
+    }
+    if config.retention.is_some() {
+        tasks.schedule(now, Task::Retention);
+    }
+    tasks
 }
 
 fn owner(me: BrokerId) -> DirOwner {

@@ -175,11 +175,15 @@ fn keyed_batch(batch: &Batch) -> Option<KeyedBatch> {
             value: record.value.map(|_| digest.value()),
         })
     });
+    let txn_records = batch.records(&body).filter(|_| !is_checked);
     Some(KeyedBatch {
         producer: Some(header.producer_id).filter(|id| is_checked && 0 <= *id),
         last: Offset(header.last_offset()),
         has_delete_horizon: header.attributes.has_delete_horizon(),
         records: records.collect::<Option<_>>()?,
+        txn_keys: txn_records
+            .filter_map(|record| Some(record.ok()?.key?.to_vec()))
+            .collect(),
     })
 }
 

@@ -190,6 +190,11 @@ impl Broker {
         local.is_some_and(|local| self.owners.is_owned_by(&local.name, partition.topic))
     }
 
+    /// Returns true if background work may change the partition's files.
+    pub(super) fn is_usable(&self, partition: PartitionId) -> bool {
+        self.owns_log_dir(partition) && self.partitions[&partition].is_served()
+    }
+
     /// Handles a fault in a partition's log.
     pub(super) fn on_log_fault(&mut self, partition: PartitionId, fault: &LogFault, out: &mut Vec<Output>) {
         if self.owns_log_dir(partition) {

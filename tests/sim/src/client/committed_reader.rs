@@ -13,7 +13,7 @@ use wire::batch::{Batches, EndTxnMarker};
 use super::pending_requests::{PendingRequest, PendingRequests};
 use super::txn_producer::group_of;
 use crate::coverage::Mark;
-use crate::message::{FetchedData, GroupRequest, LEDGER, RequestBody, ResponseBody};
+use crate::message::{ClientError, FetchedData, GroupRequest, LEDGER, RequestBody, ResponseBody};
 use crate::node::{Input, Output, Process, SimTime};
 use crate::observation::{Observation, TransactionName};
 use crate::rng::Rng;
@@ -165,6 +165,19 @@ impl CommittedReader {
                 if self.position(partition) == before {
                     self.requests.retry(request, now);
                 }
+            }
+            (
+                FetchTarget::Records(partition),
+                ResponseBody::Fetch(Err(ClientError::OffsetOutOfRange { log_start })),
+            ) if self.position(partition) < log_start => {
+                let offsets = self.position(partition)..log_start;
+                self.position.insert(partition, log_start);
+                let (reader, partition) = (self.me, partition.index.0);
+                out.push(Output::Observe(Observation::RecordsSkipped {
+                    reader,
+                    partition,
+                    offsets,
+                }));
             }
             (FetchTarget::Offset(writer), ResponseBody::Group(Ok(group::Reply::Fetch(topics)))) => {
                 if !topics[0].unstable.is_empty() {

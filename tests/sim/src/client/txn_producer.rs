@@ -42,6 +42,9 @@ pub struct TxnProducerConfig {
     pub pause: Duration,
     /// Transactions per thousand that abort with writes in flight. A third as many stall past the timeout.
     pub early_abort_per_mille: u64,
+    /// If set, the producer often takes a new transactional ID. No later marker of the old producer ID then hides a
+    /// transaction that reopened.
+    pub changes_id: bool,
 }
 
 /// The purpose of a request.
@@ -284,6 +287,17 @@ impl TxnProducer {
                 }));
                 self.requests.clear();
                 self.producer = Some(next).filter(|_| self.txn_config.version == TransactionVersion::Two);
+                if self.txn_config.changes_id && self.rng.per_mille(500) {
+                    (self.id, self.producer) = (format!("transactor-{}", self.name).into(), None);
+                }
+            }
+            (Task::Write(TransactionPart::Record(partition)), ResponseBody::Produce(Ok(offset))) => {
+                let name = self.name;
+                out.push(Output::Observe(Observation::RecordWritten {
+                    name,
+                    partition,
+                    offset,
+                }));
             }
             (_, ResponseBody::Transaction(Ok(_)) | ResponseBody::Produce(Ok(_)))
             | (_, ResponseBody::Group(Ok(group::Reply::Commit(Ok(_))))) => {}

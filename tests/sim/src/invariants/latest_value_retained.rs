@@ -16,6 +16,8 @@ pub struct LatestValueRetained(BTreeMap<PartitionId, CompactedState>);
 struct CompactedState {
     records: BTreeMap<Offset, KeyedRecord>,
     newest: BTreeMap<Vec<u8>, Offset>,
+    /// The last transactional batch with each key. If it commits, it supersedes the earlier records.
+    newest_transactional: BTreeMap<Vec<u8>, Offset>,
     /// The last offset of each producer's last batch.
     last_batches: BTreeMap<i64, Offset>,
     /// Tombstones that any replica has given a delete horizon.
@@ -86,6 +88,10 @@ impl CompactedState {
                 let last = self.last_batches.entry(producer).or_insert(batch.last);
                 *last = batch.last.max(*last);
             }
+            for key in &batch.txn_keys {
+                let newest = self.newest_transactional.entry(key.clone()).or_default();
+                *newest = batch.last.max(*newest);
+            }
             for record in &batch.records {
                 let first = self
                     .records
@@ -128,7 +134,9 @@ impl CompactedState {
         }
         // A replica that copied an already compacted log may not have the superseding record yet.
         for (key, newest) in self.newest.iter().filter(|(_, newest)| **newest < below) {
-            self.check_latest(broker, &self.records[newest], existing.get(&key[..]).copied())?;
+            if self.newest_transactional.get(key) < Some(newest) {
+                self.check_latest(broker, &self.records[newest], existing.get(&key[..]).copied())?;
+            }
         }
         let mut last_batches = self.last_batches.iter().filter(|(_, last)| **last < below);
         match last_batches.find(|(_, last)| batches().all(|batch| batch.last != **last)) {

@@ -2,6 +2,9 @@
 //! of the options (swarm testing), so that rare combinations come up.
 
 mod benign_faults;
+mod retention;
+
+pub use self::retention::RetentionPlan;
 
 use std::time::Duration;
 
@@ -80,6 +83,8 @@ pub enum FaultKind {
     RestartHalf,
     /// The controllers continue from an earlier point of the metadata log.
     Rollback,
+    /// A broker is killed, and restarts without the `txnindex-checkpoint` files of its logs.
+    LoseCheckpoints,
 }
 
 impl FaultKind {
@@ -117,6 +122,7 @@ impl FaultKind {
         Self::BusyController,
         Self::RestartHalf,
         Self::Rollback,
+        Self::LoseCheckpoints,
     ];
 
     /// Returns true for an operator's action. These are selected from their own random stream.
@@ -137,6 +143,7 @@ impl FaultKind {
             Self::CleanerCrash => Some(Extension::Compaction),
             Self::Upgrade => Some(Extension::Upgrades),
             Self::Rollback => Some(Extension::Rollback),
+            Self::LoseCheckpoints => Some(Extension::Retention),
             Self::LoseIsr => Some(Extension::Unclean),
             Self::PartitionHosts | Self::BusyController | Self::RestartHalf => Some(Extension::Witnesses),
             _ => None,
@@ -179,6 +186,7 @@ impl FaultKind {
             Self::BusyController => "busy-controller",
             Self::RestartHalf => "restart-half",
             Self::Rollback => "rollback",
+            Self::LoseCheckpoints => "lose-checkpoints",
         }
     }
 
@@ -241,6 +249,8 @@ pub enum Extension {
     Rollback,
     /// Offset commits of fenced producers that skip the verification.
     Unverified,
+    /// Retention of the transactions' topic, and expiry of committed offsets.
+    Retention,
 }
 
 impl Extension {
@@ -261,6 +271,7 @@ impl Extension {
         Self::Witnesses,
         Self::Rollback,
         Self::Unverified,
+        Self::Retention,
     ];
 
     /// The name on the command line.
@@ -282,6 +293,7 @@ impl Extension {
             Self::Witnesses => "witnesses",
             Self::Rollback => "rollback",
             Self::Unverified => "unverified",
+            Self::Retention => "retention",
         }
     }
 
@@ -381,6 +393,8 @@ pub struct Plan {
     pub compaction: Option<CompactionPlan>,
     /// Transactions; most runs with groups have them.
     pub transactions: Option<TransactionPlan>,
+    /// Retention and offset expiry; some runs have them.
+    pub retention: Option<RetentionPlan>,
     /// If set, brokers start on an older release.
     pub upgrades: bool,
     /// If set, unclean elections are allowed. Few runs set it.
@@ -443,6 +457,7 @@ impl Plan {
             groups: groups(seed).filter(|_| !limits.without.contains(&Extension::Groups)),
             compaction: compaction(seed, limits),
             transactions: transactions(seed, limits),
+            retention: has_retention(seed, limits).then(|| RetentionPlan::generate(seed)),
             upgrades: is_enabled(seed, limits, FaultKind::Upgrade, 150),
             unclean: false,
             witnesses: !limits.without.contains(&Extension::Witnesses),
@@ -523,6 +538,7 @@ impl Plan {
             let mut rng = Rng::new(seed, kind.name());
             let is_selected = match kind {
                 FaultKind::CleanerCrash => self.compaction.is_some(),
+                FaultKind::LoseCheckpoints => self.retention.is_some(),
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseIsr => self.unclean,
                 FaultKind::Rollback => rng.per_mille(200),
@@ -560,7 +576,7 @@ impl Plan {
             .map(|fault| format!("{}@{:.1}s", fault.kind.name(), fault.at.as_secs_f32()))
             .collect();
         format!(
-            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}{}, {}+{} producers, {} readers, groups of {:?}, {:.1}s\n  faults: {}",
+            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}{}{}, {}+{} producers, {} readers, groups of {:?}, {:.1}s\n  faults: {}",
             self.seed,
             self.topology.controllers,
             self.topology.brokers,
@@ -575,6 +591,7 @@ impl Plan {
             },
             self.compaction.map_or("", |_| ", compacted"),
             self.transactions.as_ref().map_or("", |_| ", transactions"),
+            self.retention.map_or("", |_| ", retention"),
             self.idempotent,
             self.non_idempotent,
             self.consumers,
@@ -596,6 +613,10 @@ fn is_enabled(seed: u64, limits: &Constraints, kind: FaultKind, per_mille: u64) 
         Some(only) => only.contains(&kind),
         None => is_allowed && Rng::new(seed, &format!("with {}", kind.name())).per_mille(per_mille),
     }
+}
+
+fn has_retention(seed: u64, limits: &Constraints) -> bool {
+    is_enabled(seed, limits, FaultKind::LoseCheckpoints, 400)
 }
 
 fn directories(seed: u64, limits: &Constraints) -> usize {
@@ -639,6 +660,7 @@ fn transactions(seed: u64, limits: &Constraints) -> Option<TransactionPlan> {
         ]),
         pause: Duration::from_millis(*rng.pick(&[30, 100, 400])),
         early_abort_per_mille: *rng.pick(&[30, 100, 200]),
+        changes_id: has_retention(seed, limits) && id.is_multiple_of(2),
     };
     Some(TransactionPlan {
         producers: (0..count).map(txn_config).collect(),
@@ -649,7 +671,9 @@ fn transactions(seed: u64, limits: &Constraints) -> Option<TransactionPlan> {
 
 fn compaction(seed: u64, limits: &Constraints) -> Option<CompactionPlan> {
     let mut rng = Rng::new(seed, "compaction");
-    let is_requested = (limits.only.as_ref()).is_some_and(|only| only.contains(&FaultKind::CleanerCrash));
+    let is_requested = (limits.only.as_ref()).is_some_and(|only| {
+        only.contains(&FaultKind::CleanerCrash) || only.contains(&FaultKind::LoseCheckpoints)
+    });
     let is_selected = rng.per_mille(400) && !limits.without.contains(&Extension::Compaction);
     (is_requested || is_selected).then(|| CompactionPlan {
         segment_bytes: *rng.pick(&[1024, 2048]),

@@ -75,21 +75,8 @@ impl World {
                 self.refuse_until = self.now + fault.duration.min(Duration::from_secs(2));
                 Some("proposals are refused".to_owned())
             }
-            FaultKind::SlowDisk => {
-                let penalty = Duration::from_millis(5 + fault.entropy % 100);
-                let process = self.brokers.get_mut(&broker)?.process.as_mut()?;
-                process.disk_delay = penalty;
-                Some(format!("the disk of broker {broker} is slow by {penalty:?}"))
-            }
-            FaultKind::FullDisk => {
-                // A broker that cannot write may exit, which a controller sees as a kill.
-                if !self.may_kill(broker) {
-                    return None;
-                }
-                self.may_exit.insert((broker, Some(fault.entropy)));
-                self.pick_disk(broker, fault).set_capacity(Some(0));
-                Some(format!("the disk of broker {broker} is full"))
-            }
+            FaultKind::SlowDisk => self.slow_down_disk(broker, fault),
+            FaultKind::FullDisk => self.fill_disk(broker, fault),
             FaultKind::RollingRestart => Some(self.rolling_restart()),
             FaultKind::DeleteTopic => self.delete_topic(fault),
             FaultKind::BitRot => self.inject_bit_rot(broker, fault),
@@ -105,7 +92,24 @@ impl World {
             FaultKind::BusyController => self.keep_controller_busy(fault),
             FaultKind::RestartHalf => self.restart_half(fault),
             FaultKind::Rollback => self.roll_back(fault),
+            FaultKind::LoseCheckpoints => self.lose_checkpoints(broker, fault),
         }
+    }
+
+    fn slow_down_disk(&mut self, broker: i32, fault: Fault) -> Option<String> {
+        let penalty = Duration::from_millis(5 + fault.entropy % 100);
+        self.brokers.get_mut(&broker)?.process.as_mut()?.disk_delay = penalty;
+        Some(format!("the disk of broker {broker} is slow by {penalty:?}"))
+    }
+
+    fn fill_disk(&mut self, broker: i32, fault: Fault) -> Option<String> {
+        // A broker that cannot write may exit, which a controller sees as a kill.
+        if !self.may_kill(broker) {
+            return None;
+        }
+        self.may_exit.insert((broker, Some(fault.entropy)));
+        self.pick_disk(broker, fault).set_capacity(Some(0));
+        Some(format!("the disk of broker {broker} is full"))
     }
 
     fn rolling_restart(&mut self) -> String {

@@ -4,6 +4,7 @@
 
 mod benign_faults;
 mod bit_rot;
+mod checkpoint_loss;
 mod cleaner_crash;
 mod config_changes;
 mod disks;

@@ -208,6 +208,11 @@ pub const ALL: &[Mutant] = &[
         "a fenced producer writes nothing",
     ),
     by_sim_with(
+        "finished_transaction_reopens",
+        "--only lose-checkpoints",
+        "a finished transaction stays closed",
+    ),
+    by_sim_with(
         "finalised_past_old_broker",
         "--only upgrade",
         "every registered broker can read the metadata",

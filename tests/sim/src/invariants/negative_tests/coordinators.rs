@@ -59,3 +59,54 @@ fn a_transaction_that_reopens_is_rejected() {
     let history = [txn_batch(5, 1, true), open(3, 5), open(6, 9), open(3, 6)];
     assert_eq!(rejected_by(&history), ["a finished transaction stays closed"]);
 }
+
+fn offset_expired(log_end: i64, cutoff_ms: i64) -> Observation {
+    Observation::OffsetExpired {
+        epoch: LeaderEpoch(1),
+        key: offset_key(),
+        log_end: Offset(log_end),
+        cutoff_ms,
+    }
+}
+
+#[test]
+fn an_offset_that_expires_early_or_takes_a_later_commit_with_it_is_rejected() {
+    let name = ["committed offsets never back"];
+    let commit = |name, at| [offset_appended(name, at), offset_acknowledged(name, 1)];
+    assert_eq!(
+        rejected_by(&[&commit("a", 4)[..], &[offset_expired(5, 3_999)]].concat()),
+        name
+    );
+    let expiry = [offset_expired(5, 4_000), offset_fetched(None, 1)];
+    let history = [
+        &commit("a", 4)[..],
+        &expiry,
+        &commit("b", 6),
+        &[offset_fetched(None, 1)],
+    ];
+    assert_eq!(rejected_by(&history.concat()), name);
+}
+
+#[test]
+fn retention_excuses_only_the_records_that_it_deleted() {
+    let skipping = |end| {
+        rejected_by(&[
+            commit_requested(),
+            Observation::RecordWritten {
+                name: FIRST,
+                partition: 1,
+                offset: Offset(8),
+            },
+            record_read(0),
+            offset_read(Some(FIRST)),
+            Observation::RecordsSkipped {
+                reader: 400,
+                partition: 1,
+                offsets: Offset(0)..Offset(end),
+            },
+            Observation::ReadToEnd { reader: 400 },
+        ])
+    };
+    assert_eq!(skipping(9), [""; 0]);
+    assert_eq!(skipping(8), ["atomic across partitions"]);
+}

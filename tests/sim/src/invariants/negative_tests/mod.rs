@@ -472,6 +472,7 @@ fn offset_appended(commit: &str, at: i64) -> Observation {
         at: Offset(at),
         key: offset_key(),
         commit: commit.to_owned(),
+        timestamp_ms: 1_000 * at,
     }
 }
 
@@ -639,6 +640,7 @@ fn keyed(records: &[(i64, u8, Option<u64>)]) -> Vec<KeyedBatch> {
         producer: None,
         last: Offset(offset),
         has_delete_horizon: false,
+        txn_keys: Vec::new(),
         records: vec![KeyedRecord {
             offset: Offset(offset),
             key: vec![key],
