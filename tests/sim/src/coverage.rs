@@ -124,6 +124,8 @@ marks! {
     SegmentsExpired = "segments_expired",
     /// A committed offset expired.
     OffsetExpired = "offset_expired",
+    /// A log moved to another log directory.
+    LogMoved = "log_moved",
     /// A transaction was aborted because it was open for too long.
     TransactionTimedOut = "transaction_timed_out",
     /// A transactional producer got a fatal error.

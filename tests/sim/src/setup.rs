@@ -187,6 +187,7 @@ pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures, lineage: L
         }),
         cleaner: plan.compaction.map(|compaction| compaction.limits),
         retention: plan.retention,
+        moves_logs: plan.faults.iter().any(|fault| fault.kind == FaultKind::MoveLogs),
         log,
         checkpoint_interval: plan.checkpoint_interval,
         write_max: Duration::from_micros(500),

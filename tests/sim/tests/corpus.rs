@@ -283,6 +283,7 @@ fn abort_on_a_full_disk_is_reported_to_consumers() {
             Extension::Witnesses,
             Extension::Unverified,
             Extension::Retention,
+            Extension::Moves,
         ],
         ..Constraints::default()
     };
@@ -305,6 +306,7 @@ fn new_replica_recognizes_a_duplicate_of_a_compacted_batch() {
             Extension::Unclean,
             Extension::Unverified,
             Extension::Retention,
+            Extension::Moves,
         ],
         ..Constraints::default()
     };
@@ -326,6 +328,7 @@ fn a_transaction_index_rebuild_on_a_full_disk_exposes_no_aborted_record() {
             Extension::Unclean,
             Extension::Unverified,
             Extension::Retention,
+            Extension::Moves,
         ],
         ..Constraints::default()
     };
@@ -348,6 +351,7 @@ fn a_clean_shutdown_with_a_queued_sync_job_survives_a_power_loss() {
             Extension::Unclean,
             Extension::Unverified,
             Extension::Retention,
+            Extension::Moves,
         ],
         ..Constraints::default()
     };
@@ -371,6 +375,7 @@ fn a_leader_that_copied_a_compacted_log_finds_where_a_follower_diverges() {
             Extension::Unclean,
             Extension::Unverified,
             Extension::Retention,
+            Extension::Moves,
         ],
         ..Constraints::default()
     };
@@ -389,6 +394,7 @@ fn a_fenced_producer_never_shares_the_epoch_of_its_successor() {
             Extension::Unclean,
             Extension::Unverified,
             Extension::Retention,
+            Extension::Moves,
         ],
         ..Constraints::default()
     };
@@ -411,6 +417,7 @@ fn no_disk_is_wiped_while_another_broker_has_one_of_two_disk_faults_left() {
             Extension::Unclean,
             Extension::Unverified,
             Extension::Retention,
+            Extension::Moves,
         ],
         ..Constraints::default()
     };
@@ -431,6 +438,7 @@ fn a_topic_created_while_a_broker_has_no_log_directory_gets_a_leader() {
             Extension::Unclean,
             Extension::Unverified,
             Extension::Retention,
+            Extension::Moves,
         ],
         ..Constraints::default()
     };
@@ -453,6 +461,7 @@ fn an_unreadable_log_keeps_the_election_after_a_rollback_waiting() {
             Extension::Witnesses,
             Extension::Unverified,
             Extension::Retention,
+            Extension::Moves,
         ],
         ..Constraints::default()
     };
@@ -477,6 +486,7 @@ fn a_deleted_topic_is_not_adopted_from_a_leftover_log() {
             Extension::Unclean,
             Extension::Unverified,
             Extension::Retention,
+            Extension::Moves,
         ],
         ..Constraints::default()
     };
@@ -499,6 +509,7 @@ fn a_minimum_isr_raised_after_a_rollback_elects_no_short_log() {
             Extension::Witnesses,
             Extension::Unverified,
             Extension::Retention,
+            Extension::Moves,
         ],
         ..Constraints::default()
     };

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use host::{SeededEntropy, SimDisk, WallMs};
 use ids::{DirectoryId, Offset, TopicId};
 use partition_log::{
-    CleanShutdown, DirOwner, Log, LogConfig, LogDir, LogDirError, LogFault, LogHost, OpenReport,
-    TopicPartition,
+    CleanShutdown, DirOwner, Log, LogConfig, LogDir, LogDirError, LogFault, LogHost, LogSummary, OpenReport,
+    PartitionDir, TopicPartition,
 };
 
 use super::mounts::Mounts;
@@ -46,8 +46,20 @@ impl LogDirs {
         for index in 0..count {
             let log_dir = LogDir::open(&host, Path::new(&format!("/{index}/data")), owner)?;
             for existing in log_dir.partitions()? {
-                let before = locations.insert(existing.partition, index);
-                assert!(before.is_none(), "a log lies in one directory");
+                let Some(other) = locations.insert(existing.partition.clone(), index) else {
+                    continue;
+                };
+                // The destination of a move failed after its rename. The broker's error tells the operator to keep the longer log.
+                let other_dir: &Dir = &all[other];
+                let other_path = other_dir.log_dir.partition_path(&existing.partition);
+                if LogSummary::read(&host, &other_path).log_end
+                    < LogSummary::read(&host, &existing.path).log_end
+                {
+                    remove_durably(&host, &other_path)?;
+                } else {
+                    remove_durably(&host, &existing.path)?;
+                    locations.insert(existing.partition, other);
+                }
             }
             all.push(Dir {
                 log_dir,
@@ -55,8 +67,17 @@ impl LogDirs {
             });
         }
         // Change nothing until every directory is known to be usable.
-        for dir in &mut all {
+        for (index, dir) in all.iter_mut().enumerate() {
             dir.log_dir.clear_clean_shutdown()?;
+            for copy in dir.log_dir.future_logs()? {
+                // A complete copy becomes the log if a crash interrupted the switch to it.
+                if locations.contains_key(&copy.partition) || dir.log_dir.topic_id_of(&copy).is_none() {
+                    dir.log_dir.remove(&copy.path)?;
+                } else {
+                    dir.log_dir.promote_future_dir(&copy)?;
+                    locations.insert(copy.partition, index);
+                }
+            }
             for path in dir.log_dir.pending_deletions()? {
                 dir.log_dir.remove(&path)?;
             }
@@ -212,6 +233,20 @@ impl LogDirs {
         Ok(Some((index, path)))
     }
 
+    /// Makes a complete copy in directory `to` the partition's log.
+    pub fn switch_to_future(&mut self, to: DirIndex, copy: &PartitionDir) -> Result<(), LogFault> {
+        let from = self.locations[&copy.partition];
+        let [source, target] = self
+            .all
+            .get_disjoint_mut([from, to])
+            .expect("the directories differ");
+        let old_path = source.log_dir.move_partition(&mut target.log_dir, copy)?;
+        self.locations.insert(copy.partition.clone(), to);
+        // The next start removes a directory that stays.
+        drop(source.log_dir.remove(&old_path));
+        Ok(())
+    }
+
     /// Deletes the files of a partition.
     pub fn delete(&mut self, name: &TopicPartition) -> Result<(), LogFault> {
         match self.rename_log(name, LogDir::delete_partition)? {
@@ -244,4 +279,17 @@ impl LogDirs {
     ) -> Result<(), LogFault> {
         writer(&mut self.all[index].log_dir, offsets)
     }
+}
+
+fn remove_durably(host: &LogHost, path: &Path) -> Result<(), LogFault> {
+    let parent = path.parent().expect("a log lies in a log directory");
+    let removed = host
+        .disk
+        .remove_dir_all(path)
+        .and_then(|()| host.disk.sync_dir(parent));
+    removed.map_err(|source| LogFault::Io {
+        operation: "remove",
+        path: path.to_owned(),
+        source,
+    })
 }

@@ -28,6 +28,7 @@ impl Broker {
             }
             Task::Clean => self.clean(at, out),
             Task::Retention => self.apply_retention(at, out),
+            Task::MoveLogs => self.run_log_mover(at, out),
             Task::UpdateCoordinators => self.update_coordinators(at, out),
             Task::LoadCoordinator(partition, leader_epoch) => {
                 self.load_coordinator(at, partition, leader_epoch, out)

@@ -13,6 +13,7 @@ mod follower;
 mod groups;
 mod lifecycle;
 mod lineage_file;
+mod log_mover;
 mod metadata_loader;
 mod mounts;
 mod outbound;
@@ -59,7 +60,7 @@ pub use self::coordinator_state::CoordinatorConfig;
 use self::coordinator_state::{Coordinators, WriteBatch};
 use self::dirs::LogDirs;
 use self::partition::LocalPartition;
-use self::pending::{Connection, DelayedFetch, FollowerWrite, HeldProduce, InFlight, RequestKey};
+use self::pending::{Connection, DelayedFetch, FollowerWrite, HeldProduce, InFlight, LogMoves, RequestKey};
 use crate::event_queue::EventQueue;
 use crate::message::{CallKey, NodeId, StreamKey};
 use crate::node::{Exit, Output, SimTime};
@@ -94,6 +95,8 @@ pub struct Config {
     pub compacted_log: Option<LogConfig>,
     pub cleaner: Option<CleanerLimits>,
     pub retention: Option<RetentionPlan>,
+    /// If set, logs move between log directories during the run.
+    pub moves_logs: bool,
     pub checkpoint_interval: Duration,
     /// Maximum duration of a write on a healthy disk.
     pub write_max: Duration,
@@ -119,6 +122,8 @@ enum Task {
     Clean,
     /// Segments past their retention are deleted.
     Retention,
+    /// The log mover takes a step.
+    MoveLogs,
     /// Updates the coordinators from the latest image.
     UpdateCoordinators,
     /// Replays the log of a coordinator partition.
@@ -185,6 +190,7 @@ pub struct Broker {
     held_produces: Vec<HeldProduce>,
     delayed_fetches: VecDeque<DelayedFetch>,
     coordinators: Option<Coordinators>,
+    moves: LogMoves,
     cleaner_run: Option<CleanerRun>,
     /// If set, the cleaner starts no new pass.
     pub cleaner_paused: bool,
@@ -263,6 +269,7 @@ impl Broker {
             next_waiter: 0,
             held_produces: Vec::new(),
             delayed_fetches: VecDeque::new(),
+            moves: LogMoves::default(),
             cleaner_run: None,
             cleaner_paused: false,
             tasks: periodic_tasks(&config, now),
@@ -375,6 +382,9 @@ fn periodic_tasks(config: &Config, now: Duration) -> EventQueue<Task> {
     }
     if config.retention.is_some() {
         tasks.schedule(now, Task::Retention);
+    }
+    if config.moves_logs {
+        tasks.schedule(now, Task::MoveLogs);
     }
     tasks
 }

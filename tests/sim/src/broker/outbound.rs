@@ -141,6 +141,8 @@ impl Broker {
         match (self.in_flight.remove(&call), reply) {
             // A late or duplicate response.
             (None, _) => {}
+            // The report is repeated until the metadata has it.
+            (Some(InFlight::AssignDirectories), _) => {}
             (Some(InFlight::Probe(neighbour, sent_at)), reply) => {
                 self.on_probe_response(at, (neighbour, sent_at), reply.as_ref(), out);
             }

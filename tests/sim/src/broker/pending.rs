@@ -12,8 +12,9 @@ use broker_core::transaction::{TopicPartition, TransactionalId};
 use broker_core::witness::Neighbour;
 use bytes::Bytes;
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
-use partition_log::VerificationGuard;
+use partition_log::{FutureLog, PartitionDir, VerificationGuard};
 
+use super::dirs::DirIndex;
 use crate::message::{CallKey, ClientRequest, ResponseBody, StreamKey};
 
 /// An outbound request that awaits its response.
@@ -23,6 +24,7 @@ pub(super) enum InFlight {
     LeaderStart(BrokerId, PartitionId, LeaderEpoch),
     AlterPartition(Vec<IsrProposal>),
     ProducerIds,
+    AssignDirectories,
     /// A witness probe, with the time that it was sent.
     Probe(Neighbour, Duration),
     /// A verification for a request that will write with this guard.
@@ -50,6 +52,21 @@ pub(super) enum FollowerWriteKind {
     },
     Truncate(LogEnd),
     TruncateFully(LogStart),
+}
+
+/// The requested moves of a broker.
+#[derive(Default)]
+pub(super) struct LogMoves {
+    pub queued: VecDeque<(PartitionId, DirIndex)>,
+    pub running: Option<RunningMove>,
+}
+
+/// The move of one log that is being copied.
+pub(super) struct RunningMove {
+    pub partition: PartitionId,
+    pub to: DirIndex,
+    pub future_dir: PartitionDir,
+    pub copy: FutureLog,
 }
 
 /// A client's connection.

@@ -85,6 +85,8 @@ pub enum FaultKind {
     Rollback,
     /// A broker is killed, and restarts without the `txnindex-checkpoint` files of its logs.
     LoseCheckpoints,
+    /// A broker moves its logs to other log directories, and may crash at any write, sync or rename of a move.
+    MoveLogs,
 }
 
 impl FaultKind {
@@ -123,6 +125,7 @@ impl FaultKind {
         Self::RestartHalf,
         Self::Rollback,
         Self::LoseCheckpoints,
+        Self::MoveLogs,
     ];
 
     /// Returns true for an operator's action. These are selected from their own random stream.
@@ -144,6 +147,7 @@ impl FaultKind {
             Self::Upgrade => Some(Extension::Upgrades),
             Self::Rollback => Some(Extension::Rollback),
             Self::LoseCheckpoints => Some(Extension::Retention),
+            Self::MoveLogs => Some(Extension::Moves),
             Self::LoseIsr => Some(Extension::Unclean),
             Self::PartitionHosts | Self::BusyController | Self::RestartHalf => Some(Extension::Witnesses),
             _ => None,
@@ -187,6 +191,7 @@ impl FaultKind {
             Self::RestartHalf => "restart-half",
             Self::Rollback => "rollback",
             Self::LoseCheckpoints => "lose-checkpoints",
+            Self::MoveLogs => "move-logs",
         }
     }
 
@@ -251,6 +256,8 @@ pub enum Extension {
     Unverified,
     /// Retention of the transactions' topic, and expiry of committed offsets.
     Retention,
+    /// Moves of logs between log directories.
+    Moves,
 }
 
 impl Extension {
@@ -272,6 +279,7 @@ impl Extension {
         Self::Rollback,
         Self::Unverified,
         Self::Retention,
+        Self::Moves,
     ];
 
     /// The name on the command line.
@@ -294,6 +302,7 @@ impl Extension {
             Self::Rollback => "rollback",
             Self::Unverified => "unverified",
             Self::Retention => "retention",
+            Self::Moves => "moves",
         }
     }
 
@@ -539,6 +548,7 @@ impl Plan {
             let is_selected = match kind {
                 FaultKind::CleanerCrash => self.compaction.is_some(),
                 FaultKind::LoseCheckpoints => self.retention.is_some(),
+                FaultKind::MoveLogs => 1 < self.directories && rng.per_mille(500),
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseIsr => self.unclean,
                 FaultKind::Rollback => rng.per_mille(200),

@@ -92,6 +92,7 @@ impl World {
             FaultKind::BusyController => self.keep_controller_busy(fault),
             FaultKind::RestartHalf => self.restart_half(fault),
             FaultKind::Rollback => self.roll_back(fault),
+            FaultKind::MoveLogs => self.move_logs(broker),
             FaultKind::LoseCheckpoints => self.lose_checkpoints(broker, fault),
         }
     }
@@ -176,6 +177,11 @@ impl World {
             }
             FaultKind::CleanerCrash => {
                 if let Some(description) = self.crash_while_cleaning(broker, fault) {
+                    self.log_trace(description);
+                }
+            }
+            FaultKind::MoveLogs => {
+                if let Some(description) = self.crash_while_moving(broker, fault) {
                     self.log_trace(description);
                 }
             }

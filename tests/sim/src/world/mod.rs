@@ -11,6 +11,7 @@ mod disks;
 mod faults;
 mod final_checks;
 mod isr_loss;
+mod log_moves;
 mod outputs;
 mod reassignment;
 mod rollback;
