@@ -9,7 +9,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use crate::process::Process;
-use crate::{conformance, kafka};
+use crate::{conformance, kafka, toolchains};
 
 /// The session timeout, which is the minimum that Kafka allows.
 const SESSION_TIMEOUT_MS: &str = "6000";
@@ -27,6 +27,12 @@ pub enum ConsumerKind {
     KafkaPython,
     /// aiokafka
     AioKafka,
+    /// kafka-python 2.0.2, which was its newest release from 2020 to 2025.
+    OldKafkaPython,
+    /// franz-go
+    FranzGo,
+    /// segmentio's kafka-go
+    KafkaGo,
 }
 
 /// The cluster, topic and group to consume from.
@@ -55,6 +61,9 @@ impl ConsumerKind {
             ConsumerKind::Kcat => "kcat -G",
             ConsumerKind::KafkaPython => "kafka-python",
             ConsumerKind::AioKafka => "aiokafka",
+            ConsumerKind::OldKafkaPython => "kafka-python 2.0",
+            ConsumerKind::FranzGo => "franz-go",
+            ConsumerKind::KafkaGo => "kafka-go",
         }
     }
 
@@ -104,7 +113,7 @@ impl ConsumerKind {
                 group,
                 topic,
             ],
-            ConsumerKind::KafkaPython => vec![
+            ConsumerKind::KafkaPython | ConsumerKind::OldKafkaPython => vec![
                 "-u",
                 "-c",
                 KAFKA_PYTHON,
@@ -114,15 +123,24 @@ impl ConsumerKind {
                 SESSION_TIMEOUT_MS,
             ],
             ConsumerKind::AioKafka => vec!["-u", "-c", AIOKAFKA, bootstrap, topic, group, SESSION_TIMEOUT_MS],
+            ConsumerKind::FranzGo | ConsumerKind::KafkaGo => vec![self.name(), bootstrap, topic, group],
         };
-        let mut command = match self {
+        let mut command = self.program()?;
+        command.args(arguments);
+        Ok(command)
+    }
+
+    fn program(self) -> Result<Command> {
+        Ok(match self {
             ConsumerKind::Console | ConsumerKind::Verifiable => kafka::tool(self.name())?,
             ConsumerKind::Kcat => Command::new("kcat"),
             ConsumerKind::KafkaPython => Command::new(conformance::python_with("kafka-python", "kafka")?),
             ConsumerKind::AioKafka => Command::new(conformance::python_with("aiokafka", "aiokafka")?),
-        };
-        command.args(arguments);
-        Ok(command)
+            ConsumerKind::OldKafkaPython => Command::new(toolchains::python("requirements-2020")?),
+            ConsumerKind::FranzGo | ConsumerKind::KafkaGo => {
+                Command::new(toolchains::go_program("go-consumer")?)
+            }
+        })
     }
 }
 

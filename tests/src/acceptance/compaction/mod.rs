@@ -1,5 +1,6 @@
 //! `cargo show compaction`: compacted topics, checked with Apache Kafka's tools and compared with Apache Kafka.
 
+mod clients;
 mod connect;
 mod interchange;
 mod speed;
@@ -37,6 +38,7 @@ pub fn run_suite(report: &mut Report) {
     }
     report.check("Connect", connect::rebuilt_after_kills);
     interchange::checks(report);
+    clients::checks(report);
     report.check("upgrade", upgraded);
     report.check("three replicas", topics::latest_values_on_every_replica);
     report.check("offsets topic", topics::commits_are_compacted);
