@@ -62,6 +62,15 @@ impl LogDirs {
         copies.into_iter().map(with_topic).collect()
     }
 
+    /// Returns true if a future log is all that a partition has. It is promoted only when the partition is opened.
+    pub(super) fn has_unpromoted_log(&self) -> bool {
+        let moves = self.unfinished_moves();
+        let locations = self.locations.lock();
+        moves
+            .iter()
+            .any(|(_, copy, topic)| topic.is_some() && !locations.contains_key(&copy.partition))
+    }
+
     /// Promotes a future log if the partition has no log.
     pub(super) fn promote_future_log(
         &self,
@@ -179,6 +188,19 @@ mod tests {
         assert_eq!(served(&dirs), (PathBuf::from("/b/orders-0"), Offset(12)));
         drop(dirs);
         assert_eq!(served(&opened(&disk)).1, Offset(12));
+    }
+
+    #[test]
+    fn a_report_after_a_rollback_is_incomplete_until_the_future_log_is_promoted() {
+        let disk = SimDisk::new();
+        drop(opened(&disk));
+        log_at(&disk, &format!("/b/{MOVED}"), 7, 4);
+        let dirs = opened(&disk);
+        assert!(dirs.list_stored_logs().is_incomplete);
+
+        served(&dirs);
+
+        assert!(!dirs.list_stored_logs().is_incomplete);
     }
 
     #[test]

@@ -59,9 +59,9 @@ impl LogDirs {
         StoredLogs { found, is_incomplete }
     }
 
-    /// Returns each partition directory and whether it is a stray, and true if a log directory could not be listed.
+    /// Returns each partition directory and whether it is a stray, and true if the list may lack a log.
     fn partition_dirs(&self) -> (Vec<(DirIndex, PartitionDir, bool)>, bool) {
-        let (mut found, mut is_incomplete) = (Vec::new(), false);
+        let (mut found, mut is_incomplete) = (Vec::new(), self.has_unpromoted_log());
         for dir in (0..self.dirs.len()).map(DirIndex) {
             if self.is_offline(dir) {
                 is_incomplete = true;
