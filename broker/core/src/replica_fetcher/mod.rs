@@ -10,8 +10,8 @@
 //! ```
 //!
 //! Invariants: records are appended only at the log end offset, and only for the offset and leader epoch that were
-//! requested (F-25, F-26). A log is truncated only where the leader's epochs require it (F-23). This module must not
-//! hold records.
+//! requested (F-25, F-26). A log is truncated only where the leader's epochs require it (F-23), or if the leader has
+//! deleted all of it. This module must not hold records.
 
 mod messages;
 mod partition_state;
@@ -136,6 +136,7 @@ impl ReplicaFetcher {
                 log,
                 stage,
                 backoff: None,
+                has_unverified_tail: high_watermark.0 < log.end.0,
             },
         );
         if has_no_history {

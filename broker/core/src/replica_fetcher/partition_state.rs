@@ -6,7 +6,7 @@ use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 
 use super::messages::{Effect, LocalLog, PartitionError, PartitionFetch, PartitionResponse};
 use crate::mutants::{self, Mutant};
-use crate::offsets::{EpochEndOffset, LogEnd};
+use crate::offsets::{EpochEndOffset, LogEnd, LogStart};
 
 /// The first backoff after an error. It doubles up to the configured maximum. Most errors come from a leader that has
 /// not yet learned of its election.
@@ -25,6 +25,8 @@ pub(super) struct PartitionFetchState {
     pub stage: FetchStage,
     /// The last backoff since the last successful response.
     pub backoff: Option<Backoff>,
+    /// The log has records above its high watermark that this leader has not yet compared with its own.
+    pub has_unverified_tail: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,6 +90,12 @@ impl PartitionFetchState {
         });
     }
 
+    /// Returns true if the leader has deleted every offset of the uncommitted tail, and with them the epochs that would show
+    /// a divergence. The records are about to be deleted here too, but the producer state that they left would stay.
+    fn cannot_be_verified(&self, leader_start: LogStart) -> bool {
+        self.has_unverified_tail && self.log.start.0 < self.log.end.0 && self.log.end.0 == leader_start.0
+    }
+
     /// Handles the leader's response for this partition, and returns the effect to execute.
     pub fn on_response(
         &mut self,
@@ -97,10 +105,19 @@ impl PartitionFetchState {
         now: Moment,
     ) -> Option<Effect> {
         match response {
+            PartitionResponse::Records { log_start, .. } if self.cannot_be_verified(log_start) => {
+                self.stage = FetchStage::Truncating;
+                Some(Effect::TruncateFullyAndStartAt {
+                    partition,
+                    leader_epoch: self.leader_epoch,
+                    start: log_start,
+                })
+            }
             PartitionResponse::Records {
                 high_watermark,
                 log_start,
             } => {
+                self.has_unverified_tail = false;
                 self.backoff = None;
                 self.stage = FetchStage::Appending;
                 Some(Effect::Append {

@@ -469,3 +469,45 @@ fn a_failed_truncation_is_retried_only_when_the_disk_is_full() {
         assert_eq!(fetcher.failed_partitions().count(), failed);
     }
 }
+
+/// The leader deleted the epochs in which the logs diverged, so it could not tell that the follower's last batch was wrong.
+#[test]
+fn an_uncommitted_tail_that_the_leader_has_deleted_resets_the_log() {
+    let deleted = PartitionResponse::Records {
+        high_watermark: HighWatermark(Offset(12)),
+        log_start: LogStart(Offset(10)),
+    };
+    let resets = |high_watermark, responses: &[PartitionResponse]| {
+        let mut fetcher = fetcher();
+        let _ = fetcher.add_partition(
+            partition(0),
+            EPOCH,
+            local(10, Some(6)),
+            HighWatermark(Offset(high_watermark)),
+        );
+        responses.iter().any(|response| {
+            let plan = next_plan(&mut fetcher, 0);
+            let effects = respond(&mut fetcher, &plan, *response, 0);
+            fetcher.on_appended(
+                partition(0),
+                EPOCH,
+                LogWriteOutcome::Done(local(10, Some(6))),
+                at(0),
+            );
+            matches!(
+                effects[..],
+                [Effect::TruncateFullyAndStartAt {
+                    start: LogStart(Offset(10)),
+                    ..
+                }]
+            )
+        })
+    };
+
+    assert!(resets(9, &[deleted]));
+    assert!(!resets(10, &[deleted]), "committed records match the leader's");
+    assert!(
+        !resets(9, &[records(), deleted]),
+        "the leader compared the tail before it deleted it"
+    );
+}
