@@ -515,3 +515,17 @@ fn a_minimum_isr_raised_after_a_rollback_elects_no_short_log() {
     };
     assert_passes(15_823_396, &limits);
 }
+
+/// The restored metadata had registrations of an older release, which blocked the acceptance after the recovery had
+/// already finalised the feature level.
+#[test]
+fn stale_registrations_do_not_block_the_acceptance_of_a_rollback() {
+    let mut without = all_extras_except(Extension::Rollback);
+    without.retain(|it| ![Extension::Compaction, Extension::Upgrades].contains(it));
+    let limits = Constraints {
+        faults: Some(vec![9, 11, 12]),
+        without,
+        ..Constraints::default()
+    };
+    assert_passes(15_826_274, &limits);
+}

@@ -120,7 +120,24 @@ fn reset(
         min_isr_changed: !image.rollback.deferred.is_empty()
             && image.rollback.last.is_some_and(|last| last.min_isr_changed),
     };
+    let level = level_record(image, &distrusted)?;
+    // These records are first in the decision and few, so they commit in one batch.
+    let records = [
+        Record::EpochsRaised { floor, distrusted },
+        Record::RollbackSet(Some(rollback)),
+    ];
+    draft.extend(level.into_iter().chain(records).collect());
+    draft.extend(broker_changes::elect_leaderless(&draft.image, context.settings));
+    Ok(())
+}
+
+/// Returns the record that finalises the feature level of the recovery's records, unless it is finalised already. The
+/// registrations from before the rollback say nothing about the release that their brokers run now.
+fn level_record(image: &Image, distrusted: &[BrokerId]) -> Result<Option<Record>, Refusal> {
     let required = RequiredLevel::FOR_ROLLBACKS;
+    if required.is_met(image) {
+        return Ok(None);
+    }
     let mut following = image.clone();
     distrusted
         .iter()
@@ -130,18 +147,10 @@ fn reset(
             "cannot recover from the metadata rollback: {blocker}"
         )));
     }
-    let level = (!required.is_met(image)).then(|| Record::FeatureLevelSet {
+    Ok(Some(Record::FeatureLevelSet {
         name: required.feature.to_owned(),
         level: required.level,
-    });
-    // These records are first in the decision and few, so they commit in one batch.
-    let records = [
-        Record::EpochsRaised { floor, distrusted },
-        Record::RollbackSet(Some(rollback)),
-    ];
-    draft.extend(level.into_iter().chain(records).collect());
-    draft.extend(broker_changes::elect_leaderless(&draft.image, context.settings));
-    Ok(())
+    }))
 }
 
 fn floor_above(context: &DecisionContext<'_>, seen: Counters) -> Result<Counters, Refusal> {
