@@ -5,7 +5,6 @@
 use std::io;
 use std::time::Duration;
 
-use broker_core::replica_fetcher::FetchSessionHandler;
 use futures::FutureExt;
 use host::Clock;
 use ids::{BrokerId, Moment};
@@ -65,8 +64,6 @@ pub struct BrokerClient {
     next_correlation_id: i32,
     /// The time at which to replace the connection, before its SASL session expires.
     reconnect_at: Option<Moment>,
-    /// The fetch session of this connection.
-    pub fetch_session: FetchSessionHandler,
 }
 
 impl BrokerClient {
@@ -105,7 +102,6 @@ impl BrokerClient {
             address,
             next_correlation_id: 0,
             reconnect_at: None,
-            fetch_session: FetchSessionHandler::default(),
         }
     }
 

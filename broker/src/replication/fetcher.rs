@@ -16,13 +16,13 @@ use std::time::Duration;
 use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
 use broker_core::replica_fetcher::{
     Effect, FetchAction, FetchPlan, FetchRequestId, LogWriteOutcome, PartitionError, PartitionResponse,
-    ReplicaFetcher,
+    ReplicaFetcher, Throttling,
 };
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
+use ids::{BrokerId, LeaderEpoch, MetadataOffset, Offset, PartitionId, PartitionIndex};
 use partition_log::TopicPartition;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
@@ -82,6 +82,8 @@ struct FetcherTask {
     in_flight: FuturesUnordered<BoxFuture<'static, PartitionCompletion>>,
     /// The records of the response being processed.
     records: BTreeMap<PartitionId, Bytes>,
+    /// The metadata offset at which the throttled replicas were last examined.
+    throttles_checked_at: Option<MetadataOffset>,
     /// The last failure that was logged.
     last_failure: Option<ConnectFailure>,
 }
@@ -98,6 +100,7 @@ pub async fn run(node: Arc<Node>, id: BrokerId, mut commands: UnboundedReceiver<
         fetches: SmallFutureSet::new(),
         in_flight: FuturesUnordered::new(),
         records: BTreeMap::new(),
+        throttles_checked_at: None,
         last_failure: None,
     };
     loop {
@@ -162,16 +165,25 @@ impl FetcherTask {
     fn next_action(&mut self) -> FetchAction {
         let (node, now) = (&self.node, self.node.now());
         if node.follower_throttle.lock().is_disabled() {
+            self.throttles_checked_at = None;
             return self.fetcher.next_action(now);
         }
         let (throttle, published) = (node.follower_throttle.lock(), node.published.load());
+        let offset = published.image.next_offset;
+        if self.throttles_checked_at.replace(offset) != Some(offset) {
+            self.fetcher.recheck_throttles();
+        }
         let mut any_throttled = false;
-        let next = self.fetcher.next_action_excluding(now, |partition, end| {
+        let next = self.fetcher.next_throttled_action(now, |partition, end| {
             let replica = (partition, node.id);
-            let is_throttled = throttle.is_throttled(&published.image, replica)
-                && throttle.is_quota_exceeded(replica, end.0, 0, now);
-            any_throttled |= is_throttled;
-            is_throttled
+            if !throttle.is_throttled(&published.image, replica) {
+                Throttling::Exempt
+            } else if throttle.is_quota_exceeded(replica, end.0, 0, now) {
+                any_throttled = true;
+                Throttling::OverQuota
+            } else {
+                Throttling::WithinQuota
+            }
         });
         match next {
             FetchAction::WaitUntil(moment) if any_throttled => {
@@ -191,32 +203,19 @@ impl FetcherTask {
     }
 
     fn send(&mut self, plan: FetchPlan) {
-        let client = self.take_client(&plan);
+        let client = self.clients.pop();
         let address = self.address();
         let node = Arc::clone(&self.node);
         let timeout = node.settings.replica_fetch.socket_timeout;
-        let FetchPlan { request, fetches } = plan;
         self.fetches.push(Box::pin(async move {
             let result = async {
                 let mut client = reuse_or_connect(client, address, &node).await?;
-                let fetch = request::fetch(&node, &client.fetch_session.build_request(&fetches));
+                let fetch = request::fetch(&node, &plan);
                 let response = client.call(request::FETCH_VERSION, &fetch, timeout).await?;
-                match response.error_code.is_error() {
-                    true => client.fetch_session.on_error(),
-                    false => client.fetch_session.on_response(request::session_id(&response)),
-                }
                 io::Result::Ok((response, client))
             };
-            (request, result.await)
+            (plan.request, result.await)
         }));
-    }
-
-    /// Takes the connection whose fetch session needs the smallest update.
-    fn take_client(&mut self, plan: &FetchPlan) -> Option<BrokerClient> {
-        let clients = self.clients.iter().enumerate();
-        let best = clients.max_by_key(|(_, client)| client.fetch_session.count_unchanged(&plan.fetches));
-        let index = best.map(|(index, _)| index)?;
-        Some(self.clients.swap_remove(index))
     }
 
     /// Returns the leader's address in the latest image.
@@ -303,6 +302,7 @@ impl FetcherTask {
             self.fetcher.unreachable(request, self.node.now());
             return;
         }
+        let session = request::session_id(&response);
         for topic in response.responses {
             let id = ids::TopicId(topic.topic_id);
             for data in topic.partitions {
@@ -340,7 +340,9 @@ impl FetcherTask {
                 responses.insert(partition, result);
             }
         }
-        let effects = self.fetcher.on_response(request, &responses, self.node.now());
+        let effects = self
+            .fetcher
+            .on_response(request, session, &responses, self.node.now());
         self.apply_effects(effects);
     }
 

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use broker_core::fetch_session::SessionId;
-use broker_core::replica_fetcher::{PartitionError, SessionDelta};
+use broker_core::replica_fetcher::{FetchPlan, PartitionError};
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, TopicId};
 use partition_log::TopicPartition;
 use wire::messages::fetch::{
@@ -27,13 +27,13 @@ pub const LATEST: i64 = -1;
 /// The ListOffsets timestamp for the log start offset.
 pub const EARLIEST: i64 = -2;
 
-/// Builds the Fetch request for a session delta.
-pub fn fetch(node: &Node, delta: &SessionDelta) -> FetchRequest {
+/// Builds the Fetch request that a fetcher has planned.
+pub fn fetch(node: &Node, plan: &FetchPlan) -> FetchRequest {
     let settings = &node.settings.replica_fetch;
     let signed = |number: u32| i32::try_from(number).unwrap_or(i32::MAX);
     let mut topics: Vec<FetchTopic> = Vec::new();
     let mut indexes: BTreeMap<TopicId, usize> = BTreeMap::new();
-    for (partition, fetch) in &delta.fetches {
+    for (partition, fetch) in &plan.fetches {
         let index = *indexes.entry(partition.topic).or_insert_with(|| {
             topics.push(FetchTopic {
                 topic_id: partition.topic.0,
@@ -64,10 +64,10 @@ pub fn fetch(node: &Node, delta: &SessionDelta) -> FetchRequest {
                 .min(node.memory_pool.fetched_bytes_max),
         ),
         // A full request with epoch 0 begins a session (F-18).
-        session_id: delta.session.map_or(0, |(session, _)| session.0),
-        session_epoch: delta.session.map_or(0, |(_, epoch)| epoch.0),
+        session_id: plan.session.map_or(0, |(session, _)| session.0),
+        session_epoch: plan.session.map_or(0, |(_, epoch)| epoch.0),
         topics,
-        forgotten_topics_data: forgotten_topics(&delta.forgotten),
+        forgotten_topics_data: forgotten_topics(&plan.forgotten),
         ..Default::default()
     }
 }

@@ -2,6 +2,7 @@
 
 use ids::{LeaderEpoch, Offset, PartitionId};
 
+use crate::fetch_session::{SessionEpoch, SessionId};
 use crate::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
 
 /// The state of a follower's log that the fetcher needs.
@@ -23,6 +24,31 @@ pub struct PartitionFetch {
     /// The epoch of the last local record, from which the leader detects divergence (F-22).
     pub last_fetched_epoch: Option<LeaderEpoch>,
     pub log_start: LogStart,
+}
+
+/// The ID of a fetch request. The shell sends a fetcher's concurrent requests over separate connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct FetchRequestId(pub u64);
+
+/// A fetch request to send.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FetchPlan {
+    pub request: FetchRequestId,
+    /// The session to continue. `None` means a full request that creates a session.
+    pub session: Option<(SessionId, SessionEpoch)>,
+    /// New or changed partitions, or all partitions in a full request.
+    pub fetches: Vec<(PartitionId, PartitionFetch)>,
+    /// Partitions to remove from the session.
+    pub forgotten: Vec<PartitionId>,
+}
+
+/// The effect of the follower's replication throttle on a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Throttling {
+    /// The throttle does not apply to the partition.
+    Exempt,
+    WithinQuota,
+    OverQuota,
 }
 
 /// The leader's response for one partition.

@@ -11,43 +11,35 @@
 //!
 //! Invariants: records are appended only at the log end offset, and only for the offset and leader epoch that were
 //! requested (F-25, F-26). A log is truncated only where the leader's epochs require it (F-23), or if the leader has
-//! deleted all of it. This module must not hold records.
+//! deleted all of it. A request costs only the partitions that changed since the last one. This module must not hold
+//! records.
 
 mod messages;
 mod partition_state;
 mod session;
 #[cfg(test)]
+mod session_tests;
+#[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ids::{BrokerId, LeaderEpoch, Moment, PartitionId};
 
 pub use self::messages::{
-    Effect, LocalLog, LogWriteOutcome, PartitionError, PartitionFetch, PartitionResponse,
+    Effect, FetchPlan, FetchRequestId, LocalLog, LogWriteOutcome, PartitionError, PartitionFetch,
+    PartitionResponse, Throttling,
 };
 pub use self::partition_state::truncation_offset;
 use self::partition_state::{Backoff, FetchStage, INITIAL_BACKOFF, PartitionFetchState};
-pub use self::session::{FetchSessionHandler, SessionDelta};
+use self::session::FetchSessionHandler;
+use crate::fetch_session::SessionId;
 use crate::offsets::{HighWatermark, LogEnd, LogStart};
 
 /// The maximum number of in-flight requests. One is usually a long poll on the leader. The second fetches partitions
 /// added meanwhile, so that a new leader epoch does not wait for the long poll.
 const MAX_IN_FLIGHT_REQUESTS: usize = 2;
-
-/// The ID of a fetch request. The shell sends a fetcher's concurrent requests over separate connections.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct FetchRequestId(pub u64);
-
-/// A fetch request to send.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FetchPlan {
-    pub request: FetchRequestId,
-    /// The leader reads in this order and may reach its byte limit early, so each request starts one partition later
-    /// than the previous one.
-    pub fetches: Vec<(PartitionId, PartitionFetch)>,
-}
 
 /// The fetcher's next action.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,10 +60,15 @@ pub struct ReplicaFetcher {
     /// `replica.fetch.backoff.ms`: the maximum backoff.
     backoff_max: Duration,
     partitions: BTreeMap<PartitionId, PartitionFetchState>,
-    in_flight: BTreeMap<FetchRequestId, BTreeMap<PartitionId, PartitionFetch>>,
+    /// A partition is in at most one session.
+    sessions: [FetchSessionHandler; MAX_IN_FLIGHT_REQUESTS],
+    /// The partitions that the next request must examine: those that changed, back off or are throttled.
+    pending: BTreeSet<PartitionId>,
+    /// The partitions that changed while each session's request for them was in flight.
+    changed_in_flight: [BTreeSet<PartitionId>; MAX_IN_FLIGHT_REQUESTS],
+    /// The partitions in [`FetchStage::Appending`].
+    appending: BTreeSet<PartitionId>,
     next_request: FetchRequestId,
-    /// The first partition of the last request.
-    last_first_partition: Option<PartitionId>,
     /// The backoff while the leader is unreachable.
     unreachable: Option<Backoff>,
 }
@@ -84,9 +81,11 @@ impl ReplicaFetcher {
             leader,
             backoff_max,
             partitions: BTreeMap::new(),
-            in_flight: BTreeMap::new(),
+            sessions: Default::default(),
+            pending: BTreeSet::new(),
+            changed_in_flight: Default::default(),
+            appending: BTreeSet::new(),
             next_request: FetchRequestId(0),
-            last_first_partition: None,
             unreachable: None,
         }
     }
@@ -100,7 +99,7 @@ impl ReplicaFetcher {
     /// Returns true if the fetcher has no partitions and no in-flight requests, so that it can be dropped.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        self.partitions.is_empty() && self.in_flight.is_empty()
+        self.partitions.is_empty() && self.sessions.iter().all(|it| it.in_flight().is_none())
     }
 
     /// Returns the partitions that are marked failed until their leader epoch changes.
@@ -139,6 +138,7 @@ impl ReplicaFetcher {
                 has_unverified_tail: high_watermark.0 < log.end.0,
             },
         );
+        self.mark_changed(partition);
         if has_no_history {
             let to = LogEnd(high_watermark.0.max(log.start.0));
             return vec![Effect::TruncateTo {
@@ -153,105 +153,158 @@ impl ReplicaFetcher {
     /// Stops fetching a partition. In-flight responses for it are ignored.
     pub fn remove_partition(&mut self, partition: PartitionId) {
         self.partitions.remove(&partition);
+        self.mark_changed(partition);
     }
 
-    /// Returns the next action. A request contains every ready partition that is not already in flight. After each
-    /// event, call this until it returns a wait.
+    /// Makes the next request examine every partition. Call it when the throttled replicas may have changed.
+    pub fn recheck_throttles(&mut self) {
+        for partition in self.partitions.keys().copied().collect::<Vec<_>>() {
+            self.mark_changed(partition);
+        }
+    }
+
+    /// Must follow every change to a partition's state.
+    fn mark_changed(&mut self, partition: PartitionId) {
+        match self.partitions.get(&partition).map(|state| state.stage) {
+            Some(FetchStage::Appending) => self.appending.insert(partition),
+            _ => self.appending.remove(&partition),
+        };
+        let is_fetching = |it: &FetchSessionHandler| it.in_flight().is_some() && it.get(partition).is_some();
+        match self.sessions.iter().position(is_fetching) {
+            Some(index) => {
+                self.pending.remove(&partition);
+                self.changed_in_flight[index].insert(partition)
+            }
+            None => self.pending.insert(partition),
+        };
+    }
+
+    /// Returns the next action. A request fetches every ready partition that is not already in flight. After each event,
+    /// call this until it returns a wait.
     #[must_use]
     pub fn next_action(&mut self, now: Moment) -> FetchAction {
-        self.next_action_excluding(now, |_, _| false)
+        self.next_throttled_action(now, |_, _| Throttling::Exempt)
     }
 
-    /// Like [`Self::next_action`], but skips partitions that are throttled at their log end offset.
+    /// Like [`Self::next_action`], but leaves out partitions that are over the quota at their log end offset.
     #[must_use]
-    pub fn next_action_excluding(
+    pub fn next_throttled_action(
         &mut self,
         now: Moment,
-        mut is_throttled: impl FnMut(PartitionId, LogEnd) -> bool,
+        throttling: impl FnMut(PartitionId, LogEnd) -> Throttling,
     ) -> FetchAction {
         if let Some(backoff) = self.unreachable
             && now < backoff.until
         {
             return FetchAction::WaitUntil(backoff.until);
         }
-        if self.in_flight.len() < MAX_IN_FLIGHT_REQUESTS && !self.is_appending() {
-            let mut fetches: Vec<(PartitionId, PartitionFetch)> = self
-                .partitions
-                .iter()
-                .filter(|(partition, state)| state.is_ready(now) && !self.is_in_flight(**partition))
-                .filter(|(partition, state)| !is_throttled(**partition, state.log.end))
-                .map(|(partition, state)| (*partition, state.fetch_params()))
-                .collect();
-            if !fetches.is_empty() {
-                let after_last = |(partition, _): &(PartitionId, PartitionFetch)| {
-                    Some(*partition) > self.last_first_partition
-                };
-                let first = fetches.iter().position(after_last).unwrap_or(0);
-                fetches.rotate_left(first);
-                self.last_first_partition = fetches.first().map(|(partition, _)| *partition);
-                let request = self.next_request;
-                self.next_request = FetchRequestId(request.0 + 1);
-                self.in_flight.insert(request, fetches.iter().copied().collect());
-                return FetchAction::Send(FetchPlan { request, fetches });
+        // No request is sent while a response is being appended. Otherwise the response's other partitions would start a
+        // long poll of their own, and the appended partition would have to wait for it. The leader, and every `acks=all`
+        // producer, would learn of the append only then.
+        if !self.appending.is_empty() {
+            return FetchAction::Wait;
+        }
+        let Some(index) = self.take_free_session() else {
+            return FetchAction::Wait;
+        };
+        let ready_at = self.update_session(index, now, throttling);
+        if self.sessions[index].len() == 0 {
+            return ready_at.map_or(FetchAction::Wait, FetchAction::WaitUntil);
+        }
+        let plan = self.sessions[index].build_request(self.next_request);
+        self.next_request.0 += 1;
+        let session = &self.sessions[index];
+        let throttled = self
+            .pending
+            .extract_if(.., |partition| session.get(*partition).is_some());
+        self.changed_in_flight[index].extend(throttled);
+        FetchAction::Send(plan)
+    }
+
+    /// Returns the largest session without a request in flight. It takes over the partitions of any other free session.
+    fn take_free_session(&mut self) -> Option<usize> {
+        let free = |index: &usize| self.sessions[*index].in_flight().is_none();
+        let largest = (0..MAX_IN_FLIGHT_REQUESTS)
+            .filter(free)
+            .max_by_key(|index| self.sessions[*index].len())?;
+        for (index, session) in self.sessions.iter_mut().enumerate() {
+            if index != largest && session.in_flight().is_none() {
+                self.pending.extend(session.take_partitions());
             }
         }
-        let backing_off = self
-            .partitions
-            .values()
-            .filter_map(PartitionFetchState::ready_at)
-            .filter(|at| now < *at)
-            .min();
-        backing_off.map_or(FetchAction::Wait, FetchAction::WaitUntil)
+        Some(largest)
     }
 
-    /// No request is sent while a response is being appended. Otherwise the response's other partitions would start a
-    /// long poll of their own, and the appended partition would have to wait for it. The leader, and every `acks=all`
-    /// producer, would learn of the append only then.
-    fn is_appending(&self) -> bool {
-        self.partitions
-            .values()
-            .any(|state| state.stage == FetchStage::Appending)
+    /// Applies the pending partitions to a session. Returns the earliest end of a backoff.
+    fn update_session(
+        &mut self,
+        index: usize,
+        now: Moment,
+        mut throttling: impl FnMut(PartitionId, LogEnd) -> Throttling,
+    ) -> Option<Moment> {
+        let (session, mut earliest) = (&mut self.sessions[index], None::<Moment>);
+        self.pending.retain(|partition| {
+            let state = self.partitions.get(partition);
+            if let Some(state) = state.filter(|state| state.is_ready(now)) {
+                let throttling = throttling(*partition, state.log.end);
+                session.set(
+                    *partition,
+                    (throttling != Throttling::OverQuota).then(|| state.fetch_params()),
+                );
+                return throttling != Throttling::Exempt;
+            }
+            session.set(*partition, None);
+            let ready_at = state.and_then(PartitionFetchState::ready_at);
+            earliest = earliest.into_iter().chain(ready_at).min();
+            ready_at.is_some()
+        });
+        earliest
     }
 
-    fn is_in_flight(&self, partition: PartitionId) -> bool {
-        self.in_flight
-            .values()
-            .any(|fetches| fetches.contains_key(&partition))
+    /// Ends a request and returns the index of its session.
+    fn complete_request(&mut self, request: FetchRequestId, session: Option<SessionId>) -> Option<usize> {
+        let index = self
+            .sessions
+            .iter()
+            .position(|it| it.in_flight() == Some(request))?;
+        self.sessions[index].on_response(session);
+        self.pending
+            .extend(std::mem::take(&mut self.changed_in_flight[index]));
+        Some(index)
     }
 
-    /// Handles a fetch response. Omitted partitions have no changes.
+    /// Handles a fetch response with this session ID. Omitted partitions have no changes.
     ///
     /// A partition's response applies only if its fetch offset and leader epoch are still those of the request (F-26).
     #[must_use]
     pub fn on_response(
         &mut self,
         request: FetchRequestId,
+        session: Option<SessionId>,
         responses: &BTreeMap<PartitionId, PartitionResponse>,
         now: Moment,
     ) -> Vec<Effect> {
-        let Some(requested) = self.in_flight.remove(&request) else {
+        let Some(index) = self.complete_request(request, session) else {
             return Vec::new();
         };
         self.unreachable = None;
         let mut effects = Vec::new();
-        for (partition, fetch) in requested {
-            let Some(response) = responses.get(&partition) else {
-                continue;
-            };
-            let Some(state) = self.partitions.get_mut(&partition) else {
-                continue;
-            };
-            if state.stage != FetchStage::Ready || state.fetch_params() != fetch {
-                continue;
+        for (partition, response) in responses {
+            let requested = self.sessions[index].get(*partition);
+            if let Some(state) = self.partitions.get_mut(partition)
+                && state.stage == FetchStage::Ready
+                && Some(state.fetch_params()) == requested
+            {
+                effects.extend(state.on_response(*partition, *response, self.backoff_max, now));
+                self.mark_changed(*partition);
             }
-            effects.extend(state.on_response(partition, *response, self.backoff_max, now));
         }
         effects
     }
 
     /// Backs off after a request could not be sent or its response was lost.
     pub fn unreachable(&mut self, request: FetchRequestId, now: Moment) {
-        self.in_flight.remove(&request);
+        self.complete_request(request, None);
         let duration = self
             .unreachable
             .map_or(INITIAL_BACKOFF, |last| last.duration * 2)
@@ -303,6 +356,7 @@ impl ReplicaFetcher {
             LogWriteOutcome::DiskFull => state.back_off_disk_full(backoff_max, now),
             LogWriteOutcome::Failed => state.stage = FetchStage::Failed,
         }
+        self.mark_changed(key.0);
     }
 
     /// Handles the leader's log end offset (F-24).
@@ -392,5 +446,6 @@ impl ReplicaFetcher {
         if let Some(state) = self.partitions.get_mut(&partition) {
             state.back_off(backoff_max, now);
         }
+        self.mark_changed(partition);
     }
 }

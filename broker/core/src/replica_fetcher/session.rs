@@ -1,175 +1,101 @@
 //! The follower's side of an incremental fetch session (KIP-227, F-18 to F-21), like Kafka's `FetchSessionHandler`.
 //!
-//! Without a session, each record of a busy partition would cause thousands of idle partitions to be listed, read and
-//! returned. A session belongs to one connection and ends with it. This module must not know the wire format.
+//! The session keeps its partitions between requests, so that building a request costs only what changed. This module must
+//! not know the wire format.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ids::PartitionId;
 
-use super::messages::PartitionFetch;
+use super::messages::{FetchPlan, FetchRequestId, PartitionFetch};
 use crate::fetch_session::{SessionEpoch, SessionId};
 
-/// The fetch session state of one connection.
+/// One fetch session with a leader. It has at most one request in flight.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FetchSessionHandler {
+pub(super) struct FetchSessionHandler {
     /// The session ID and next epoch, once the leader has created a session.
     session: Option<(SessionId, SessionEpoch)>,
     partitions: BTreeMap<PartitionId, PartitionFetch>,
-}
-
-/// The session-related contents of a fetch request.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SessionDelta {
-    /// The session to continue. `None` means a full request that creates a session.
-    pub session: Option<(SessionId, SessionEpoch)>,
-    /// New or changed partitions, or all partitions in a full request.
-    pub fetches: Vec<(PartitionId, PartitionFetch)>,
-    /// Partitions to remove from the session.
-    pub forgotten: Vec<PartitionId>,
+    /// The partitions that were added, changed or removed since the last request.
+    unsent: BTreeSet<PartitionId>,
+    in_flight: Option<FetchRequestId>,
+    /// The first partition of the last full request.
+    last_first_partition: Option<PartitionId>,
 }
 
 impl FetchSessionHandler {
-    /// Returns how many of these partitions the session already has with the same parameters.
-    #[must_use]
-    pub fn count_unchanged(&self, fetches: &[(PartitionId, PartitionFetch)]) -> usize {
-        let is_known = |(partition, fetch): &&(PartitionId, PartitionFetch)| {
-            self.partitions.get(partition) == Some(fetch)
-        };
-        fetches.iter().filter(is_known).count()
+    /// Returns the request that awaits its response.
+    pub fn in_flight(&self) -> Option<FetchRequestId> {
+        self.in_flight
     }
 
-    /// Returns the delta that makes the session contain exactly `fetches`.
-    #[must_use]
-    pub fn build_request(&mut self, fetches: &[(PartitionId, PartitionFetch)]) -> SessionDelta {
-        let requested: BTreeMap<PartitionId, PartitionFetch> = fetches.iter().copied().collect();
-        let before = std::mem::replace(&mut self.partitions, requested);
-        let Some((session, epoch)) = self.session else {
-            return SessionDelta {
-                session: None,
-                fetches: fetches.to_vec(),
-                forgotten: Vec::new(),
-            };
+    /// Returns the number of partitions in the session.
+    pub fn len(&self) -> usize {
+        self.partitions.len()
+    }
+
+    /// Returns the parameters with which the session fetches a partition.
+    pub fn get(&self, partition: PartitionId) -> Option<PartitionFetch> {
+        self.partitions.get(&partition).copied()
+    }
+
+    /// Adds or updates a partition, or removes it if `fetch` is `None`.
+    pub fn set(&mut self, partition: PartitionId, fetch: Option<PartitionFetch>) {
+        let before = match fetch {
+            Some(fetch) => self.partitions.insert(partition, fetch),
+            None => self.partitions.remove(&partition),
         };
-        self.session = Some((session, epoch.next_epoch()));
-        let is_new =
-            |(partition, fetch): &&(PartitionId, PartitionFetch)| before.get(partition) != Some(fetch);
-        let is_forgotten = |partition: &&PartitionId| !self.partitions.contains_key(partition);
-        SessionDelta {
-            session: Some((session, epoch)),
-            fetches: fetches.iter().filter(is_new).copied().collect(),
-            forgotten: before.keys().filter(is_forgotten).copied().collect(),
+        if before != fetch && self.session.is_some() {
+            self.unsent.insert(partition);
         }
     }
 
-    /// Handles the session ID in a response. If it is missing or different, the next request is a full one.
+    /// Removes all partitions and returns them.
+    pub fn take_partitions(&mut self) -> Vec<PartitionId> {
+        let taken: Vec<PartitionId> = self.partitions.keys().copied().collect();
+        taken.iter().for_each(|partition| self.set(*partition, None));
+        taken
+    }
+
+    /// Builds the next request. It lists every partition until the leader has created a session.
+    pub fn build_request(&mut self, request: FetchRequestId) -> FetchPlan {
+        self.in_flight = Some(request);
+        let (session, mut fetches, mut forgotten) = (self.session, Vec::new(), Vec::new());
+        match &mut self.session {
+            Some((_, epoch)) => *epoch = epoch.next_epoch(),
+            None => fetches = self.list_all(),
+        }
+        for partition in std::mem::take(&mut self.unsent) {
+            match self.get(partition) {
+                Some(fetch) => fetches.push((partition, fetch)),
+                None => forgotten.push(partition),
+            }
+        }
+        FetchPlan {
+            request,
+            session,
+            fetches,
+            forgotten,
+        }
+    }
+
+    /// The leader reads in request order and may reach its byte limit early, so each list starts one partition later than the
+    /// previous one. Within a session, the leader rotates the order itself.
+    fn list_all(&mut self) -> Vec<(PartitionId, PartitionFetch)> {
+        let mut all: Vec<_> = self.partitions.iter().map(|(id, fetch)| (*id, *fetch)).collect();
+        let first = all.partition_point(|(id, _)| Some(*id) <= self.last_first_partition);
+        all.rotate_left(first);
+        self.last_first_partition = all.first().map(|(id, _)| *id);
+        all
+    }
+
+    /// Ends the request in flight. If the response has no session ID or another one, the next request is a full one (F-18).
     pub fn on_response(&mut self, session: Option<SessionId>) {
-        match (self.session, session) {
-            (None, Some(created)) => self.session = Some((created, SessionEpoch::FIRST)),
-            (Some((current, _)), Some(named)) if current == named => {}
-            _ => *self = FetchSessionHandler::default(),
-        }
-    }
-
-    /// Resets the session after an error, so that the next request is a full one (F-18).
-    pub fn on_error(&mut self) {
-        *self = FetchSessionHandler::default();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use ids::{LeaderEpoch, Offset};
-
-    use super::*;
-    use crate::offsets::LogStart;
-    use crate::testing::partition;
-
-    const SESSION: SessionId = SessionId(77);
-
-    fn partition_fetch(index: i32, offset: i64) -> (PartitionId, PartitionFetch) {
-        let fetch = PartitionFetch {
-            offset: Offset(offset),
-            leader_epoch: LeaderEpoch(3),
-            last_fetched_epoch: None,
-            log_start: LogStart(Offset(0)),
+        self.in_flight = None;
+        self.session = match (self.session, session) {
+            (None, Some(created)) => Some((created, SessionEpoch::FIRST)),
+            (Some((current, epoch)), Some(named)) if current == named => Some((current, epoch)),
+            _ => None,
         };
-        (partition(index), fetch)
-    }
-
-    fn with_session(fetches: &[(PartitionId, PartitionFetch)]) -> FetchSessionHandler {
-        let mut handler = FetchSessionHandler::default();
-        let _ = handler.build_request(fetches);
-        handler.on_response(Some(SESSION));
-        handler
-    }
-
-    #[test]
-    fn requests_are_full_until_the_leader_creates_a_session() {
-        let mut handler = FetchSessionHandler::default();
-        let fetches = [partition_fetch(0, 5), partition_fetch(1, 6)];
-        let everything = SessionDelta {
-            session: None,
-            fetches: fetches.to_vec(),
-            forgotten: Vec::new(),
-        };
-        assert_eq!(handler.build_request(&fetches), everything);
-        // The leader's session cache is full.
-        handler.on_response(None);
-        assert_eq!(handler.build_request(&fetches), everything);
-    }
-
-    #[test]
-    fn an_incremental_request_contains_only_changes() {
-        let mut handler = with_session(&[
-            partition_fetch(0, 5),
-            partition_fetch(1, 6),
-            partition_fetch(2, 0),
-        ]);
-        let delta = handler.build_request(&[
-            partition_fetch(3, 9),
-            partition_fetch(1, 8),
-            partition_fetch(0, 5),
-        ]);
-        assert_eq!(delta.session, Some((SESSION, SessionEpoch::FIRST)));
-        assert_eq!(delta.fetches, [partition_fetch(3, 9), partition_fetch(1, 8)]);
-        assert_eq!(delta.forgotten, [partition(2)]);
-        handler.on_response(Some(SESSION));
-        let delta = handler.build_request(&[
-            partition_fetch(0, 5),
-            partition_fetch(1, 8),
-            partition_fetch(3, 9),
-        ]);
-        assert_eq!(delta.session, Some((SESSION, SessionEpoch(2))));
-        assert_eq!((delta.fetches.len(), delta.forgotten.len()), (0, 0));
-    }
-
-    #[test]
-    fn a_full_request_follows_the_end_of_a_session() {
-        let fetches = [partition_fetch(0, 5), partition_fetch(1, 6)];
-        let outcomes: [fn(&mut FetchSessionHandler); 3] = [
-            FetchSessionHandler::on_error,
-            |handler| handler.on_response(None),
-            |handler| handler.on_response(Some(SessionId(78))),
-        ];
-        for end in outcomes {
-            let mut handler = with_session(&fetches);
-            end(&mut handler);
-            let delta = handler.build_request(&fetches);
-            assert_eq!((delta.session, delta.fetches.as_slice()), (None, &fetches[..]));
-        }
-    }
-
-    #[test]
-    fn count_unchanged_counts_partitions_with_the_same_parameters() {
-        let handler = with_session(&[partition_fetch(0, 5), partition_fetch(1, 6)]);
-        assert_eq!(
-            handler.count_unchanged(&[
-                partition_fetch(0, 5),
-                partition_fetch(1, 7),
-                partition_fetch(2, 0)
-            ]),
-            1
-        );
     }
 }

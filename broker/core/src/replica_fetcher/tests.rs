@@ -42,6 +42,7 @@ fn respond(
 ) -> Vec<Effect> {
     fetcher.on_response(
         plan.request,
+        None,
         &BTreeMap::from([(partition(0), response)]),
         at(milliseconds),
     )
@@ -422,7 +423,7 @@ fn each_request_begins_one_partition_later() {
     for _ in 0..4 {
         let plan = next_plan(&mut fetcher, 0);
         firsts.push(plan.fetches[0].0.index.0);
-        let _ = fetcher.on_response(plan.request, &BTreeMap::new(), at(0));
+        let _ = fetcher.on_response(plan.request, None, &BTreeMap::new(), at(0));
     }
     assert_eq!(firsts, [0, 1, 2, 0]);
 }

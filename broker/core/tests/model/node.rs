@@ -239,11 +239,12 @@ impl World {
             Err(_) => (Vec::new(), PartitionResponse::Error(PartitionError::Retriable)),
         };
         let responses = BTreeMap::from([(PARTITION, response)]);
-        let effects = self.nodes[node]
-            .fetcher
-            .as_mut()
-            .unwrap()
-            .on_response(plan.request, &responses, now);
+        let effects =
+            self.nodes[node]
+                .fetcher
+                .as_mut()
+                .unwrap()
+                .on_response(plan.request, None, &responses, now);
         for effect in effects {
             self.apply_fetcher_effect(node, effect, &records);
         }

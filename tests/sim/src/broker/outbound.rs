@@ -236,7 +236,7 @@ impl Broker {
         let Some(fetcher) = self.fetchers.get_mut(&leader) else {
             return;
         };
-        let effects = fetcher.on_response(request, &responses, now);
+        let effects = fetcher.on_response(request, None, &responses, now);
         self.apply_fetcher_effects(at, leader, effects, &records, out);
     }
 
