@@ -5,7 +5,7 @@
 mod auto_create;
 mod connection_quotas;
 mod cordon;
-mod fetch_sessions;
+pub mod fetch_sessions;
 pub mod identity;
 mod producer_ids;
 pub mod stop;

@@ -102,10 +102,7 @@ impl FetchBudget {
     /// Returns true if the response should be sent now (F-12). Otherwise the fetch waits for more data or until
     /// `max_wait` has passed.
     #[must_use]
-    pub fn should_respond_now(&self, max_wait: Duration, partitions: usize, outcome: ReadOutcome) -> bool {
-        max_wait.is_zero()
-            || partitions == 0
-            || self.min_bytes <= self.bytes_read
-            || outcome == ReadOutcome::RespondImmediately
+    pub fn should_respond_now(&self, max_wait: Duration, outcome: ReadOutcome) -> bool {
+        max_wait.is_zero() || self.min_bytes <= self.bytes_read || outcome == ReadOutcome::RespondImmediately
     }
 }

@@ -11,6 +11,8 @@ pub enum WakeReason {
     HighWatermarkMoved,
     /// The role, leader or leader epoch changed, or the replica was removed.
     RoleChanged,
+    /// The log start offset or the assignment changed. The next response reports that, but no fetch ends early for it.
+    StateChanged,
 }
 
 /// Returns true if a delayed fetch with this isolation must be checked again after the event (F-14).
@@ -22,7 +24,8 @@ pub fn should_wake(wake: WakeReason, bound: FetchIsolation) -> bool {
         | (WakeReason::HighWatermarkMoved, FetchIsolation::HighWatermark | FetchIsolation::LastStable) => {
             true
         }
-        (WakeReason::Appended, FetchIsolation::HighWatermark | FetchIsolation::LastStable)
+        (WakeReason::StateChanged, _)
+        | (WakeReason::Appended, FetchIsolation::HighWatermark | FetchIsolation::LastStable)
         | (WakeReason::HighWatermarkMoved, FetchIsolation::LogEnd) => false,
     }
 }

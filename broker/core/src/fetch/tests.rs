@@ -257,12 +257,11 @@ fn the_smallest_limit_applies_and_caps_min_bytes() {
 fn a_fetch_responds_immediately_when_it_has_no_reason_to_wait() {
     let wait = Duration::from_millis(500);
     let mut budget = FetchBudget::new(sizes(100, 50));
-    assert!(!budget.should_respond_now(wait, 1, ReadOutcome::Normal));
-    assert!(budget.should_respond_now(Duration::ZERO, 1, ReadOutcome::Normal));
-    assert!(budget.should_respond_now(wait, 0, ReadOutcome::Normal));
-    assert!(budget.should_respond_now(wait, 1, ReadOutcome::RespondImmediately));
+    assert!(!budget.should_respond_now(wait, ReadOutcome::Normal));
+    assert!(budget.should_respond_now(Duration::ZERO, ReadOutcome::Normal));
+    assert!(budget.should_respond_now(wait, ReadOutcome::RespondImmediately));
     budget.consume(50);
-    assert!(budget.should_respond_now(wait, 1, ReadOutcome::Normal));
+    assert!(budget.should_respond_now(wait, ReadOutcome::Normal));
 }
 
 proptest! {

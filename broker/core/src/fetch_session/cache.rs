@@ -63,7 +63,9 @@ pub enum FetchContext {
     /// An existing session. The response lists only partitions that changed.
     Incremental {
         session: SessionId,
-        /// In session order.
+        /// The epoch of the request.
+        epoch: SessionEpoch,
+        /// The active partitions, in session order.
         partitions: Vec<(PartitionKey, PartitionFetchParams)>,
     },
     /// The session has no partitions left and is closed. The response is empty and has no session ID (F-18).
@@ -79,6 +81,19 @@ impl FetchContext {
             | Self::Full { partitions, .. }
             | Self::Incremental { partitions, .. } => partitions,
             Self::Closed => &[],
+        }
+    }
+
+    /// Returns true if the request has no partitions at all, not even idle ones.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        !matches!(self, Self::Incremental { .. }) && self.partitions().is_empty()
+    }
+
+    fn next_epoch(&self) -> SessionEpoch {
+        match self {
+            Self::Incremental { epoch, .. } => epoch.next_epoch(),
+            Self::Sessionless { .. } | Self::Full { .. } | Self::Closed => SessionEpoch::FIRST,
         }
     }
 
@@ -101,6 +116,14 @@ pub struct SessionFetchRequest {
     pub partitions: Vec<(PartitionKey, PartitionFetchParams)>,
     /// Partitions to remove from the session.
     pub forgotten: Vec<PartitionKey>,
+}
+
+/// The partitions of a session that a read may find changed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ChangedPartitions {
+    Listed(Vec<PartitionKey>),
+    /// Something changed that affects every read, such as the isolation level or the ACLs.
+    All,
 }
 
 /// The sender of a fetch request.
@@ -315,15 +338,32 @@ impl FetchSessionCache {
             self.evictions += 1;
             return Err(SessionRefusal::NotFound(id));
         }
-        let session = &self.entries[&id].session;
-        let partitions = session
-            .in_order()
-            .map(|(key, params)| (key.clone(), *params))
-            .collect();
         Ok(FetchContext::Incremental {
             session: id,
-            partitions,
+            epoch,
+            partitions: self.entries[&id].session.active_partitions(),
         })
+    }
+
+    /// Activates the partitions whose logs have changed, and adds them to the partitions that an incremental request reads.
+    pub fn activate(&mut self, context: &mut FetchContext, changed: ChangedPartitions) {
+        let Some(entry) = context.session().and_then(|id| self.entries.get_mut(&id)) else {
+            return;
+        };
+        match changed {
+            ChangedPartitions::Listed(keys) if keys.is_empty() => return,
+            ChangedPartitions::Listed(keys) => keys.into_iter().for_each(|key| entry.session.activate(key)),
+            ChangedPartitions::All => entry.session.activate_all(),
+        }
+        if let FetchContext::Incremental { partitions, .. } = context {
+            *partitions = entry.session.active_partitions();
+        }
+    }
+
+    /// Returns true if the session exists.
+    #[must_use]
+    pub fn contains(&self, session: SessionId) -> bool {
+        self.entries.contains_key(&session)
     }
 
     /// Records one partition's result and returns whether the response includes it (F-19). `name` supplies the topic
@@ -339,6 +379,10 @@ impl FetchSessionCache {
             return ResponseInclusion::Included;
         };
         let inclusion = entry.session.record_response(key, result, name);
+        // The client may have sent its next request without waiting, and this result is then out of date.
+        if result.is_idle() && context.next_epoch() == entry.session.epoch {
+            entry.session.set_idle(key);
+        }
         match context {
             FetchContext::Incremental { .. } => inclusion,
             FetchContext::Sessionless { .. } | FetchContext::Full { .. } | FetchContext::Closed => {

@@ -1,6 +1,9 @@
 //! Incremental fetch sessions (KIP-227). A session caches a client's earlier requests and responses, so that later ones
 //! carry only changes (F-18 to F-21).
 //!
+//! A request reads only the session's active partitions. A partition becomes idle when the client has all of it, and active
+//! again when its parameters or its log change.
+//!
 //! Holds only names and numbers. This module must not read logs or know the wire format.
 
 mod cache;
@@ -12,7 +15,9 @@ use std::sync::Arc;
 
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
-pub use self::cache::{FetchContext, FetchSessionCache, ReaderKind, SessionFetchRequest, SessionRefusal};
+pub use self::cache::{
+    ChangedPartitions, FetchContext, FetchSessionCache, ReaderKind, SessionFetchRequest, SessionRefusal,
+};
 use crate::offsets::{HighWatermark, LogStart};
 
 /// A fetch session ID. Never 0, which means no session.
@@ -116,11 +121,28 @@ pub enum PartitionReadResult {
     Failed,
 }
 
+impl PartitionReadResult {
+    fn is_idle(self) -> bool {
+        matches!(
+            self,
+            Self::Read {
+                records: RecordsPresent::CaughtUp,
+                hint: ResponseHint::None,
+                ..
+            }
+        )
+    }
+}
+
 /// The presence of records in a partition's response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordsPresent {
     Yes,
+    /// The next request must read the partition again: a size limit or a throttle held records back, or the follower is
+    /// outside the ISR and joins it through a later fetch.
     No,
+    /// The client has everything, and a repeated read would change nothing.
+    CaughtUp,
 }
 
 /// Information in a partition's response besides records and offsets.
@@ -140,8 +162,8 @@ pub struct FetchSession {
     /// The epoch expected in the next request.
     epoch: SessionEpoch,
     partitions: BTreeMap<PartitionKey, CachedPartition>,
-    /// The read order. A partition that returned records moves to the back (F-11).
-    order: BTreeMap<u64, PartitionKey>,
+    /// The active partitions in read order. A partition that returned records moves to the back (F-11).
+    active: BTreeMap<u64, PartitionKey>,
     next_position: u64,
 }
 
@@ -162,7 +184,7 @@ impl FetchSession {
             naming,
             epoch: SessionEpoch::FIRST,
             partitions: BTreeMap::new(),
-            order: BTreeMap::new(),
+            active: BTreeMap::new(),
             next_position: 0,
         };
         session.update(params, &[]);
@@ -173,7 +195,10 @@ impl FetchSession {
     fn update(&mut self, params: Vec<(PartitionKey, PartitionFetchParams)>, forgotten: &[PartitionKey]) {
         for (key, params) in params {
             match self.partitions.get_mut(&key) {
-                Some(cached) => cached.params = params,
+                Some(cached) => {
+                    cached.params = params;
+                    self.active.insert(cached.position, key);
+                }
                 None => {
                     let position = self.push_back(key.clone());
                     let cached = CachedPartition {
@@ -189,7 +214,7 @@ impl FetchSession {
         }
         for key in forgotten {
             if let Some(cached) = self.partitions.remove(key) {
-                self.order.remove(&cached.position);
+                self.active.remove(&cached.position);
             }
         }
     }
@@ -197,13 +222,37 @@ impl FetchSession {
     fn push_back(&mut self, key: PartitionKey) -> u64 {
         let position = self.next_position;
         self.next_position += 1;
-        self.order.insert(position, key);
+        self.active.insert(position, key);
         position
     }
 
-    /// Returns the partitions in read order.
-    pub fn in_order(&self) -> impl Iterator<Item = (&PartitionKey, &PartitionFetchParams)> {
-        self.order.values().map(|key| (key, &self.partitions[key].params))
+    fn activate(&mut self, key: PartitionKey) {
+        if let Some(cached) = self.partitions.get(&key) {
+            self.active.insert(cached.position, key);
+        }
+    }
+
+    fn activate_all(&mut self) {
+        self.active = self
+            .partitions
+            .iter()
+            .map(|(key, cached)| (cached.position, key.clone()))
+            .collect();
+    }
+
+    /// Returns the active partitions in read order.
+    fn active_partitions(&self) -> Vec<(PartitionKey, PartitionFetchParams)> {
+        self.active
+            .values()
+            .map(|key| (key.clone(), self.partitions[key].params))
+            .collect()
+    }
+
+    /// Stops reading a partition until it changes.
+    fn set_idle(&mut self, key: &PartitionKey) {
+        if let Some(cached) = self.partitions.get(key) {
+            self.active.remove(&cached.position);
+        }
     }
 
     /// Records a partition's result and returns whether an incremental response must include it (F-19). Full responses
@@ -235,7 +284,7 @@ impl FetchSession {
         // The response that creates a session keeps the request's order.
         if records == RecordsPresent::Yes && self.epoch != SessionEpoch::FIRST {
             let old_position = cached.position;
-            self.order.remove(&old_position);
+            self.active.remove(&old_position);
             let position = self.push_back(key.clone());
             self.partitions
                 .get_mut(key)

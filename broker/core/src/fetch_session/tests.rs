@@ -415,3 +415,43 @@ fn a_large_follower_session_evicts_several_consumers() {
         (2, 1200, 2)
     );
 }
+
+fn record_all(cache: &mut FetchSessionCache, context: &FetchContext, records: RecordsPresent) {
+    for (key, _) in context.partitions() {
+        let _ = cache.record_response(context, key, read(5, records), || None);
+    }
+}
+
+#[test]
+fn a_request_reads_only_the_partitions_that_changed_and_keeps_their_order() {
+    let mut cache = FetchSessionCache::new(100);
+    let id = create_session(&mut cache, &Vec::from_iter(0..10_000), 42, at(0)).unwrap();
+    let first = continue_session(&mut cache, id, 1, &[]).unwrap();
+    record_all(&mut cache, &first, RecordsPresent::CaughtUp);
+
+    let mut context = continue_session(&mut cache, id, 2, &[7]).unwrap();
+    assert_eq!(indexes(&context), [7]);
+    cache.activate(
+        &mut context,
+        ChangedPartitions::Listed(vec![key(9), key(3), key(-1)]),
+    );
+    assert_eq!(indexes(&context), [3, 7, 9]);
+    record_all(&mut cache, &context, RecordsPresent::No);
+
+    let mut context = continue_session(&mut cache, id, 3, &[]).unwrap();
+    assert_eq!(indexes(&context), [3, 7, 9], "records were held back");
+    cache.activate(&mut context, ChangedPartitions::All);
+    assert_eq!(context.partitions().len(), 10_000);
+}
+
+#[test]
+fn the_result_of_an_overtaken_request_makes_no_partition_idle() {
+    let mut cache = FetchSessionCache::new(10);
+    let id = create_session(&mut cache, &[0], 42, at(0)).unwrap();
+    let overtaken = continue_session(&mut cache, id, 1, &[]).unwrap();
+    let _ = continue_session(&mut cache, id, 2, &[0]).unwrap();
+
+    record_all(&mut cache, &overtaken, RecordsPresent::CaughtUp);
+
+    assert_eq!(indexes(&continue_session(&mut cache, id, 3, &[]).unwrap()), [0]);
+}

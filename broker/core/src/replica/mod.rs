@@ -324,6 +324,14 @@ impl Replica {
         }
     }
 
+    /// Credits a follower with the last request of its fetch session, which skips idle partitions. Call it before
+    /// [`Self::on_appended`]: until then, a follower at the log end offset is in sync however long ago it fetched (F-30).
+    pub fn on_idle_fetch(&mut self, follower: BrokerId, at: Moment) {
+        if let Role::Leader(leader_state) = &mut self.role {
+            leader_state.on_idle_fetch(follower, at);
+        }
+    }
+
     /// Handles the controller's response to an ISR proposal (F-33).
     #[must_use]
     pub fn on_alter_partition_response(&mut self, response: AlterPartitionResult, at: Moment) -> Vec<Effect> {

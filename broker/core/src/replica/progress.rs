@@ -102,6 +102,21 @@ impl FollowerProgress {
         });
     }
 
+    /// Records that the follower's fetch session repeated its last fetch at `at`, without reading the partition.
+    pub fn on_idle_fetch(&mut self, leader_end: LogEnd, at: Moment) {
+        if let Some(last) = self
+            .last_fetch
+            .as_mut()
+            .filter(|_| self.log_end == Some(leader_end))
+        {
+            *last = LastFetch {
+                at: at.max(last.at),
+                leader_end,
+            };
+            self.last_caught_up_at = self.last_caught_up_at.max(Some(at));
+        }
+    }
+
     /// Returns the time that a follower which trails the leader by one fetch needed for that fetch, and otherwise zero.
     #[must_use]
     pub fn catch_up_time(&self) -> Duration {

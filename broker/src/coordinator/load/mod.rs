@@ -11,14 +11,14 @@ use broker_core::fetch::FetchIsolation;
 use broker_core::shard::BatchLimit;
 use broker_core::transaction::TxnResult;
 use bytes::Bytes;
-use ids::{LeaderEpoch, Offset, ProducerId};
+use ids::{LeaderEpoch, Moment, Offset, ProducerId};
 use partition_log::{LogFault, ReadView};
-use tokio::sync::Notify;
 use tracing::{debug, error, info, warn};
 use wire::batch::{Batch, EndTxnMarker};
 
 use super::event::{CoordinatorHandle, CoordinatorReport};
 use crate::convert;
+use crate::storage::delayed_fetch::FetchWatcher;
 use crate::storage::partition_handle::PartitionHandle;
 
 /// The maximum decompressed size of a batch. Only coordinators write to these logs.
@@ -148,24 +148,20 @@ pub async fn wait_for_high_watermark(
     leader_epoch: LeaderEpoch,
     end: Offset,
 ) -> bool {
-    let notify = Arc::new(Notify::new());
-    handle.delayed_fetches.register(
-        FetchIsolation::HighWatermark,
-        &notify,
-        handle.delayed_fetches.wake_counts(),
-    );
-    let reached = loop {
+    let watcher = FetchWatcher::new(None, Moment::START);
+    loop {
+        handle
+            .delayed_fetches
+            .subscribe(&watcher, &[FetchIsolation::HighWatermark], None);
         let high_watermark = handle.log.bounds().high_watermark;
         let state =
             coordinator::commit_status(&handle.snapshot.load().view, leader_epoch, high_watermark, end);
         match state {
-            CommitStatus::Committed => break true,
-            CommitStatus::LeadershipLost => break false,
-            CommitStatus::Pending => notify.notified().await,
+            CommitStatus::Committed => return true,
+            CommitStatus::LeadershipLost => return false,
+            CommitStatus::Pending => watcher.woken().await,
         }
-    };
-    handle.delayed_fetches.unregister(&notify);
-    reached
+    }
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Fetch: selects the partitions to read, waits for data, and assembles the response (F-1 to F-22).
+//! Fetch: parses the request and selects the partitions to read (F-1 to F-22).
 //!
 //! Records are never copied: a response refers to slices of segment files.
 //!
@@ -9,31 +9,27 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::fetch::{
-    ClientMetadata, FetchBudget, FetchClient, FetchIsolation, FetchLimits, IsolationLevel, ReadOutcome,
-};
+use broker_core::fetch::{ClientMetadata, FetchClient, FetchLimits, IsolationLevel};
 use broker_core::fetch_session::{
-    FetchContext, PartitionFetchParams, PartitionKey, ReaderKind, ResponseInclusion, SessionFetchRequest,
+    FetchContext, PartitionFetchParams, PartitionKey, ReaderKind, SessionFetchRequest, SessionRefusal,
     SessionRequest, TopicKey, TopicNaming,
 };
 use broker_core::offsets::LogStart;
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex};
-use tokio::sync::Notify;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use wire::{ErrorCode, RequestHeader};
 
 use super::fetch_from_follower::RackRole;
-use super::fetch_read::{self, FetchParams, PartitionFetchError, PartitionRead, Resolved};
-use super::fetch_response;
-use super::fetch_throttle::FollowerThrottle;
+use super::fetch_read::{self, FetchParams, PartitionFetchError};
+use super::{fetch_response, fetch_wait};
 use crate::errors;
+use crate::handlers::authorization_cache::CacheVersion;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::response::{
     HandlerResult, HandlerState, in_flight, respond_throttled, throttle_time_ms,
 };
-use crate::metrics::{GaugeGuard, Requester};
-use crate::storage::delayed_fetch::WakeCounts;
-use crate::storage::partition_handle::PartitionHandle;
+use crate::node::fetch_sessions::ReadScope;
+use crate::storage::delayed_fetch::FetchWatcher;
 
 /// First version that names topics by id.
 pub(super) const TOPIC_IDS_MIN_VERSION: i16 = 13;
@@ -79,17 +75,8 @@ pub fn start(ctx: RequestContext, header: RequestHeader, request: FetchRequest) 
         partitions: requested_partitions(version, &request.topics),
         forgotten: forgotten_partitions(version, &request),
     };
-    // Only a new session needs a random ID, which costs a system call.
-    let new_session_id = match requested.session_request {
-        SessionRequest::Create { .. } => ctx.node.entropy.below(1 << 31) as i32,
-        SessionRequest::Sessionless { .. } | SessionRequest::Incremental { .. } => 0,
-    };
-    let fetch_ctx = match ctx
-        .node
-        .fetch_sessions
-        .context(requested, new_session_id, ctx.node.now())
-    {
-        Ok(fetch_ctx) => fetch_ctx,
+    let (fetch_ctx, watcher) = match resolve_session(&ctx, &request, reader, requested) {
+        Ok(resolved) => resolved,
         Err(refusal) => {
             let response = FetchResponse {
                 error_code: errors::code_for_session(&refusal),
@@ -101,16 +88,50 @@ pub fn start(ctx: RequestContext, header: RequestHeader, request: FetchRequest) 
     if let Some(throttle) = throttle {
         return HandlerState::Completed(throttled_response(&ctx, &header, &fetch_ctx, throttle));
     }
-    let params = fetch_params(&ctx, &request, reader, kind, &fetch_ctx);
+    let params = fetch_params(&ctx, &request, reader, watcher, &fetch_ctx);
     let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
-    in_flight(complete_fetch(ctx, header, fetch_ctx, params, max_wait))
+    in_flight(fetch_wait::complete_fetch(
+        ctx, header, fetch_ctx, params, max_wait,
+    ))
+}
+
+fn resolve_session(
+    ctx: &RequestContext,
+    request: &FetchRequest,
+    reader: FetchClient,
+    requested: SessionFetchRequest,
+) -> Result<(FetchContext, Arc<FetchWatcher>), SessionRefusal> {
+    // Only a new session needs a random ID, which costs a system call.
+    let new_session_id = match requested.session_request {
+        SessionRequest::Create { .. } => ctx.node.entropy.below(1 << 31) as i32,
+        SessionRequest::Sessionless { .. } | SessionRequest::Incremental { .. } => 0,
+    };
+    let CacheVersion { acls_offset, peer } = ctx.cache_version();
+    let (rack, is_valid) = (request.rack_id.clone(), validate_params(request).is_none());
+    let scope = ReadScope {
+        reader,
+        rack,
+        is_valid,
+        peer,
+        acls_offset,
+    };
+    let (forgotten, now) = (requested.forgotten.clone(), ctx.node.now());
+    let (fetch_ctx, watcher) = ctx
+        .node
+        .fetch_sessions
+        .context(requested, scope, new_session_id, now)?;
+    if matches!(reader, FetchClient::Follower { .. }) {
+        fetch_read::unsubscribe(ctx, &watcher, &forgotten);
+        watcher.on_request(now);
+    }
+    Ok((fetch_ctx, watcher))
 }
 
 fn fetch_params(
     ctx: &RequestContext,
     request: &FetchRequest,
     reader: FetchClient,
-    kind: ReaderKind,
+    watcher: Arc<FetchWatcher>,
     fetch_ctx: &FetchContext,
 ) -> FetchParams {
     let bytes = |bytes: i32| u64::try_from(bytes).unwrap_or(0);
@@ -125,7 +146,7 @@ fn fetch_params(
             min_bytes: bytes(request.min_bytes),
         },
         param_error: validate_params(request),
-        unauthorized_topics: fetch_read::unauthorized_topics(ctx, kind, fetch_ctx.partitions()),
+        watcher,
     }
 }
 
@@ -238,216 +259,6 @@ fn forgotten_partitions(version: i16, request: &FetchRequest) -> Vec<PartitionKe
             topic.partitions.iter().map(keyed)
         })
         .collect()
-}
-
-async fn complete_fetch(
-    ctx: RequestContext,
-    header: RequestHeader,
-    fetch_ctx: FetchContext,
-    params: FetchParams,
-    max_wait: Duration,
-) -> HandlerResult {
-    let (mut reads, is_complete) = read_all(&ctx, &fetch_ctx, &params, max_wait, ReadPass::First);
-    if !is_complete {
-        reads = wait_for_data(&ctx, &fetch_ctx, &params, max_wait, reads).await;
-    }
-    reads.iter().for_each(|read| record_traffic(params.reader, read));
-    if let Some(follower_throttle) = FollowerThrottle::for_reader(&ctx, params.reader) {
-        reads
-            .iter()
-            .flatten()
-            .for_each(|read| follower_throttle.record(read));
-    }
-    if let RackRole::Follower(id) = params.rack_role {
-        for read in reads.iter().flatten().filter(|read| read.diverging.is_none()) {
-            let mut followers = read.handle.followers.lock();
-            followers.record_sent_high_watermark(id, read.leader_epoch, read.high_watermark);
-        }
-    }
-    let summaries: Vec<_> = fetch_ctx
-        .partitions()
-        .iter()
-        .zip(&reads)
-        .map(|((key, _), read)| (key.clone(), fetch_response::session_summary(read)))
-        .collect();
-    let listings = ctx
-        .node
-        .fetch_sessions
-        .record_response(&fetch_ctx, &summaries, &ctx.image);
-    let mut listed: Vec<_> = fetch_ctx
-        .partitions()
-        .iter()
-        .zip(reads)
-        .zip(listings)
-        .filter(|(_, listing)| *listing == ResponseInclusion::Included)
-        .map(|(((key, _), read), _)| (key, read))
-        .collect();
-    // Unknown partitions come after those that were read (F-2).
-    listed.sort_by_key(|(_, read)| {
-        read.as_ref()
-            .is_err_and(|failure| failure.resolved == Resolved::No)
-    });
-    let requester = match params.reader {
-        FetchClient::Follower { .. } => Requester::Follower,
-        FetchClient::Consumer { .. } => Requester::Client,
-    };
-    fetch_response::encode_response(&ctx, &header, fetch_ctx.session(), listed.into_iter(), requester)
-}
-
-/// Records the traffic metrics of one partition read.
-fn record_traffic(reader: FetchClient, read: &Result<PartitionRead, PartitionFetchError>) {
-    match (read, reader) {
-        (Ok(read), FetchClient::Follower { .. }) => read.handle.traffic.replicated_out(read.size() as u64),
-        (Ok(read), FetchClient::Consumer { .. }) => read.handle.traffic.consumed(read.size() as u64),
-        (
-            Err(PartitionFetchError {
-                failed_log: Some(handle),
-                ..
-            }),
-            _,
-        ) => handle.traffic.fetch_failed(),
-        (Err(_), _) => {}
-    }
-}
-
-/// Distinguishes the first read of a request, which alone reports a follower's fetch to the lane.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum ReadPass {
-    First,
-    Retry,
-}
-
-/// Reads all partitions in order. Also returns true if the response should be sent now (F-11, F-12).
-fn read_all(
-    ctx: &RequestContext,
-    fetch_ctx: &FetchContext,
-    params: &FetchParams,
-    max_wait: Duration,
-    pass: ReadPass,
-) -> (Vec<Result<PartitionRead, PartitionFetchError>>, bool) {
-    let mut budget = FetchBudget::new(params.sizes);
-    let mut outcome = ReadOutcome::Normal;
-    let partitions = fetch_ctx.partitions();
-    let mut reads = Vec::with_capacity(partitions.len());
-    let mut follower_throttle = FollowerThrottle::for_reader(ctx, params.reader);
-    for (key, requested) in partitions {
-        let mut read = match params.param_error {
-            Some(code) => Err(PartitionFetchError::new(code)),
-            None => fetch_read::read(ctx, params, key, requested, &budget),
-        };
-        match &mut read {
-            Ok(read) => {
-                if let Some(follower_throttle) = &mut follower_throttle {
-                    follower_throttle.maybe_throttle(read, requested.offset);
-                }
-                budget.consume(read.size() as u64);
-                if read.slice.as_ref().is_some_and(|slice| slice.is_in_older_segment) {
-                    outcome = ReadOutcome::RespondImmediately;
-                }
-                if read.diverging.is_some() || read.preferred_read_replica.is_some() {
-                    outcome = ReadOutcome::RespondImmediately;
-                } else if let (FetchClient::Follower { id, epoch }, ReadPass::First) = (params.reader, pass) {
-                    fetch_read::report_follower_fetch(ctx, params, id, epoch, requested, read);
-                }
-                if let RackRole::Follower(id) = params.rack_role
-                    && read
-                        .handle
-                        .followers
-                        .lock()
-                        .needs_high_watermark(id, read.high_watermark)
-                {
-                    outcome = ReadOutcome::RespondImmediately;
-                }
-            }
-            Err(_) => outcome = ReadOutcome::RespondImmediately,
-        }
-        reads.push(read);
-    }
-    let is_complete = budget.should_respond_now(max_wait, partitions.len(), outcome);
-    (reads, is_complete)
-}
-
-/// Waits until there is enough data, a result needs an immediate response, or `max_wait` expires (F-13).
-async fn wait_for_data(
-    ctx: &RequestContext,
-    fetch_ctx: &FetchContext,
-    params: &FetchParams,
-    max_wait: Duration,
-    first: Vec<Result<PartitionRead, PartitionFetchError>>,
-) -> Vec<Result<PartitionRead, PartitionFetchError>> {
-    let bound = match params.reader {
-        FetchClient::Follower { .. } => FetchIsolation::LogEnd,
-        FetchClient::Consumer {
-            isolation: IsolationLevel::ReadCommitted,
-            ..
-        } => FetchIsolation::LastStable,
-        FetchClient::Consumer {
-            isolation: IsolationLevel::ReadUncommitted,
-            ..
-        } => FetchIsolation::HighWatermark,
-    };
-    let delayed = DelayedFetch::register(ctx, first, bound);
-    if let RackRole::Follower(_) = params.rack_role {
-        delayed.watch(FetchIsolation::HighWatermark);
-    }
-    let deadline = tokio::time::sleep(max_wait);
-    tokio::pin!(deadline);
-    loop {
-        tokio::select! {
-            () = delayed.notify.notified() => {}
-            () = &mut deadline => return read_all(ctx, fetch_ctx, params, Duration::ZERO, ReadPass::Retry).0,
-        }
-        // Any event from here on stores a permit, so no wakeup is lost.
-        let (reads, is_complete) = read_all(ctx, fetch_ctx, params, max_wait, ReadPass::Retry);
-        if is_complete {
-            return reads;
-        }
-    }
-}
-
-/// A fetch registered with its partitions. Dropping it unregisters it.
-struct DelayedFetch {
-    notify: Arc<Notify>,
-    partitions: Vec<(Arc<PartitionHandle>, WakeCounts)>,
-    _gauge: GaugeGuard,
-}
-
-impl DelayedFetch {
-    /// Registers with the partitions that were read. A fetch with a failed read never waits.
-    fn register(
-        ctx: &RequestContext,
-        reads: Vec<Result<PartitionRead, PartitionFetchError>>,
-        bound: FetchIsolation,
-    ) -> DelayedFetch {
-        let notify = Arc::new(Notify::new());
-        let partitions = reads
-            .into_iter()
-            .flatten()
-            .map(|read| (read.handle, read.wake_counts))
-            .collect();
-        let delayed = DelayedFetch {
-            notify,
-            partitions,
-            _gauge: ctx.node.metrics.purgatory.fetch(),
-        };
-        delayed.watch(bound);
-        delayed
-    }
-
-    /// Wakes the fetch whenever this bound advances in one of its partitions.
-    fn watch(&self, bound: FetchIsolation) {
-        for (handle, wake_counts) in &self.partitions {
-            handle.delayed_fetches.register(bound, &self.notify, *wake_counts);
-        }
-    }
-}
-
-impl Drop for DelayedFetch {
-    fn drop(&mut self) {
-        for (handle, _) in &self.partitions {
-            handle.delayed_fetches.unregister(&self.notify);
-        }
-    }
 }
 
 impl ErrorResponse for FetchRequest {

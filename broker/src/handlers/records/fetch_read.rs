@@ -2,7 +2,7 @@
 //!
 //! This module must not wait, or touch the records.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use broker_core::fetch::{
     self, ClientMetadata, ExpectedPartition, FetchBudget, FetchClient, FetchIsolation, FetchLimits,
     FetchRefusal, IsolationLevel, LeaderHint, PartitionLimit,
 };
-use broker_core::fetch_session::{PartitionFetchParams, PartitionKey, ReaderKind, SessionId, TopicKey};
+use broker_core::fetch_session::{PartitionFetchParams, PartitionKey, SessionId, TopicKey};
 use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
 use broker_core::replica::FollowerFetch;
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId};
@@ -22,7 +22,7 @@ use wire::ErrorCode;
 use super::fetch_from_follower::RackRole;
 use crate::errors;
 use crate::handlers::context::RequestContext;
-use crate::storage::delayed_fetch::WakeCounts;
+use crate::storage::delayed_fetch::FetchWatcher;
 use crate::storage::event::Event;
 use crate::storage::partition_handle::{PartitionHandle, PartitionUnavailable};
 
@@ -34,44 +34,53 @@ pub(super) struct FetchParams {
     pub sizes: FetchLimits,
     /// Set if the request has an invalid size limit or isolation level.
     pub param_error: Option<ErrorCode>,
-    /// Topics that the client may not read; usually empty.
-    pub unauthorized_topics: BTreeSet<TopicKey>,
+    pub watcher: Arc<FetchWatcher>,
 }
 
-/// Returns the requested topics that the client may not read. Called once per request, however often it rereads while
-/// waiting. The existence of a topic ID is not secret, but that of a topic name is.
-pub(super) fn unauthorized_topics(
-    ctx: &RequestContext,
-    reader: ReaderKind,
-    partitions: &[(PartitionKey, PartitionFetchParams)],
-) -> BTreeSet<TopicKey> {
-    let mut unauthorized = BTreeSet::new();
-    if reader == ReaderKind::Follower || ctx.node.settings.authorizer.is_none() {
-        return unauthorized;
-    }
-    let mut last = None;
-    for (PartitionKey { topic: key, .. }, _) in partitions {
-        if last.replace(key) == Some(key) || unauthorized.contains(key) {
-            continue;
-        }
-        let name = match (key, resolve_topic(ctx, key)) {
-            (TopicKey::Name(name), _) => name.as_ref(),
-            (TopicKey::Id(_), Ok(found)) => found.name.as_str(),
-            (TopicKey::Id(_), Err(_)) => continue,
-        };
-        if !ctx.authorize_topic(Operation::Read, name) {
-            unauthorized.insert(key.clone());
+impl FetchParams {
+    /// Returns the offsets whose advance may complete the fetch.
+    fn wake_bounds(&self) -> &'static [FetchIsolation] {
+        match (self.reader, &self.rack_role) {
+            // Its consumers wait for the high watermark that this follower learns from the response.
+            (FetchClient::Follower { .. }, RackRole::Follower(_)) => {
+                &[FetchIsolation::LogEnd, FetchIsolation::HighWatermark]
+            }
+            (FetchClient::Follower { .. }, _) => &[FetchIsolation::LogEnd],
+            (FetchClient::Consumer { isolation, .. }, _) => match isolation {
+                IsolationLevel::ReadCommitted => &[FetchIsolation::LastStable],
+                IsolationLevel::ReadUncommitted => &[FetchIsolation::HighWatermark],
+            },
         }
     }
-    unauthorized
+}
+
+/// The topics that one request was authorized for, so that each is checked and audited once however often it is read.
+#[derive(Default)]
+pub(super) struct AuthorizedTopics(BTreeMap<TopicKey, bool>);
+
+impl AuthorizedTopics {
+    /// Returns true if the client may read the topic. The existence of a topic ID is not secret, but that of a name is.
+    pub fn allows(&mut self, ctx: &RequestContext, reader: FetchClient, key: &TopicKey) -> bool {
+        if matches!(reader, FetchClient::Follower { .. }) || ctx.node.settings.authorizer.is_none() {
+            return true;
+        }
+        *self
+            .0
+            .entry(key.clone())
+            .or_insert_with(|| match (key, resolve_topic(ctx, key)) {
+                (TopicKey::Name(name), _) => ctx.authorize_topic(Operation::Read, name),
+                (TopicKey::Id(_), Ok(found)) => ctx.authorize_topic(Operation::Read, &found.name),
+                (TopicKey::Id(_), Err(_)) => true,
+            })
+    }
 }
 
 /// The result of reading one partition.
 #[doc(alias = "LogReadResult")]
 pub struct PartitionRead {
     pub handle: Arc<PartitionHandle>,
-    /// The partition's wake counts before the read.
-    pub wake_counts: WakeCounts,
+    /// The client has everything that it may read, and a follower is also in the ISR.
+    pub is_caught_up: bool,
     pub leader_epoch: LeaderEpoch,
     /// The high watermark before the read.
     pub high_watermark: HighWatermark,
@@ -194,19 +203,23 @@ pub fn read(
     key: &PartitionKey,
     requested: &PartitionFetchParams,
     budget: &FetchBudget,
+    authorized: &mut AuthorizedTopics,
 ) -> Result<PartitionRead, PartitionFetchError> {
-    if params.unauthorized_topics.contains(&key.topic) {
+    if !authorized.allows(ctx, params.reader, &key.topic) {
         return Err(PartitionFetchError::unresolved(
             ErrorCode::TOPIC_AUTHORIZATION_FAILED,
         ));
     }
     let handle = find_partition(ctx, params, key)?;
-    let wake_counts = handle.delayed_fetches.wake_counts();
+    let in_session = params.session.map(|_| key.clone());
+    handle
+        .delayed_fetches
+        .subscribe(&params.watcher, params.wake_bounds(), in_session);
     let (bound, leader_epoch) = check_access(&handle, params, key, requested)?;
     let size_max = budget
         .next_partition(requested.max_bytes)
         .map_err(|_| PartitionFetchError::new(errors::NEGATIVE_FETCH_SIZE))?;
-    let mut read = empty_read(&handle, wake_counts, leader_epoch);
+    let mut read = empty_read(&handle, leader_epoch);
     read.preferred_read_replica = params
         .rack_role
         .preferred_read_replica(ctx, &handle, requested.offset);
@@ -235,6 +248,7 @@ pub fn read(
     if requested.offset < upto {
         read.slice = read_slice(&handle, params.reader, requested.offset..upto, size_max)?;
     }
+    read.is_caught_up = upto <= requested.offset && !is_outside_isr(&handle, params.reader);
     if let FetchClient::Consumer {
         isolation: IsolationLevel::ReadCommitted,
         ..
@@ -248,6 +262,24 @@ pub fn read(
         )?);
     }
     Ok(read)
+}
+
+fn is_outside_isr(handle: &PartitionHandle, reader: FetchClient) -> bool {
+    matches!(reader, FetchClient::Follower { id, .. } if !handle.snapshot.load().assignment.state.isr.contains(&id))
+}
+
+/// Ends the subscriptions to the partitions that a follower removed from its session.
+pub(super) fn unsubscribe(ctx: &RequestContext, watcher: &FetchWatcher, forgotten: &[PartitionKey]) {
+    for key in forgotten {
+        if let Ok(topic) = resolve_topic(ctx, &key.topic)
+            && let Some(handle) = ctx.node.partitions.get(PartitionId {
+                topic: topic.id,
+                index: key.index,
+            })
+        {
+            handle.delayed_fetches.unsubscribe(watcher);
+        }
+    }
 }
 
 fn read_slice(
@@ -333,15 +365,11 @@ fn check_access(
 }
 
 /// Returns a result with offsets but no records. The high watermark is read before the records, never after (F-9).
-fn empty_read(
-    handle: &Arc<PartitionHandle>,
-    wake_counts: WakeCounts,
-    leader_epoch: LeaderEpoch,
-) -> PartitionRead {
+fn empty_read(handle: &Arc<PartitionHandle>, leader_epoch: LeaderEpoch) -> PartitionRead {
     let bounds = handle.log.bounds();
     PartitionRead {
         handle: Arc::clone(handle),
-        wake_counts,
+        is_caught_up: false,
         leader_epoch,
         high_watermark: HighWatermark(bounds.high_watermark),
         last_stable: bounds.last_stable,

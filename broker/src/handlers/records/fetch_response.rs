@@ -33,10 +33,10 @@ pub fn session_summary(read: &Result<PartitionRead, PartitionFetchError>) -> Par
     match read {
         Err(_) => PartitionReadResult::Failed,
         Ok(read) => PartitionReadResult::Read {
-            records: if read.size() == 0 {
-                HasRecords::No
-            } else {
-                HasRecords::Yes
+            records: match read.size() {
+                0 if read.is_caught_up => HasRecords::CaughtUp,
+                0 => HasRecords::No,
+                _ => HasRecords::Yes,
             },
             high_watermark: read.high_watermark,
             log_start: read.log_start,

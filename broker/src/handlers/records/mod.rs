@@ -6,6 +6,7 @@ mod fetch_from_follower;
 mod fetch_read;
 mod fetch_response;
 mod fetch_throttle;
+mod fetch_wait;
 pub mod list_offsets;
 pub mod offset_for_leader_epoch;
 pub mod produce;

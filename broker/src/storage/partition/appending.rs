@@ -189,6 +189,8 @@ impl LocalPartition {
             return;
         }
         let end = LogEnd(appended.last_offset.next());
+        let fetches = &self.handle.delayed_fetches;
+        fetches.for_each_idle_follower(|follower, at| self.replica.on_idle_fetch(follower, at));
         let effects = self.replica.on_appended(end, shared.now());
         self.apply_effects(shared, waiters, effects);
         self.handle.delayed_fetches.wake(WakeReason::Appended);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use arc_swap::ArcSwap;
+use broker_core::fetch::WakeReason;
 use broker_core::replica::{Replica, ReplicaAssignment};
 use ids::{DirectoryId, PartitionId};
 use partition_log::{Log, LogFault, SyncJob, SyncReceipt, TopicPartition};
@@ -111,6 +112,7 @@ impl LocalPartition {
         let ended = std::mem::replace(&mut self.replica, offline);
         let effects = ended.remove();
         self.apply_effects(shared, waiters, effects);
+        self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
         let delay = self.log.config().file_delete_delay;
         drop(self.log);
         match shared.dirs.delete(&self.handle.name, self.handle.id.topic) {

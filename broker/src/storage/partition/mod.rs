@@ -140,6 +140,7 @@ impl LocalPartition {
                     if let Err(error) = self.log.increment_log_start(to.0) {
                         self.on_log_start_error(shared, waiters, &error);
                     }
+                    self.handle.delayed_fetches.wake(WakeReason::StateChanged);
                 }
                 Effect::ProposeIsr(proposal) => {
                     // The other end lives as long as the node.
@@ -185,6 +186,7 @@ impl LocalPartition {
         self.handle
             .snapshot
             .store(Arc::new(ReplicaSnapshot::new(&self.replica, led)));
+        self.handle.delayed_fetches.wake(WakeReason::StateChanged);
     }
 
     fn publish_high_watermark(&mut self, to: HighWatermark) {

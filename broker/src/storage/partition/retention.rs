@@ -1,5 +1,6 @@
 //! Deletion from the start of a log: DeleteRecords and retention. Also the expiry of idle producers.
 
+use broker_core::fetch::WakeReason;
 use broker_core::offsets::LogStart;
 use partition_log::CleanupPolicy;
 use tokio::sync::oneshot;
@@ -34,8 +35,7 @@ impl LocalPartition {
             return Err(DeletionFailure::Fault);
         }
         info!(partition = %self.handle.name, log_start = start.0.0, "records deleted");
-        let moved = self.replica.on_log_start_moved(start);
-        self.apply_effects(shared, waiters, moved);
+        self.on_log_start_moved(shared, waiters, start);
         let waiter = shared.new_waiter_id();
         let (sender, outcome) = oneshot::channel();
         waiters.insert(waiter, Waiter::DeleteRecords(sender));
@@ -46,6 +46,12 @@ impl LocalPartition {
             self.apply_retention(shared, waiters);
         }
         Ok(DelayedDeleteRecords { waiter, outcome })
+    }
+
+    fn on_log_start_moved(&mut self, shared: &LaneContext, waiters: &mut Waiters, start: LogStart) {
+        let effects = self.replica.on_log_start_moved(start);
+        self.apply_effects(shared, waiters, effects);
+        self.handle.delayed_fetches.wake(WakeReason::StateChanged);
     }
 
     /// Returns the low watermark across the live replicas.
@@ -67,9 +73,7 @@ impl LocalPartition {
         match self.log.delete_old_segments(now) {
             Ok(deleted) if deleted.is_empty() => {}
             Ok(deleted) => {
-                let start = LogStart(self.log.log_start());
-                let moved = self.replica.on_log_start_moved(start);
-                self.apply_effects(shared, waiters, moved);
+                self.on_log_start_moved(shared, waiters, LogStart(self.log.log_start()));
                 info!(partition = %self.handle.name, segments = deleted.len(), log_start = self.log.log_start().0,
                     "deleting old segments");
                 let paths = deleted.into_iter().flat_map(|segment| segment.paths).collect();

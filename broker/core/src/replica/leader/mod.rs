@@ -189,6 +189,12 @@ impl LeaderState {
         Ok(effects)
     }
 
+    pub(super) fn on_idle_fetch(&mut self, follower: BrokerId, at: Moment) {
+        if let Some(progress) = self.followers.get_mut(&follower) {
+            progress.on_idle_fetch(self.log.end, at);
+        }
+    }
+
     /// Proposes `follower` for the ISR if it is eligible and has reached both the high watermark and the start of this
     /// leader epoch (F-31, R3.57).
     fn maybe_expand_isr(&mut self, follower: BrokerId) -> Vec<Effect> {
