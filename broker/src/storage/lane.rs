@@ -5,7 +5,7 @@
 //! [`broker_core::replica`] decides what an event leads to; the lane applies that to the log and notifies waiters. It
 //! never waits for another lane, a socket or a controller.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
@@ -29,6 +29,8 @@ use crate::critical_task;
 
 /// The maximum interval between timer checks.
 const TICK: Duration = Duration::from_millis(500);
+/// The interval at which a tick also visits the partitions without timers, because a reader may have opened their files.
+const FULL_TICK_INTERVAL: Duration = Duration::from_secs(30);
 /// The backoff before retrying logs that could not be opened for lack of disk space or file descriptors.
 const OPEN_RETRY_BACKOFF: Duration = Duration::from_secs(2);
 /// The maximum number of events handled before their syncs and responses are done together.
@@ -56,7 +58,9 @@ pub fn start(count: usize, shared: &Arc<LaneContext>) -> std::io::Result<Vec<Lan
                 retry_open_at: Moment::START,
                 waiters: HashMap::new(),
                 unsynced: Vec::new(),
+                active: HashSet::new(),
                 next_tick: Moment::START,
+                next_full_tick: Moment::START,
                 inline_allowed_at: Moment::default(),
             }));
             let inline: Arc<Mutex<dyn InlineLane>> = lane.clone();
@@ -94,7 +98,10 @@ struct Lane {
     waiters: Waiters,
     /// Partitions with appends that wait for a sync.
     unsynced: Vec<PartitionId>,
+    /// The partitions that have timers, or have had an event since the last tick.
+    active: HashSet<PartitionId>,
     next_tick: Moment,
+    next_full_tick: Moment,
     /// The earliest time at which network threads may write inline.
     inline_allowed_at: Moment,
 }
@@ -256,6 +263,7 @@ impl Lane {
     ) {
         if let Some(local) = self.partitions.get_mut(&partition) {
             act(local, &self.shared, &mut self.waiters);
+            self.active.insert(partition);
         }
     }
 
@@ -263,6 +271,7 @@ impl Lane {
         for local in self.partitions.values_mut() {
             act(local, &self.shared, &mut self.waiters);
         }
+        self.next_full_tick = Moment::START;
     }
 
     fn append(
@@ -277,12 +286,14 @@ impl Lane {
             return;
         };
         local.append(&self.shared, &mut self.waiters, batch, options, delayed);
+        self.active.insert(partition);
         if local.awaits_sync() && !self.unsynced.contains(&partition) {
             self.unsynced.push(partition);
         }
     }
 
     fn on_fetched(&mut self, part: FetchedData) {
+        self.active.insert(part.partition);
         match self.partitions.get_mut(&part.partition) {
             Some(local) => local.on_fetched(&self.shared, &mut self.waiters, part),
             None => part.discard(),
@@ -291,6 +302,7 @@ impl Lane {
 
     fn apply_action(&mut self, action: ReplicaChange, configs: &mut LogConfigs<'_>) {
         let partition = action.partition();
+        self.active.insert(partition);
         match action {
             ReplicaChange::Delete(_) | ReplicaChange::Stop(_) => {
                 self.unopened.remove(&partition);
@@ -325,6 +337,7 @@ impl Lane {
         ) {
             Ok(local) => {
                 self.partitions.insert(partition, local);
+                self.active.insert(partition);
             }
             Err(OpenFailure::Retriable) => {
                 self.unopened
@@ -353,9 +366,18 @@ impl Lane {
             return;
         }
         self.next_tick = now.after(TICK);
-        for local in self.partitions.values_mut() {
-            local.tick(&self.shared, &mut self.waiters, now);
+        if self.next_full_tick <= now {
+            self.next_full_tick = now.after(FULL_TICK_INTERVAL);
+            self.active.extend(self.partitions.keys());
         }
+        self.active.retain(|partition| {
+            self.partitions.get_mut(partition).is_some_and(|local| {
+                local.tick(&self.shared, &mut self.waiters, now);
+                local.has_timers()
+            })
+        });
+        // Iterating over a set costs its capacity.
+        self.active.shrink_to(BATCH_MAX);
         if self.retry_open_at <= now && !self.unopened.is_empty() {
             self.retry_open_at = now.after(OPEN_RETRY_BACKOFF);
             for (assignment, image) in std::mem::take(&mut self.unopened).into_values() {

@@ -359,6 +359,15 @@ impl Replica {
         }
     }
 
+    /// Returns true if [`Self::tick`] can have no effect before the next event.
+    #[must_use]
+    pub fn is_settled(&self) -> bool {
+        match &self.role {
+            Role::Leader(leader_state) => leader_state.is_settled(),
+            Role::Offline(_) | Role::Follower(_) => true,
+        }
+    }
+
     /// Checks that a batch may be appended, and returns the leader epoch for it.
     ///
     /// A batch that is already in the log (`is_duplicate`) is not rejected for a small ISR; it waits for replication

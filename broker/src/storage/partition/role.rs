@@ -86,6 +86,14 @@ impl LocalPartition {
         }
     }
 
+    /// Returns true if [`LocalPartition::tick`] has work to do before the partition's next event.
+    pub fn has_timers(&self) -> bool {
+        let awaits_flush =
+            self.log.config().flush_interval.is_some() && self.log.recovery_point() < self.log.log_end();
+        let is_busy = self.files_are_open || self.retry_sync_at.is_some() || awaits_flush;
+        !self.is_offline() && (is_busy || !self.replica.is_settled())
+    }
+
     /// Runs the partition's timers.
     pub fn tick(&mut self, shared: &LaneContext, waiters: &mut Waiters, now: Moment) {
         if self.is_offline() {

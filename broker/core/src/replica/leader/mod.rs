@@ -321,6 +321,16 @@ impl LeaderState {
         effects
     }
 
+    /// Returns true if the ISR has the whole log and all of it is committed.
+    pub(super) fn is_settled(&self) -> bool {
+        let has_all = |member| {
+            self.followers
+                .get(&member)
+                .is_none_or(|it| it.log_end == Some(self.log.end))
+        };
+        self.log.high_watermark.0 == self.log.end.0 && self.isr.maximal().all(has_all)
+    }
+
     /// Proposes to remove lagging followers from the ISR (F-30). The ISR may fall below its minimum size as a result.
     /// The high watermark then stops, and the controller tracks which replicas still have all committed records.
     fn maybe_shrink_isr(&mut self, now: Moment) -> Vec<Effect> {
