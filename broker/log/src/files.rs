@@ -183,12 +183,20 @@ pub(crate) fn replace_unsynced(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Re
     let temporary = with_suffix(path, ".tmp");
     let write = || {
         let file = disk.open(&temporary, OpenMode::CreateOrWrite)?;
-        file.set_len(0)?;
+        clear(&*file)?;
         file.write_at(bytes, 0)?;
         drop(file);
         disk.rename(&temporary, path)
     };
     write().map_err(LogFault::io("write", path))
+}
+
+/// Empties a file. A new file is not truncated, because ext4 writes a truncated file to disk as soon as it is closed.
+pub(crate) fn clear(file: &dyn host::File) -> std::io::Result<()> {
+    match file.len()? {
+        0 => Ok(()),
+        _ => file.set_len(0),
+    }
 }
 
 pub(crate) fn remove_if_exists(disk: &dyn Disk, path: &Path) -> Result<(), LogFault> {

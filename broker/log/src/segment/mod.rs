@@ -24,7 +24,7 @@ use self::index::{OffsetEntry, SparseIndex, TimeEntry};
 use self::scan::LocatedHeader;
 use self::txn_index::TxnIndex;
 use crate::errors::LogFault;
-use crate::files::{LazyFile, file_name, remove_if_exists, with_suffix};
+use crate::files::{LazyFile, clear, file_name, remove_if_exists, with_suffix};
 use ids::Offset;
 
 pub(crate) use self::scan::{BatchScanner, ReadAhead, ScanError};
@@ -117,8 +117,7 @@ impl Segment {
     pub(crate) fn create(disk: &Arc<dyn Disk>, dir: &Path, base: Offset) -> Result<Segment, LogFault> {
         let segment = Segment::without_indexes(disk, dir, base, 0);
         let file = segment.log.get_or_create()?;
-        file.set_len(0)
-            .map_err(LogFault::io("truncate", segment.log.path()))?;
+        clear(&*file).map_err(LogFault::io("truncate", segment.log.path()))?;
         for path in &Segment::paths(dir, base)[1..] {
             remove_if_exists(&**disk, path)?;
         }
