@@ -13,6 +13,7 @@ pub mod host_faults;
 pub mod kubernetes;
 pub mod membership;
 pub mod mutants;
+pub mod partitions;
 pub mod security;
 pub mod sim;
 pub mod tls_cluster;

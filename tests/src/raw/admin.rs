@@ -92,6 +92,13 @@ impl Connection {
         codes.first().copied().context("an answer for the topic")
     }
 
+    /// ElectLeaders v1 for the preferred leaders of all partitions. Returns once the controller has decided.
+    pub fn elect_all_preferred_leaders(&mut self) -> Result<()> {
+        let mut body = Writer::new();
+        body.i8(0).i32(-1).i32(60_000);
+        self.request(43, 1, body.bytes()).map(drop)
+    }
+
     /// ElectLeaders v1 for one partition: the error code. Kind 0 is preferred, 1 is unclean.
     pub fn elect_leader(&mut self, kind: i8, topic: &str, partition: i32) -> Result<i16> {
         let mut body = Writer::new();
