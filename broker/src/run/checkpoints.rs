@@ -128,9 +128,13 @@ pub async fn run_deletions(
             () = tokio::time::sleep(FULL_DISK_POLL_INTERVAL), if !pending.is_empty() => None,
         };
         match received {
-            Some(Some((delay, deletions_rx))) => pending.push((dirs.now().after(delay), deletions_rx)),
+            Some(Some((delay, deletion))) => pending.push((dirs.now().after(delay), deletion)),
             Some(None) => return,
             None => {}
+        }
+        // Each pass over the pending deletions must cover a whole burst, or deleting a large topic takes quadratic time.
+        while let Ok((delay, deletion)) = deletions_rx.try_recv() {
+            pending.push((dirs.now().after(delay), deletion));
         }
         let (now, is_full) = (dirs.now(), dirs.is_any_full());
         let (due, rest): (Vec<_>, _) = pending.into_iter().partition(|(at, _)| is_full || *at <= now);
@@ -140,8 +144,8 @@ pub async fn run_deletions(
         }
         let dirs = Arc::clone(&dirs);
         let remaining = tokio::task::spawn_blocking(move || {
-            let due = due.into_iter().map(|(_, deletions_rx)| deletions_rx);
-            due.filter_map(|deletions_rx| remove(&dirs, deletions_rx))
+            let due = due.into_iter().map(|(_, deletion)| deletion);
+            due.filter_map(|deletion| remove(&dirs, deletion))
                 .collect::<Vec<_>>()
         });
         let retry_at = now.after(REMOVE_RETRY_BACKOFF);
@@ -150,7 +154,7 @@ pub async fn run_deletions(
                 .await
                 .unwrap_or_default()
                 .into_iter()
-                .map(|deletions_rx| (retry_at, deletions_rx)),
+                .map(|deletion| (retry_at, deletion)),
         );
     }
 }

@@ -19,6 +19,7 @@ use wire::batch::Batch;
 
 use super::closing;
 use super::delayed_produce::{AppendState, DelayedProduce};
+use super::deleted_logs::DeletedLogs;
 use super::dirs::CheckpointOffsets;
 use super::event::{AppendOptions, Event, InlineLane, LaneHandle};
 use super::fetched_data::FetchedData;
@@ -199,10 +200,7 @@ impl Lane {
                 self.with_partition(partition, |p, s, w| p.on_alter_partition_response(s, w, response));
             }
             Event::Metadata { actions, image, done } => {
-                let mut configs = LogConfigs::new(&image);
-                for action in actions {
-                    self.apply_action(action, &mut configs);
-                }
+                self.apply_actions(actions, &image);
                 done();
             }
             Event::DeleteRecords {
@@ -300,14 +298,27 @@ impl Lane {
         }
     }
 
-    fn apply_action(&mut self, action: ReplicaChange, configs: &mut LogConfigs<'_>) {
+    fn apply_actions(&mut self, actions: Vec<ReplicaChange>, image: &Arc<Image>) {
+        let (mut configs, mut deleted) = (LogConfigs::new(image), DeletedLogs::default());
+        for action in actions {
+            self.apply_action(action, &mut configs, &mut deleted);
+        }
+        deleted.finish(&self.shared);
+    }
+
+    fn apply_action(
+        &mut self,
+        action: ReplicaChange,
+        configs: &mut LogConfigs<'_>,
+        deleted: &mut DeletedLogs,
+    ) {
         let partition = action.partition();
         self.active.insert(partition);
         match action {
             ReplicaChange::Delete(_) | ReplicaChange::Stop(_) => {
                 self.unopened.remove(&partition);
                 match self.partitions.remove(&partition) {
-                    Some(local) => local.delete(&self.shared, &mut self.waiters),
+                    Some(local) => local.delete(&self.shared, &mut self.waiters, deleted),
                     None => self.shared.partitions.remove(partition),
                 }
             }

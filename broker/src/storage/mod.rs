@@ -20,6 +20,7 @@ pub mod cleaning;
 mod closing;
 pub mod delayed_fetch;
 pub mod delayed_produce;
+mod deleted_logs;
 pub mod dirs;
 pub mod event;
 pub mod fetched_data;

@@ -38,6 +38,8 @@ pub struct LogDir {
     clean_shutdown: Option<CleanShutdown>,
     /// The strays that were put back in place, which the clean shutdown marker does not cover.
     restored: BTreeSet<TopicPartition>,
+    /// The partitions that were deleted since the last periodic checkpoint, and may still have entries.
+    deleted: BTreeSet<TopicPartition>,
     /// These four maps mirror the checkpoints on disk. A recovery point that is not yet written may be higher here, but
     /// never lower.
     recovery_points: BTreeMap<TopicPartition, Offset>,
@@ -124,6 +126,7 @@ impl LogDir {
             id,
             clean_shutdown,
             restored: BTreeSet::new(),
+            deleted: BTreeSet::new(),
             recovery_points: read_offsets(host, &path.join(RECOVERY_POINTS))?,
             log_starts: read_offsets(host, &path.join(LOG_STARTS))?,
             high_watermarks: read_offsets(host, &path.join(HIGH_WATERMARKS))?,
@@ -206,6 +209,7 @@ impl LogDir {
     /// # Errors
     /// I/O errors.
     pub fn promote_future_dir(&mut self, future: &PartitionDir) -> Result<(), LogFault> {
+        self.deleted.remove(&future.partition);
         let disk = &*self.host.disk;
         disk.rename(&future.path, &self.partition_path(&future.partition))
             .map_err(LogFault::io("rename", &future.path))?;
@@ -353,6 +357,7 @@ impl LogDir {
     /// # Errors
     /// I/O errors.
     pub fn remove_from_checkpoints(&mut self, partition: &TopicPartition) -> Result<(), LogFault> {
+        self.deleted.remove(partition);
         self.remove_from_checkpoint(CLEANER_OFFSETS, |dir| &mut dir.cleaner_offsets, partition)?;
         self.remove_from_checkpoint(RECOVERY_POINTS, |dir| &mut dir.recovery_points, partition)?;
         self.remove_from_checkpoint(LOG_STARTS, |dir| &mut dir.log_starts, partition)?;
@@ -366,15 +371,15 @@ impl LogDir {
         offsets: fn(&mut Self) -> &mut BTreeMap<TopicPartition, Offset>,
         partition: &TopicPartition,
     ) -> Result<(), LogFault> {
-        let Some(current) = offsets(self).remove(partition) else {
+        if !offsets(self).contains_key(partition) {
             return Ok(());
-        };
-        let rest = offsets(self).clone();
-        let written = self.write_offsets(name, &rest);
-        if written.is_err() {
-            offsets(self).insert(partition.clone(), current);
         }
-        written
+        let mut rest = offsets(self).clone();
+        // A recreated topic would otherwise rewrite the file once for each of its partitions.
+        rest.retain(|other, _| other != partition && !self.deleted.contains(other));
+        self.write_offsets(name, &rest)?;
+        *offsets(self) = rest;
+        Ok(())
     }
 
     /// Replaces the recovery point checkpoint.
@@ -382,6 +387,7 @@ impl LogDir {
     /// # Errors
     /// I/O errors. The checkpoint is then unchanged.
     pub fn write_recovery_points(&mut self, points: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
+        self.deleted.clear();
         self.replace_checkpoint(RECOVERY_POINTS, |dir| &mut dir.recovery_points, points)
     }
 
@@ -456,7 +462,29 @@ impl LogDir {
     /// # Errors
     /// I/O errors.
     pub fn delete_partition(&mut self, partition: &TopicPartition) -> Result<PathBuf, LogFault> {
-        self.rename_partition(partition, DELETE_SUFFIX)
+        let path = self.delete_partition_unsynced(partition)?;
+        self.sync().map(|()| path)
+    }
+
+    /// Like [`LogDir::delete_partition`], for one of many. Call [`LogDir::sync`] before the returned path is removed.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn delete_partition_unsynced(&mut self, partition: &TopicPartition) -> Result<PathBuf, LogFault> {
+        let path = self.rename_partition(partition, DELETE_SUFFIX)?;
+        self.deleted.insert(partition.clone());
+        Ok(path)
+    }
+
+    /// Makes the names of the partition directories durable.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn sync(&self) -> Result<(), LogFault> {
+        self.host
+            .disk
+            .sync_dir(&self.path)
+            .map_err(LogFault::io("sync", &self.path))
     }
 
     /// Renames a partition that is not assigned to this broker. The log is kept but not served (L-22).
@@ -464,7 +492,8 @@ impl LogDir {
     /// # Errors
     /// I/O errors.
     pub fn rename_to_stray(&mut self, partition: &TopicPartition) -> Result<PathBuf, LogFault> {
-        self.rename_partition(partition, STRAY_SUFFIX)
+        let path = self.rename_partition(partition, STRAY_SUFFIX)?;
+        self.sync().map(|()| path)
     }
 
     fn unique_path(&self, partition: &TopicPartition, suffix: &str) -> PathBuf {
@@ -487,10 +516,6 @@ impl LogDir {
             .disk
             .rename(&from, &to)
             .map_err(LogFault::io("rename", &from))?;
-        self.host
-            .disk
-            .sync_dir(&self.path)
-            .map_err(LogFault::io("sync", &self.path))?;
         Ok(to)
     }
 

@@ -162,7 +162,7 @@ impl LogDirs {
     }
 
     /// Deletes a partition by renaming its directory, which frees the name immediately. Returns the path for
-    /// [`LogDirs::remove`], or `None` if another topic already owns the name.
+    /// [`LogDirs::remove`], or `None` if another topic already owns the name. Call [`LogDirs::sync`] before the removal.
     ///
     /// # Errors
     /// Disk errors.
@@ -175,10 +175,18 @@ impl LogDirs {
         if !owners.release(partition, topic) {
             return Ok(None);
         }
-        let renamed = self.release_name(partition, LogDir::delete_partition)?;
+        let renamed = self.release_name(partition, LogDir::delete_partition_unsynced)?;
         self.truncations.lock().forget(partition);
         self.remove_future_logs(partition, topic);
         Ok(renamed)
+    }
+
+    /// Makes the deletions in a directory durable.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn sync(&self, dir: DirIndex) -> Result<(), LogFault> {
+        self.dirs[dir.0].log_dir.lock().sync()
     }
 
     /// Returns true if this topic owns the name, meaning that no recreated topic has taken it.

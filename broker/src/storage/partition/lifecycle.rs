@@ -12,10 +12,11 @@ use partition_log::{Log, LogFault, SyncJob, SyncReceipt, TopicPartition};
 use tracing::{info, warn};
 
 use super::super::delayed_fetch::DelayedFetches;
+use super::super::deleted_logs::DeletedLogs;
 use super::super::dirs::CheckpointOffsets;
 use super::super::event::LaneHandle;
 use super::super::partition_handle::{PartitionHandle, ReplicaSnapshot};
-use super::super::shared::{LaneContext, LogConfigs, PendingDeletion};
+use super::super::shared::{LaneContext, LogConfigs};
 use super::super::waiter::Waiters;
 use super::LocalPartition;
 use crate::convert;
@@ -106,7 +107,7 @@ impl LocalPartition {
     }
 
     /// Deletes a replica that was reassigned away or whose topic was deleted.
-    pub fn delete(mut self, shared: &LaneContext, waiters: &mut Waiters) {
+    pub fn delete(mut self, shared: &LaneContext, waiters: &mut Waiters, deleted: &mut DeletedLogs) {
         shared.partitions.remove(self.handle.id);
         let offline = Replica::offline(self.replica.assignment().clone(), shared.lag_max);
         let ended = std::mem::replace(&mut self.replica, offline);
@@ -118,7 +119,7 @@ impl LocalPartition {
         match shared.dirs.delete(&self.handle.name, self.handle.id.topic) {
             Ok(Some((dir, path))) => {
                 info!(partition = %self.handle.name, "log deleted");
-                shared.remove_later(delay, PendingDeletion::Partition(dir, path));
+                deleted.add(dir, path, delay);
             }
             Ok(None) => {}
             Err(fault) => {
