@@ -25,6 +25,7 @@ use metadata::record::Record;
 use metadata::replay::ReplayOutcome;
 use metadata::snapshot::{SnapshotHeader, snapshot_records};
 use parking_lot::Mutex;
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::MissedTickBehavior;
 
@@ -59,6 +60,14 @@ pub struct DriverTask {
     /// The newest acknowledgement passed to the driver.
     last_acknowledged: Option<Moment>,
     overridden_keys: OverriddenKeys,
+}
+
+/// Runs a step, which takes seconds for a large decision. Tokio may not poll any socket or timer while a worker is blocked.
+fn without_blocking_other_tasks<T>(step: impl FnOnce() -> T) -> T {
+    match Handle::current().runtime_flavor() {
+        RuntimeFlavor::MultiThread => tokio::task::block_in_place(step),
+        _ => step(),
+    }
 }
 
 /// The shared state that the driver task updates.
@@ -271,7 +280,7 @@ impl DriverTask {
             at: self.clock.now(),
             wall_time_ms: self.clock.wall().0,
         };
-        let effects = self.driver.step(now, event);
+        let effects = without_blocking_other_tasks(|| self.driver.step(now, event));
         let elapsed = self.clock.now().since(now.at);
         self.metrics.processing_time.record(elapsed);
         for effect in effects {

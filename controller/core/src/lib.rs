@@ -35,6 +35,7 @@ pub mod leaders;
 pub mod liveness;
 pub mod reassignment;
 pub mod rollback;
+pub mod routine_heartbeat;
 pub mod security;
 pub mod topics;
 pub mod voters;

@@ -4,10 +4,12 @@
 //! is notified of how a stream ended, and decides what that means.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use controller_core::command::{Command, Heartbeat, RegisterBroker, RejoinBroker, Reply};
+use controller_core::command::{Command, Heartbeat, HeartbeatReply, RegisterBroker, RejoinBroker, Reply};
 use controller_core::liveness::{StreamEnd, StreamId};
 use controller_core::refusal::Refusal;
+use controller_core::routine_heartbeat::routine_reply;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
@@ -29,6 +31,11 @@ use crate::caller_identity::CallerIdentity;
 
 /// The maximum number of responses buffered for a slow broker.
 const RESPONSE_QUEUE_CAPACITY: usize = 16;
+
+/// The time after which a routine heartbeat gets its response without the driver, which may be busy with a large decision.
+const DRIVER_WAIT_MAX: Duration = Duration::from_millis(100);
+/// A leader that its quorum has not acknowledged for this long may have been replaced, and sends no such response.
+const ACKNOWLEDGED_WITHIN: Duration = Duration::from_millis(500);
 
 /// The highest valid `min.insync.replicas`. A reported value may be written to the cluster's configuration.
 const MIN_ISR_MAX: u32 = i32::MAX.unsigned_abs();
@@ -164,13 +171,44 @@ impl SessionStream {
         {
             return Box::pin(async move { Says::Refused(context.encode_refusal(&refusal)) });
         }
+        let routine = match &command {
+            Command::Heartbeat(heartbeat) => {
+                routine_reply(&context.published.image(), lineage.as_ref(), heartbeat)
+            }
+            _ => None,
+        };
         let origin = broker_origin(broker, lineage);
         let pending = context
             .inbox
             .submit(command, origin, Some(self.stream), arrived)
             .await;
-        Box::pin(async move { response(&context, broker, pending.wait().await.result) })
+        Box::pin(async move {
+            let result = tokio::select! {
+                biased;
+                decided = pending.wait() => decided.result,
+                Some(reply) = reply_if_driver_is_busy(&context, routine) => Ok(Reply::Heartbeat(reply)),
+            };
+            response(&context, broker, result)
+        })
     }
+}
+
+async fn reply_if_driver_is_busy(
+    context: &ServiceContext,
+    routine: Option<HeartbeatReply>,
+) -> Option<HeartbeatReply> {
+    let reply = routine?;
+    tokio::time::sleep(DRIVER_WAIT_MAX).await;
+    // A busy driver has not noticed a lost leadership either.
+    let status = context.quorum.status();
+    let is_active = context
+        .inbox
+        .active()
+        .is_some_and(|term| status.leader_term() == Some(term));
+    let is_acknowledged = status
+        .acknowledged_ago
+        .is_some_and(|ago| ago < ACKNOWLEDGED_WITHIN);
+    (is_active && is_acknowledged).then_some(reply)
 }
 
 fn response(context: &ServiceContext, broker: i32, result: Result<Reply, Refusal>) -> Says {

@@ -1,7 +1,9 @@
 //! Tests of the feature checks in R1.1, and of broker epochs (R1.3 to R1.5).
 
+use controller_core::command::{Heartbeat, Reply};
 use controller_core::liveness::StreamEnd;
 use controller_core::refusal::Refusal;
+use controller_core::routine_heartbeat::routine_reply;
 use ids::{BrokerEpoch, BrokerId, IncarnationId, Uuid};
 use metadata::feature::{self, ELIGIBLE_LEADER_REPLICAS, METADATA_VERSION};
 use metadata::record::LevelRange;
@@ -114,4 +116,35 @@ fn a_fenced_live_process_keeps_its_id() {
         matches!(refusal, Refusal::DuplicateBrokerRegistration { .. }),
         "{refusal}"
     );
+}
+
+#[test]
+fn only_a_heartbeat_that_asks_for_nothing_has_a_reply_without_the_driver() {
+    let mut cluster = Fixture::new(settings(&[]));
+    cluster.start(&[1]);
+    let routine = cluster.heartbeat(BrokerId(1));
+    let early = routine_reply(cluster.image(), None, &routine);
+    assert_eq!(
+        early.map(Reply::Heartbeat),
+        cluster.send_heartbeat(routine.clone()).ok()
+    );
+
+    let changes: [fn(&mut Heartbeat); 4] = [
+        |it| it.want_fence = true,
+        |it| it.want_shutdown = true,
+        |it| it.epoch.0 += 1,
+        |it| it.offline_directories.push(ids::DirectoryId::UNASSIGNED),
+    ];
+    for change in changes {
+        let mut heartbeat = routine.clone();
+        change(&mut heartbeat);
+        assert_eq!(routine_reply(cluster.image(), None, &heartbeat), None);
+    }
+    cluster
+        .send_heartbeat(Heartbeat {
+            want_fence: true,
+            ..routine.clone()
+        })
+        .unwrap();
+    assert_eq!(routine_reply(cluster.image(), None, &routine), None);
 }
