@@ -29,7 +29,7 @@ const SCENARIOS: [&str; 12] = [
 ];
 
 /// Time limit for the whole comparison.
-const MINUTES_MAX: u64 = 75;
+const MINUTES_MAX: u64 = 120;
 
 /// Runs the command once, with one check for the run and one per scenario.
 pub fn checks(report: &mut Report) {

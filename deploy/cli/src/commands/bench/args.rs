@@ -149,6 +149,9 @@ pub struct CompareArgs {
     /// Number of times each cell is measured on each system; the order of the systems rotates every round.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=30))]
     pub rounds: u8,
+    /// Longest time for which a system repeats a cell's load before it is measured; it stops once its figures are steady.
+    #[arg(long, value_name = "SECONDS", default_value_t = 300, value_parser = clap::value_parser!(u64).range(0..=86_400))]
+    pub warm_up_limit: u64,
     /// Directory with the Apache Kafka jars; by default, a cache directory. If the jars are missing, the error shows
     /// the `mvn` command that downloads them.
     #[arg(long, value_name = "DIR", env = "KAFKA_LIB")]

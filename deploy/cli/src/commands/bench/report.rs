@@ -10,6 +10,9 @@ use crate::terminal::table::table;
 /// The measurement that is compared with the benchmark floor.
 pub const BROKERS_CPU: &str = "brokers' CPU s per million records";
 
+/// The throughput of the writes.
+pub const RECORDS_ACKNOWLEDGED: &str = "records/s acknowledged";
+
 /// The direction in which a measurement improves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Better {
@@ -29,7 +32,7 @@ pub struct Measurement {
 /// Returns the measurements of a load, the most important first.
 pub fn measurements(load: &LoadSpec, result: &LoadResult) -> Vec<Measurement> {
     let mut all = vec![measurement(
-        "records/s acknowledged",
+        RECORDS_ACKNOWLEDGED,
         result.records as f64 / result.seconds,
         Better::Higher,
     )];

@@ -1,7 +1,9 @@
 //! The named benchmark scenarios, called cells on the command line.
 
-/// The partition count of every scenario's topic.
-pub const PARTITIONS: i32 = 12;
+/// The partition count of a scenario's topic.
+const PARTITIONS: i32 = 12;
+/// The number of idle or trickling partitions.
+pub const MANY_PARTITIONS: i32 = 3_000;
 
 /// The load applied to a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,6 +16,12 @@ pub enum LoadMode {
     Small,
     /// 1,000 records per second without linger, with concurrent reads.
     Calm,
+    /// The calm load, beside a topic of 3,000 partitions that get no records.
+    Idle,
+    /// The calm load, spread over 3,000 partitions.
+    Trickle,
+    /// Apache Kafka's Java producer at its maximum rate. No reads.
+    Java,
     /// No load: a broker with 10,000 partitions is restarted.
     Restart,
 }
@@ -43,6 +51,16 @@ pub struct Scenario {
     pub mode: LoadMode,
 }
 
+impl Scenario {
+    /// Returns the partition count of the topic that the load writes to.
+    pub fn partitions(&self) -> i32 {
+        match self.mode {
+            LoadMode::Trickle => MANY_PARTITIONS,
+            _ => PARTITIONS,
+        }
+    }
+}
+
 const fn scenario(name: &'static str, nodes: u8, record_size: usize, mode: LoadMode) -> Scenario {
     let protocol = SecurityProtocol::Plaintext;
     Scenario {
@@ -61,19 +79,23 @@ const fn over_tls(name: &'static str, mut plain: Scenario) -> Scenario {
 }
 
 /// All scenarios. Names with a common prefix must be adjacent.
-pub const SCENARIOS: [Scenario; 14] = [
+pub const SCENARIOS: [Scenario; 18] = [
     scenario("rf1-100b-full", 1, 100, LoadMode::Full),
     scenario("rf1-100b-half", 1, 100, LoadMode::Half),
     scenario("rf1-1k-full", 1, 1024, LoadMode::Full),
     scenario("rf1-1k-half", 1, 1024, LoadMode::Half),
     scenario("rf1-1k-small", 1, 1024, LoadMode::Small),
     scenario("rf1-1k-calm", 1, 1024, LoadMode::Calm),
+    scenario("rf1-1k-java", 1, 1024, LoadMode::Java),
     scenario("rf3-100b-full", 3, 100, LoadMode::Full),
     scenario("rf3-100b-half", 3, 100, LoadMode::Half),
     scenario("rf3-1k-full", 3, 1024, LoadMode::Full),
     scenario("rf3-1k-half", 3, 1024, LoadMode::Half),
     scenario("rf3-1k-small", 3, 1024, LoadMode::Small),
     scenario("rf3-1k-calm", 3, 1024, LoadMode::Calm),
+    scenario("rf3-1k-java", 3, 1024, LoadMode::Java),
+    scenario("rf3-1k-idle", 3, 1024, LoadMode::Idle),
+    scenario("rf3-1k-trickle", 3, 1024, LoadMode::Trickle),
     over_tls("tls-rf1-1k-full", scenario("", 1, 1024, LoadMode::Full)),
     scenario("restart", 1, 100, LoadMode::Restart),
 ];
@@ -99,9 +121,9 @@ mod tests {
 
     #[test]
     fn scenarios_are_selected_by_name_prefix() {
-        assert_eq!(by_prefix("rf3-1k-half").unwrap(), &SCENARIOS[9..10]);
-        assert_eq!(by_prefix("tls").unwrap(), &SCENARIOS[12..13]);
-        assert_eq!(by_prefix("rf1").unwrap(), &SCENARIOS[..6]);
+        assert_eq!(by_prefix("rf3-1k-half").unwrap(), &SCENARIOS[10..11]);
+        assert_eq!(by_prefix("tls").unwrap(), &SCENARIOS[16..17]);
+        assert_eq!(by_prefix("rf1").unwrap(), &SCENARIOS[..7]);
         assert_eq!(by_prefix("rf1-100b").unwrap().len(), 2);
         assert!(by_prefix("rf2").is_err());
     }

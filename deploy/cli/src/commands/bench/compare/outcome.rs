@@ -2,12 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::cells::{ClusterSetup, LoadMode, PARTITIONS, Scenario, SecurityProtocol};
+use super::cells::{ClusterSetup, LoadMode, MANY_PARTITIONS, Scenario, SecurityProtocol};
 use super::restart;
 use super::runs::{MetricComparison, ScenarioRun, ScenarioRuns};
 use super::systems::System;
+use super::warm_up::WarmUp;
 use crate::commands::bench::args::LoadShapeArgs;
-use crate::commands::bench::report::format_number;
+use crate::commands::bench::report::{RECORDS_ACKNOWLEDGED, format_number};
 use crate::commands::bench::stages::ProduceStages;
 use crate::terminal::table::{pluralize, table};
 
@@ -37,6 +38,7 @@ pub struct Comparison {
 struct ScenarioResult {
     scenario: Scenario,
     load: Vec<String>,
+    warm_ups: Vec<WarmUp>,
     runs: ScenarioRuns,
 }
 
@@ -46,6 +48,7 @@ impl Comparison {
         let scenarios = scenarios.iter().map(|scenario| ScenarioResult {
             scenario: *scenario,
             load: Vec::new(),
+            warm_ups: Vec::new(),
             runs: ScenarioRuns::default(),
         });
         Self {
@@ -62,6 +65,13 @@ impl Comparison {
         let config = (system, setup, lines);
         if !self.configurations.contains(&config) {
             self.configurations.push(config);
+        }
+    }
+
+    /// Records a system's warm-up for a scenario.
+    pub fn record_warm_up(&mut self, scenario: &Scenario, warm_up: WarmUp) {
+        if let Some(outcome) = self.scenarios.iter_mut().find(|item| item.scenario == *scenario) {
+            outcome.warm_ups.push(warm_up);
         }
     }
 
@@ -98,9 +108,9 @@ impl Comparison {
             lines.extend(configuration.iter().map(|line| format!("  {line}")));
         }
         lines.push(format!(
-            "{} in rotating order; each system runs alone, starts with an empty data directory and is \
-             warmed up by two loads; before each cell dirty pages are flushed, then {} s of warm-up \
-             precede {} s of measurement",
+            "{} in rotating order; both systems keep running, and each repeats a cell's load until its figures \
+             are steady; before each run dirty pages are flushed, then {} s of warm-up precede {} s of \
+             measurement",
             pluralize(self.rounds, "round"),
             self.shape.warm_up,
             self.shape.seconds
@@ -160,9 +170,21 @@ impl Comparison {
     /// Formats the results as JSON.
     pub fn json(&self) -> Value {
         let scenarios = self.scenarios.iter().map(|outcome| {
-            let measurements: Vec<Value> = outcome.runs.comparisons().iter().map(MetricComparison::json).collect();
+            let measurements: Vec<Value> = outcome
+                .runs
+                .comparisons()
+                .iter()
+                .map(MetricComparison::json)
+                .collect();
             let stages = outcome.runs.stages().as_ref().map(ProduceStages::json);
-            json!({ "cell": outcome.scenario.name, "load": outcome.load, "figures": measurements, "stages": stages })
+            let warm_ups: Vec<Value> = outcome.warm_ups.iter().map(WarmUp::json).collect();
+            json!({
+                "cell": outcome.scenario.name,
+                "load": outcome.load,
+                "warm_up": warm_ups,
+                "figures": measurements,
+                "stages": stages,
+            })
         });
         let starts = self.startups.iter().map(|start| {
             json!({
@@ -189,9 +211,13 @@ impl Comparison {
 impl ScenarioResult {
     fn lines(&self) -> Vec<String> {
         let brokers = pluralize(self.scenario.setup.nodes, "broker");
+        let (name, partitions) = (self.scenario.name, self.scenario.partitions());
         let title = match self.scenario.mode {
-            LoadMode::Restart => format!("{}: {brokers}", self.scenario.name),
-            _ => format!("{}: {PARTITIONS} partitions, {brokers}", self.scenario.name),
+            LoadMode::Restart => format!("{name}: {brokers}"),
+            LoadMode::Idle => {
+                format!("{name}: {partitions} partitions beside {MANY_PARTITIONS} idle ones, {brokers}")
+            }
+            _ => format!("{name}: {partitions} partitions, {brokers}"),
         };
         let rows: Vec<Vec<String>> = self
             .runs
@@ -206,6 +232,7 @@ impl ScenarioResult {
             .unwrap_or_default();
         let body = [
             self.load.clone(),
+            self.warm_ups.iter().flat_map(WarmUp::lines).collect(),
             table(&MetricComparison::HEADING, &rows),
             stages,
         ]
@@ -217,8 +244,8 @@ impl ScenarioResult {
     /// Returns the scenario name, the measurement that ranks it, and Millrace's speedup.
     fn headline(&self) -> Option<(&'static str, &'static str, f64)> {
         let metric = match self.scenario.mode {
-            LoadMode::Full => "records/s acknowledged",
-            LoadMode::Half | LoadMode::Calm => "end to end p99 ms",
+            LoadMode::Full | LoadMode::Java => RECORDS_ACKNOWLEDGED,
+            LoadMode::Half | LoadMode::Calm | LoadMode::Idle | LoadMode::Trickle => "end to end p99 ms",
             LoadMode::Small => "ack p99 ms, from due",
             LoadMode::Restart => restart::CLEAN_RESTART_METRIC,
         };

@@ -57,7 +57,12 @@ impl ScenarioRun {
         let items: Vec<String> = items
             .map(|item| format!("{} {}", format_number(item.value), item.name))
             .collect();
-        items.join(", ")
+        format!("{}: {}", self.contender.name(), items.join(", "))
+    }
+
+    /// Returns the measurements.
+    pub fn measurements(&self) -> &[Measurement] {
+        &self.measurements
     }
 }
 

@@ -82,7 +82,7 @@ pub struct RunningCluster {
     pub conn_config: ConnectionConfig,
     /// Seconds from the start of the first process until every broker reported that it was serving.
     pub start_seconds: f64,
-    system: System,
+    pub system: System,
     plan: ClusterPlan,
     /// In the order of the plan's nodes.
     children: Vec<Child>,
@@ -258,10 +258,13 @@ impl BenchEnv {
         }
     }
 
-    fn java(&self, options: &[&str], class: &str) -> Command {
+    /// Returns the command that runs a class from the Apache Kafka jars.
+    pub fn java(&self, options: &[&str], class: &str) -> Command {
         let mut java = Command::new("java");
-        java.args(options)
-            .arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=warn");
+        java.args(options).args([
+            "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+            "-Duser.language=en",
+        ]);
         java.arg("-cp")
             .arg(format!("{}/*", self.jars.display()))
             .arg(class);
@@ -279,6 +282,15 @@ fn node_command(node: &Node) -> Result<Command, CliError> {
 }
 
 impl RunningCluster {
+    /// Returns `bootstrap.servers`.
+    pub fn bootstrap(&self) -> String {
+        let brokers = self.plan.nodes.iter().filter(|node| node.role == Role::Broker);
+        brokers
+            .map(|node| node.address.to_string())
+            .collect::<Vec<_>>()
+            .join(",")
+    }
+
     /// Returns the processes and endpoints to monitor during a load.
     pub fn monitors(&self) -> Monitors {
         let nodes = || self.plan.nodes.iter().zip(&self.children);
