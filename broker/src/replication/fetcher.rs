@@ -330,6 +330,7 @@ impl FetcherTask {
                     }
                     ErrorCode::NONE => PartitionResponse::Records {
                         high_watermark: HighWatermark(Offset(data.high_watermark)),
+                        last_stable: Offset(data.last_stable_offset),
                         log_start: LogStart(Offset(data.log_start_offset)),
                     },
                     error => PartitionResponse::Error(classify_error(error)),
@@ -362,6 +363,7 @@ impl FetcherTask {
                     leader_epoch,
                     at: log_end,
                     high_watermark,
+                    last_stable,
                     log_start,
                 } => {
                     let batches = self.records.remove(&partition).unwrap_or_default();
@@ -370,6 +372,7 @@ impl FetcherTask {
                         from: log_end.0,
                         batches,
                         high_watermark,
+                        last_stable,
                         log_start,
                     };
                     self.submit_to_lane(partition, leader_epoch, op, LogOpKind::Append);
@@ -379,24 +382,16 @@ impl FetcherTask {
                     leader_epoch,
                     to,
                 } => {
-                    self.submit_to_lane(
-                        partition,
-                        leader_epoch,
-                        FollowerOp::Truncate(to.0),
-                        LogOpKind::Truncate,
-                    );
+                    let op = FollowerOp::Truncate(to.0);
+                    self.submit_to_lane(partition, leader_epoch, op, LogOpKind::Truncate);
                 }
                 Effect::TruncateFullyAndStartAt {
                     partition,
                     leader_epoch,
                     start,
                 } => {
-                    self.submit_to_lane(
-                        partition,
-                        leader_epoch,
-                        FollowerOp::Restart(start),
-                        LogOpKind::Truncate,
-                    );
+                    let op = FollowerOp::Restart(start);
+                    self.submit_to_lane(partition, leader_epoch, op, LogOpKind::Truncate);
                 }
                 Effect::FetchLatestOffset {
                     partition,

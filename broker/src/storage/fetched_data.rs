@@ -19,6 +19,8 @@ pub enum FollowerOp {
         batches: Bytes,
         /// The leader's high watermark.
         high_watermark: HighWatermark,
+        /// The leader's last stable offset.
+        last_stable: Offset,
         /// The leader's log start offset.
         log_start: LogStart,
     },

@@ -219,6 +219,7 @@ impl Follower {
                 from: Offset(base),
                 batches: batch(base, value),
                 high_watermark: HighWatermark(Offset(0)),
+                last_stable: Offset(0),
                 log_start: LogStart(Offset(0)),
             });
         }

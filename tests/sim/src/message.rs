@@ -289,6 +289,7 @@ pub enum FollowerResponse {
         /// Whole batches.
         batches: Bytes,
         high_watermark: HighWatermark,
+        last_stable: Offset,
         log_start: LogStart,
     },
     /// The follower's log diverges from the leader's.

@@ -529,3 +529,28 @@ fn stale_registrations_do_not_block_the_acceptance_of_a_rollback() {
     };
     assert_passes(15_826_274, &limits);
 }
+
+/// A new replica copied a transaction's record from one leader. The next leader had compacted the record and its marker.
+#[test]
+fn a_replica_that_missed_a_marker_copies_the_log_again() {
+    use Extension::{
+        BitRot, Configs, Directories, Moves, Reassign, Retention, Rollback, Unclean, Unverified, Upgrades,
+    };
+    let limits = Constraints {
+        faults: Some(vec![0, 3, 4, 10, 13, 14, 15, 16, 17, 18]),
+        without: vec![
+            BitRot,
+            Configs,
+            Directories,
+            Reassign,
+            Upgrades,
+            Unclean,
+            Rollback,
+            Unverified,
+            Retention,
+            Moves,
+        ],
+        ..Constraints::default()
+    };
+    assert_passes(15_828_992, &limits);
+}

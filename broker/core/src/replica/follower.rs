@@ -2,6 +2,7 @@
 
 use super::assignment::ReplicaAssignment;
 use super::effect::Effect;
+use super::missed_marker::AppendedFetch;
 use crate::offsets::{HighWatermark, LogOffsets, LogStart};
 
 /// The state of a follower.
@@ -9,9 +10,19 @@ use crate::offsets::{HighWatermark, LogOffsets, LogStart};
 pub struct FollowerState {
     pub(super) assignment: ReplicaAssignment,
     pub(super) log: LogOffsets,
+    /// A second copy from the same leader would be the same, so the log is copied again at most once per leader epoch.
+    has_copied_again: bool,
 }
 
 impl FollowerState {
+    pub(super) fn new(assignment: ReplicaAssignment, log: LogOffsets) -> Self {
+        Self {
+            assignment,
+            log,
+            has_copied_again: false,
+        }
+    }
+
     /// Returns the offsets of the local log.
     #[must_use]
     pub fn log(&self) -> LogOffsets {
@@ -40,9 +51,16 @@ impl FollowerState {
         if same_leadership {
             return Vec::new();
         }
+        self.has_copied_again = false;
         let mut effects = self.fetch_effects();
         effects.push(Effect::RoleChanged);
         effects
+    }
+
+    pub(super) fn must_copy_log_again(&mut self, fetch: &AppendedFetch) -> bool {
+        let must = !self.has_copied_again && fetch.shows_missed_marker(self.log.end);
+        self.has_copied_again |= must;
+        must
     }
 
     /// Applies the leader's high watermark and log start offset (F-25).

@@ -17,6 +17,7 @@ mod effect;
 mod follower;
 mod isr;
 mod leader;
+mod missed_marker;
 mod progress;
 #[cfg(test)]
 mod slow_follower_tests;
@@ -35,6 +36,7 @@ pub use self::effect::Effect;
 pub use self::follower::FollowerState;
 pub use self::isr::{AlterPartitionResult, Isr, IsrMember, IsrProposal, IsrRefusal, LeaderAndIsr};
 pub use self::leader::LeaderState;
+pub use self::missed_marker::AppendedFetch;
 pub use self::progress::{FollowerFetch, FollowerProgress, FollowerRefusal};
 use crate::offsets::{HighWatermark, LogEnd, LogOffsets, LogStart};
 use crate::produce::{Acks, ProduceRefusal, WaitOutcome, WaiterId};
@@ -132,7 +134,7 @@ impl Replica {
             self.role = Role::Leader(leader_state);
             return effects;
         }
-        let follower_state = FollowerState { assignment, log };
+        let follower_state = FollowerState::new(assignment, log);
         let mut effects = follower_state.fetch_effects();
         effects.push(Effect::RoleChanged);
         self.role = Role::Follower(follower_state);
@@ -185,7 +187,7 @@ impl Replica {
                     leader: new.state.leader,
                     epoch: new.state.leader_epoch,
                 };
-                let follower_state = FollowerState { assignment: new, log };
+                let follower_state = FollowerState::new(new, log);
                 let fetch = follower_state.fetch_effects();
                 let Role::Leader(old_leader) =
                     std::mem::replace(&mut self.role, Role::Follower(follower_state))
@@ -293,6 +295,15 @@ impl Replica {
                 given: leader_epoch,
                 current: self.assignment().state.leader_epoch,
             }),
+        }
+    }
+
+    /// Returns true if the follower must discard its log and copy it again, because it missed a transaction marker.
+    #[must_use]
+    pub fn must_copy_log_again(&mut self, fetch: &AppendedFetch) -> bool {
+        match &mut self.role {
+            Role::Follower(follower_state) => follower_state.must_copy_log_again(fetch),
+            Role::Offline(_) | Role::Leader(_) => false,
         }
     }
 

@@ -57,6 +57,7 @@ pub enum PartitionResponse {
     /// Zero or more records, with the leader's offsets.
     Records {
         high_watermark: HighWatermark,
+        last_stable: Offset,
         log_start: LogStart,
     },
     /// The logs diverge. `local_end` is the local end offset for the leader's epoch (L-51).
@@ -108,6 +109,8 @@ pub enum Effect {
         at: LogEnd,
         /// The leader's high watermark.
         high_watermark: HighWatermark,
+        /// The leader's last stable offset.
+        last_stable: Offset,
         /// The leader's log start offset.
         log_start: LogStart,
     },

@@ -115,6 +115,7 @@ impl PartitionFetchState {
             }
             PartitionResponse::Records {
                 high_watermark,
+                last_stable,
                 log_start,
             } => {
                 self.has_unverified_tail = false;
@@ -125,6 +126,7 @@ impl PartitionFetchState {
                     leader_epoch: self.leader_epoch,
                     at: self.log.end,
                     high_watermark,
+                    last_stable,
                     log_start,
                 })
             }

@@ -11,6 +11,7 @@ const SESSION: SessionId = SessionId(77);
 const EPOCH: LeaderEpoch = LeaderEpoch(7);
 const RECORDS: PartitionResponse = PartitionResponse::Records {
     high_watermark: HighWatermark(Offset(0)),
+    last_stable: Offset(0),
     log_start: LogStart(Offset(0)),
 };
 

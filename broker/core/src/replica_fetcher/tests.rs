@@ -51,6 +51,7 @@ fn respond(
 fn records() -> PartitionResponse {
     PartitionResponse::Records {
         high_watermark: HighWatermark(Offset(12)),
+        last_stable: Offset(12),
         log_start: LogStart(Offset(0)),
     }
 }
@@ -476,6 +477,7 @@ fn a_failed_truncation_is_retried_only_when_the_disk_is_full() {
 fn an_uncommitted_tail_that_the_leader_has_deleted_resets_the_log() {
     let deleted = PartitionResponse::Records {
         high_watermark: HighWatermark(Offset(12)),
+        last_stable: Offset(12),
         log_start: LogStart(Offset(10)),
     };
     let resets = |high_watermark, responses: &[PartitionResponse]| {

@@ -219,6 +219,7 @@ impl World {
                 records,
                 PartitionResponse::Records {
                     high_watermark: log.high_watermark,
+                    last_stable: log.high_watermark.0,
                     log_start: log.start,
                 },
             ),

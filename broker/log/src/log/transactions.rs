@@ -62,6 +62,11 @@ impl Log {
             .map(ActiveProducer::from_entry)
     }
 
+    /// Returns the first offset of the oldest open transaction.
+    pub fn oldest_open_transaction(&self) -> Option<Offset> {
+        self.open_transactions().next()?.txn_first_offset
+    }
+
     /// Returns the number of producers that the log has state for.
     pub fn producer_count(&self) -> usize {
         self.producers.len()

@@ -44,6 +44,12 @@ impl LocalPartition {
             FollowerOp::Append { log_start, .. } if start < log_start.0.0 || self.needs_sync => {
                 AppendCost::Blocking
             }
+            // A follower that catches up with an open transaction may have to discard its log.
+            FollowerOp::Append {
+                from, high_watermark, ..
+            } if *from < high_watermark.0 && self.log.oldest_open_transaction().is_some() => {
+                AppendCost::Blocking
+            }
             FollowerOp::Append { batches, .. } if batches.is_empty() => AppendCost::InMemory,
             FollowerOp::Append { batches, .. } => self.write_cost(batches.len()),
             FollowerOp::Truncate(_) | FollowerOp::Restart(_) => AppendCost::Blocking,

@@ -5,7 +5,8 @@
 use std::sync::atomic::Ordering;
 
 use broker_core::fetch::WakeReason;
-use broker_core::offsets::{HighWatermark, LogEnd};
+use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
+use broker_core::replica::AppendedFetch;
 use broker_core::replica_fetcher::LogWriteOutcome;
 use broker_core::truncation_loss::{LogBeforeTruncation, TruncationLoss};
 use bytes::Bytes;
@@ -56,6 +57,7 @@ impl LocalPartition {
                 from,
                 batches,
                 high_watermark,
+                last_stable,
                 log_start,
             } => {
                 if self.log.log_end() != from {
@@ -83,22 +85,36 @@ impl LocalPartition {
                     }
                 }
                 self.recovered_end = None;
+                let fetch = AppendedFetch {
+                    fetch_offset: from,
+                    leader_log_start: log_start,
+                    leader_last_stable: last_stable,
+                    leader_high_watermark: high_watermark,
+                    oldest_open_transaction: self.log.oldest_open_transaction(),
+                };
+                if self.replica.must_copy_log_again(&fetch) {
+                    warn!(partition = %self.handle.name, "compaction removed a transaction marker before this replica copied it; copying the log again");
+                    self.restart(shared, log_start)?;
+                }
                 self.publish_lag(high_watermark);
                 let effects = self.replica.apply_leader_offsets(high_watermark, log_start);
                 self.apply_effects(shared, waiters, effects);
             }
             FollowerOp::Truncate(end) => self.truncate(shared, end)?,
-            FollowerOp::Restart(start) => {
-                self.checkpoint_truncation(shared, start.0)?;
-                let truncated = self.log.truncate_fully_and_start_at(start.0);
-                self.replica.on_truncated_fully(start);
-                self.sync_as_needed(truncated?, shared)?;
-                info!(partition = %self.handle.name, log_start = start.0.0, "truncated the whole log and restarted it at the leader's log start offset");
-                self.publish_high_watermark(self.high_watermark());
-                self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
-            }
+            FollowerOp::Restart(start) => self.restart(shared, start)?,
         }
         Ok(LogWriteOutcome::Done(self.local_log()))
+    }
+
+    fn restart(&mut self, shared: &LaneContext, start: LogStart) -> Result<(), LogFault> {
+        self.checkpoint_truncation(shared, start.0)?;
+        let truncated = self.log.truncate_fully_and_start_at(start.0);
+        self.replica.on_truncated_fully(start);
+        self.sync_as_needed(truncated?, shared)?;
+        info!(partition = %self.handle.name, log_start = start.0.0, "truncated the whole log and restarted it at the leader's log start offset");
+        self.publish_high_watermark(self.high_watermark());
+        self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
+        Ok(())
     }
 
     fn truncate(&mut self, shared: &LaneContext, end: Offset) -> Result<(), LogFault> {

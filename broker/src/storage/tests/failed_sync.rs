@@ -21,6 +21,7 @@ fn failed_sync_takes_the_directory_offline_without_exiting() {
         from: Offset(6),
         batches: batch(6, b'a'),
         high_watermark: HighWatermark(Offset(0)),
+        last_stable: Offset(0),
         log_start: LogStart(Offset(0)),
     });
 

@@ -65,6 +65,7 @@ fn replica_tracks_a_partial_append_on_a_full_disk() {
         from: Offset(0),
         batches: fetched.into(),
         high_watermark: HighWatermark(Offset(0)),
+        last_stable: Offset(0),
         log_start: LogStart(Offset(0)),
     });
     assert!(Offset(0) < log.end.0 && log.end.0 < Offset(18_000), "{log:?}");

@@ -24,6 +24,7 @@ fn fetched(from: i64, batches: Bytes) -> (Event, oneshot::Receiver<LogWriteOutco
         from: Offset(from),
         batches,
         high_watermark: HighWatermark(Offset(0)),
+        last_stable: Offset(0),
         log_start: LogStart(Offset(0)),
     };
     let part = FetchedData {

@@ -20,6 +20,7 @@ fn lag_counts_committed_records_missing_on_the_follower() {
             from: Offset(from),
             batches: batch(from, b'a'),
             high_watermark: HighWatermark(Offset(high_watermark)),
+            last_stable: Offset(high_watermark),
             log_start: LogStart(Offset(0)),
         })
     };

@@ -4,4 +4,5 @@ mod failed_sync;
 mod full_disk;
 mod inline_append;
 mod lag;
+mod missed_marker;
 mod power_loss;

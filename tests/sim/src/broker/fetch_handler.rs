@@ -287,10 +287,12 @@ impl Broker {
             .on_follower_fetch(follower, fetched)
             .map_err(|_| PartitionError::Retriable)?;
         let (high_watermark, log_start) = (local.high_watermark(), start);
+        let last_stable = local.log.last_stable_offset(high_watermark.0);
         self.apply_effects(at, partition, effects, out);
         Ok(FollowerResponse::Records {
             batches,
             high_watermark,
+            last_stable,
             log_start,
         })
     }

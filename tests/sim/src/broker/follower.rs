@@ -1,6 +1,7 @@
 //! Applies the replica fetchers' appends and truncations to follower logs.
 
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
+use broker_core::replica::AppendedFetch;
 use broker_core::replica_fetcher::{self, Effect, LogWriteOutcome};
 use bytes::Bytes;
 use ids::{BrokerId, LeaderEpoch, PartitionId};
@@ -55,6 +56,7 @@ impl Broker {
                     leader_epoch,
                     at,
                     high_watermark,
+                    last_stable,
                     log_start,
                 } => {
                     let batches = batches.clone();
@@ -65,6 +67,7 @@ impl Broker {
                             at,
                             batches,
                             high_watermark,
+                            last_stable,
                             log_start,
                         },
                     )
@@ -114,6 +117,7 @@ impl Broker {
                 at: end,
                 batches,
                 high_watermark,
+                last_stable,
                 log_start,
             } => {
                 if local.log.log_end() != end.0 {
@@ -124,7 +128,7 @@ impl Broker {
                         partition,
                         leader_epoch,
                         &batches,
-                        (high_watermark, log_start),
+                        (high_watermark, last_stable, log_start),
                         out,
                     )
                 }
@@ -215,11 +219,12 @@ impl Broker {
         partition: PartitionId,
         leader_epoch: LeaderEpoch,
         batches: &Bytes,
-        leader_offsets: (HighWatermark, LogStart),
+        (high_watermark, last_stable, log_start): (HighWatermark, ids::Offset, LogStart),
         out: &mut Vec<Output>,
     ) -> Result<LogWriteOutcome, LogFault> {
         let now = self.now(at);
         let local = self.partitions.get_mut(&partition).expect("the caller has it");
+        let fetch_offset = local.log.log_end();
         if !batches.is_empty() {
             let epoch = leader_epoch;
             let appended = match local.log.append_as_follower(batches, epoch, Self::wall(at)) {
@@ -240,9 +245,17 @@ impl Broker {
             self.apply_effects(at, partition, effects, out);
         }
         let local = self.partitions.get_mut(&partition).expect("the caller has it");
-        let effects = local
-            .replica
-            .apply_leader_offsets(leader_offsets.0, leader_offsets.1);
+        let fetch = AppendedFetch {
+            fetch_offset,
+            leader_log_start: log_start,
+            leader_last_stable: last_stable,
+            leader_high_watermark: high_watermark,
+            oldest_open_transaction: local.log.oldest_open_transaction(),
+        };
+        if local.replica.must_copy_log_again(&fetch) {
+            return self.truncate_fully(at, partition, log_start, out);
+        }
+        let effects = local.replica.apply_leader_offsets(high_watermark, log_start);
         self.apply_effects(at, partition, effects, out);
         Ok(self.done_outcome(partition))
     }

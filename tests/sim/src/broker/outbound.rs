@@ -212,11 +212,13 @@ impl Broker {
                 FollowerResponse::Records {
                     batches,
                     high_watermark,
+                    last_stable,
                     log_start,
                 } => {
                     records.insert(partition, batches);
                     PartitionResponse::Records {
                         high_watermark,
+                        last_stable,
                         log_start,
                     }
                 }

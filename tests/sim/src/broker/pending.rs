@@ -48,6 +48,7 @@ pub(super) enum FollowerWriteKind {
         at: LogEnd,
         batches: Bytes,
         high_watermark: HighWatermark,
+        last_stable: Offset,
         log_start: LogStart,
     },
     Truncate(LogEnd),

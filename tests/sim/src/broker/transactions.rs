@@ -337,10 +337,13 @@ impl Broker {
         }
     }
 
-    /// Reports the open transaction that holds back a log's last stable offset.
+    /// Reports the open transaction that holds back a log's last stable offset. Replicas outside the ISR serve no consumer,
+    /// and repair a missed marker before they join it.
     pub(super) fn report_oldest_transaction(&self, partition: PartitionId, out: &mut Vec<Output>) {
         let open = self.partitions.get(&partition).and_then(|local| {
-            let oldest = local.log.open_transactions().next()?;
+            let assignment = local.replica.assignment();
+            let is_in_isr = assignment.state.isr.contains(&assignment.me);
+            let oldest = local.log.open_transactions().next().filter(|_| is_in_isr)?;
             Some(Observation::TransactionOpen {
                 by: self.incarnation,
                 partition,
