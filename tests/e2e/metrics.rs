@@ -6,7 +6,8 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use tests::binaries::binary;
 use tests::cluster::{Cluster, NodeId, broker, controller};
-use tests::raw::requests::NewTopic;
+use tests::raw::batch::Batch;
+use tests::raw::requests::{NewTopic, code};
 use tests::{chart, clients, http_probe, queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -162,4 +163,34 @@ fn an_unclean_election_is_counted_once_and_the_log_names_its_partition() {
         wait::until("it has replayed its log", TIMEOUT, || counted(&cluster)).unwrap(),
         0.0
     );
+}
+
+/// Each follower's session holds 200 idle partitions, so reading them all would cost 400 reads per record.
+#[test]
+fn replica_fetches_do_not_read_idle_partitions() {
+    const RECORDS: u32 = 300;
+    let cluster = Cluster::builder().brokers(3).start().unwrap();
+    let bootstrap = cluster.bootstrap();
+    for (topic, partitions) in [("idle", 600), ("busy", 1)] {
+        queries::create_topic(&bootstrap, NewTopic::new(topic, partitions, 3)).unwrap();
+    }
+    let batch = Batch::new(&[b"x"]).bytes();
+    wait::until_equal("a first write", TIMEOUT, code::NONE, || {
+        let mut leader = queries::leader(&bootstrap, "busy", 0)?;
+        Ok(leader.produce("busy", 0, -1, &batch)?.error)
+    })
+    .unwrap();
+    let reads = || {
+        let scrape = scrape_all(&cluster, &[broker(1), broker(2), broker(3)]).unwrap();
+        sum(&scrape, "millrace_broker_fetch_partition_reads_total")
+    };
+
+    let before = reads();
+    let mut leader = queries::leader(&bootstrap, "busy", 0).unwrap();
+    for _ in 0..RECORDS {
+        assert_eq!(leader.produce("busy", 0, -1, &batch).unwrap().error, code::NONE);
+    }
+
+    let reads_per_record = (reads() - before) / f64::from(RECORDS);
+    assert!((2.0..50.0).contains(&reads_per_record), "{reads_per_record}");
 }

@@ -42,6 +42,8 @@ pub struct BrokerMetrics {
     pub fenced: Counter,
     /// Committed records truncated after an unclean leader election.
     pub committed_truncated: Counter,
+    /// Partitions that fetch requests read.
+    pub partition_reads: Counter,
     /// Committed offsets that expired.
     pub offset_expirations: Counter,
 }
@@ -104,6 +106,10 @@ impl BrokerMetrics {
             committed_truncated: metrics.counter(
                 "millrace_broker_committed_records_cut_total",
                 "Committed records that replicas on this broker truncated after an unclean leader election.",
+            ),
+            partition_reads: metrics.counter(
+                "millrace_broker_fetch_partition_reads_total",
+                "Number of times a fetch request read a partition. A fetch session skips its idle partitions.",
             ),
             offset_expirations: metrics.counter(
                 "kafka_server_group_coordinator_metrics_offset_expiration_count_total",

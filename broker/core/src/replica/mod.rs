@@ -15,6 +15,8 @@ mod assignment;
 mod delete_records;
 mod effect;
 mod follower;
+#[cfg(test)]
+mod idle_follower_tests;
 mod isr;
 mod leader;
 mod missed_marker;

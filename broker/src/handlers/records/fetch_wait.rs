@@ -102,6 +102,7 @@ fn read_all(
     let mut budget = FetchBudget::new(params.sizes);
     let mut outcome = ReadOutcome::Normal;
     let partitions = fetch_ctx.partitions();
+    ctx.node.metrics.partition_reads.inc_by(partitions.len() as u64);
     let mut reads = Vec::with_capacity(partitions.len());
     let mut follower_throttle = FollowerThrottle::for_reader(ctx, params.reader);
     for (key, requested) in partitions {
