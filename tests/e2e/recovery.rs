@@ -166,6 +166,36 @@ fn a_topic_created_just_before_every_node_crashes_is_adopted() {
 }
 
 #[test]
+fn a_restore_waits_for_a_log_that_cannot_be_read() {
+    let mut cluster = Cluster::builder().start().unwrap();
+    cluster.expect_in_logs(ROLLBACK_ERROR);
+    let backup = cluster.dir().join("metadata.backup");
+    with_controllers(&cluster, &format!("metadata backup {}", backup.display())).unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("newest", 1, 1)).unwrap();
+    write(&cluster, "newest", "acknowledged");
+    cluster.kill_all(&[broker(1), controller(1)]).unwrap();
+    cluster.wipe(controller(1)).unwrap();
+    let topic_id = cluster
+        .data_dir(broker(1))
+        .unwrap()
+        .join("newest-0/partition.metadata");
+    let hidden = cluster.dir().join("partition.metadata");
+    std::fs::rename(&topic_id, &hidden).unwrap();
+    cluster.start(controller(1)).unwrap();
+    cluster.start(broker(1)).unwrap();
+
+    let restore = format!("metadata restore {} --execute", backup.display());
+    let error = with_controllers(&cluster, &restore).unwrap_err().to_string();
+    assert!(error.contains("cannot read all of their logs: 1"), "{error}");
+
+    cluster.kill(broker(1)).unwrap();
+    std::fs::rename(&hidden, &topic_id).unwrap();
+    cluster.start(broker(1)).unwrap();
+    with_controllers(&cluster, "metadata restore --execute").unwrap();
+    assert_eq!(records(&cluster, "newest"), ["acknowledged"]);
+}
+
+#[test]
 fn a_restored_volume_is_noticed_and_its_isr_does_not_elect_the_short_log() {
     let mut cluster = Cluster::builder()
         .brokers(2)

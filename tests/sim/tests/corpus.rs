@@ -554,3 +554,17 @@ fn a_replica_that_missed_a_marker_copies_the_log_again() {
     };
     assert_passes(15_828_992, &limits);
 }
+
+/// The only broker had lost its metadata and could not read one disk. The rollback was accepted without that disk's partitions.
+#[test]
+fn a_rollback_is_not_accepted_while_a_disk_may_hide_topics() {
+    use Extension::{BitRot, Moves, Reassign, Retention, Unclean, Unverified, Upgrades, Witnesses};
+    let limits = Constraints {
+        faults: Some(vec![8, 11, 15]),
+        without: vec![
+            BitRot, Reassign, Upgrades, Unclean, Witnesses, Unverified, Retention, Moves,
+        ],
+        ..Constraints::default()
+    };
+    assert_passes(15_830_145, &limits);
+}

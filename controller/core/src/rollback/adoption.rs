@@ -53,6 +53,14 @@ pub fn newest_lost_image<'a>(image: &Image, inventories: &'a [Inventory]) -> Opt
     images.max_by_key(|it| (it.last_term, it.next_offset))
 }
 
+/// Returns true if the broker may have topics of the lost history that neither its logs nor its metadata show.
+#[must_use]
+pub fn may_have_unlisted_topics(image: &Image, inventory: &Inventory) -> bool {
+    inventory.logs.is_incomplete
+        && inventory.image.is_none()
+        && followed_lost_history(image, &inventory.lineage)
+}
+
 /// Adds the topics that the command selects. `before` is the image from before the counters were raised.
 pub(super) fn adopt(draft: &mut Draft, before: &Image, command: &AcceptRollback) {
     let inventories = &command.inventories;

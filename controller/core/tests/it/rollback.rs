@@ -8,6 +8,7 @@ use controller_core::command::{
 };
 use controller_core::driver::event::Effect;
 use controller_core::refusal::Refusal;
+use controller_core::rollback::adoption::may_have_unlisted_topics;
 use ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionId, PartitionIndex, Term, Uuid};
 use metadata::image::{Image, Partition};
 use metadata::inventory::Inventory;
@@ -510,4 +511,26 @@ fn the_leftover_log_of_a_deleted_topic_is_not_adopted() {
     accept(&mut cluster, vec![inventory], &[]);
 
     assert!(cluster.image().topic_by_name("deleted").is_none());
+}
+
+#[test]
+fn only_a_broker_with_unreadable_logs_and_no_metadata_may_have_unlisted_topics() {
+    let disaster = Disaster::new(&[], |cluster| create(cluster, "new", &[]));
+    let cluster = disaster.recovered_quorum();
+    let may_have = |is_incomplete, image| {
+        let inventory = Inventory {
+            broker: BrokerId(1),
+            lineage: disaster.lineage(false),
+            logs: StoredLogs {
+                found: Vec::new(),
+                is_incomplete,
+            },
+            image,
+        };
+        may_have_unlisted_topics(cluster.image(), &inventory)
+    };
+
+    assert!(may_have(true, None));
+    assert!(!may_have(false, None));
+    assert!(!may_have(true, Some(disaster.lost.clone())));
 }

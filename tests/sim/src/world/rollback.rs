@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use controller_core::command::{AcceptRollback, AdoptionPolicy, Command};
 use controller_core::driver::event::Entry;
+use controller_core::rollback::adoption::may_have_unlisted_topics;
 use ids::{MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
 use metadata::image::Image;
@@ -117,6 +118,7 @@ impl World {
         let brokers = self.brokers.values();
         let inventories: Option<Vec<_>> = brokers
             .map(|slot| Some(self.without_unrecognisable_leftovers(slot.process.as_ref()?.inventory())))
+            .map(|inventory| inventory.filter(|it| !may_have_unlisted_topics(&self.latest_image, it)))
             .collect();
         if let Some((active, inventories)) = self.active().zip(inventories) {
             let policy = AdoptionPolicy {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use controller_core::rollback::admission::{followed_lost_history, has_diverged};
-use controller_core::rollback::adoption::newest_lost_image;
+use controller_core::rollback::adoption::{may_have_unlisted_topics, newest_lost_image};
 use ids::{BrokerId, PartitionIndex, TopicId};
 use metadata::config::is_secret;
 use metadata::history::{Change, Path, Step};
@@ -27,6 +27,8 @@ pub struct Losses {
     pub diverged: Vec<i32>,
     /// The brokers that the metadata knows, and that have not reported.
     pub missing: Vec<i32>,
+    /// The brokers that cannot read all of their logs, and may have topics that are not listed.
+    pub unreadable: Vec<i32>,
     /// The topics with partitions that brokers have and the metadata lacks.
     pub topics: Vec<UnknownTopic>,
     /// The other lost changes. `None` if no broker still has the newer metadata.
@@ -66,6 +68,9 @@ impl Losses {
         let reported: Vec<i32> = inventories.iter().map(|it| it.broker.0).collect();
         let diverged = inventories.iter().filter(|it| has_diverged(image, &it.lineage));
         let expected = expected_brokers(image, inventories).into_iter().map(|id| id.0);
+        let unreadable = inventories
+            .iter()
+            .filter(|it| may_have_unlisted_topics(image, it));
         let lost = newest_lost_image(image, inventories);
         let is_nothing_lost = !inventories
             .iter()
@@ -73,6 +78,7 @@ impl Losses {
         Losses {
             diverged: diverged.map(|it| it.broker.0).collect(),
             missing: expected.filter(|id| !reported.contains(id)).collect(),
+            unreadable: unreadable.map(|it| it.broker.0).collect(),
             topics: unknown_topics(image, inventories, lost),
             changes: lost
                 .map(|lost| lost_changes(image, lost))
@@ -88,6 +94,12 @@ impl Losses {
             lines.push(format!(
                 "These brokers have not reported, so their topics are not listed: {}.",
                 format_ids(&self.missing)
+            ));
+        }
+        if !self.unreadable.is_empty() {
+            lines.push(format!(
+                "These brokers cannot read a log or a log directory, so some of their topics may not be listed: {}.",
+                format_ids(&self.unreadable)
             ));
         }
         if !self.topics.is_empty() {

@@ -107,6 +107,9 @@ pub async fn run(args: &RestoreArgs, style: Style) -> Result<(), CliError> {
                 .iter()
                 .for_each(|line| say(line));
         }
+        if !args.without_missing_brokers {
+            check_none_unreadable(&losses)?;
+        }
         let image = accept(args, &older, inventories, &losses).await?;
         outcome = report(args, &image, &losses, &say);
     } else {
@@ -140,6 +143,17 @@ fn check_none_missing(losses: &Losses) -> Result<(), CliError> {
             "the brokers are still rejected, because these have not reported: {}. Start them, and run this command again \
              without a file. If they are lost, add --without-missing-brokers",
             format_ids(&losses.missing)
+        ))),
+    }
+}
+
+fn check_none_unreadable(losses: &Losses) -> Result<(), CliError> {
+    match losses.unreadable.is_empty() {
+        true => Ok(()),
+        false => Err(CliError::Failed(format!(
+            "the brokers are still rejected, because these cannot read all of their logs: {}. Repair their disks, restart them, \
+             and run this command again without a file. If the disks are lost, add --without-missing-brokers",
+            format_ids(&losses.unreadable)
         ))),
     }
 }
