@@ -465,7 +465,8 @@ impl World {
         let count = self.plan.topics.len() as u64;
         let index = usize::try_from((fault.entropy >> 8) % count).expect("few");
         let active = self.active()?;
-        if !self.topics_created.remove(&index) {
+        // The acceptance would adopt the topic again, without the records of the replicas that have deleted it.
+        if self.unaccepted_rollback.is_some() || !self.topics_created.remove(&index) {
             return None;
         }
         let name = format!("topic-{index}");
