@@ -70,6 +70,8 @@ pub(crate) struct LazyFile {
     open: Mutex<Option<Arc<dyn File>>>,
     /// True if another file has taken this name. Accessed only under the lock.
     is_retired: AtomicBool,
+    /// True if the file may not exist yet, so that its first use creates it.
+    is_created_on_open: bool,
 }
 
 impl LazyFile {
@@ -79,7 +81,13 @@ impl LazyFile {
             path,
             open: Mutex::new(None),
             is_retired: AtomicBool::new(false),
+            is_created_on_open: false,
         }
+    }
+
+    /// Makes every open create the file if it does not exist.
+    pub(crate) fn create_on_open(&mut self) {
+        self.is_created_on_open = true;
     }
 
     /// Returns this open file under the `path` that it will be renamed to.
@@ -151,6 +159,7 @@ impl LazyFile {
     fn open_file(&self, mode: OpenMode) -> Result<Arc<dyn File>, LogFault> {
         let file = match self.is_retired.load(Ordering::Relaxed) {
             true => Err(std::io::ErrorKind::NotFound.into()),
+            false if self.is_created_on_open => self.disk.open(&self.path, OpenMode::CreateOrWrite),
             false => self.disk.open(&self.path, mode),
         };
         file.map_err(LogFault::io("open", &self.path))

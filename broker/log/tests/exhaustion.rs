@@ -107,6 +107,30 @@ fn append_and_sync_succeed_on_retry_after_any_single_call_fails() {
     assert_ne!(synced_in_part, 0);
 }
 
+/// Regression: the log kept a segment without a file, and its next use took the log directory offline.
+#[test]
+fn a_log_stays_usable_after_any_single_call_of_a_full_truncation_fails() {
+    for nth in 1.. {
+        let (disk, mut log) = new_log(small_segments());
+        append(&mut log, &values(3));
+        drop(log);
+        let short = FailingDisk::new(&disk, 0);
+        let host = host_on(short.clone());
+        let (mut log, _) = Log::open(&host, &dir(), small_segments(), unclean_options(0), NOW).unwrap();
+        short.fail_nth(nth);
+        let truncated = log.truncate_fully_and_start_at(Offset(100));
+        short.fail_nth(0);
+        if truncated.is_ok() {
+            break;
+        }
+
+        make_durable(&mut log).unwrap();
+        let end = log.log_end();
+        assert_eq!(append(&mut log, &values(1)).first_offset, end, "call {nth}");
+        make_durable(&mut log).unwrap();
+    }
+}
+
 /// Syncs the log the way its lane does.
 fn make_durable(log: &mut Log) -> Result<(), partition_log::LogFault> {
     if log.needs_rewrite() {

@@ -568,3 +568,29 @@ fn a_rollback_is_not_accepted_while_a_disk_may_hide_topics() {
     };
     assert_passes(15_830_145, &limits);
 }
+
+/// A full disk had no room for the new segment of a log that restarted at its leader's log start offset.
+#[test]
+fn a_full_truncation_on_a_full_disk_keeps_the_log_directory_online() {
+    use Extension::{
+        BitRot, Compaction, Configs, FailedSyncs, Reassign, Rollback, Unclean, Unverified, Upgrades,
+        Witnesses,
+    };
+    let limits = Constraints {
+        faults: Some(vec![4, 8]),
+        without: vec![
+            BitRot,
+            Configs,
+            FailedSyncs,
+            Reassign,
+            Compaction,
+            Upgrades,
+            Unclean,
+            Witnesses,
+            Rollback,
+            Unverified,
+        ],
+        ..Constraints::default()
+    };
+    assert_passes(15_830_823, &limits);
+}

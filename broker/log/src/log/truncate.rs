@@ -84,7 +84,8 @@ impl Log {
         self.apply_pending_renames()?;
         self.cleaner_state.truncate_to(Offset::ZERO);
         self.generation += 1;
-        let created = Arc::new(Segment::without_indexes(&self.host.disk, &self.dir, start, 0));
+        // This segment stays if a step below fails, for example on a full disk.
+        let created = Arc::new(Segment::create_lazily(&self.host.disk, &self.dir, start));
         let removed = std::mem::replace(&mut self.segments, vec![created]);
         self.active = ActiveSegment::new(
             &self.host,

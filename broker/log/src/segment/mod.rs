@@ -124,6 +124,13 @@ impl Segment {
         Ok(segment)
     }
 
+    /// Returns an empty segment whose log file is created when it is first used.
+    pub(crate) fn create_lazily(disk: &Arc<dyn Disk>, dir: &Path, base: Offset) -> Segment {
+        let mut segment = Segment::without_indexes(disk, dir, base, 0);
+        segment.log.create_on_open();
+        segment
+    }
+
     /// Returns a segment for a log file of `size` bytes whose indexes must be rebuilt.
     pub(crate) fn without_indexes(disk: &Arc<dyn Disk>, dir: &Path, base: Offset, size: u32) -> Segment {
         Segment::unindexed(lazy_files(disk, dir, base, ""), base, size)
