@@ -59,6 +59,9 @@ fn write_compacted_log(bootstrap: &str) -> Result<()> {
 
 fn reads_compacted_log(kind: ConsumerKind) -> Result<String> {
     let cluster = fast_cleaner()
+        .set("offsets.topic.replication.factor", 1)
+        .set("transaction.state.log.replication.factor", 1)
+        .set("transaction.state.log.min.isr", 1)
         .set("group.initial.rebalance.delay.ms", 0)
         .start()?;
     let bootstrap = &cluster.bootstrap();
