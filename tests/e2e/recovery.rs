@@ -1,7 +1,7 @@
 //! Recovery from lost or rolled-back metadata, with brokers that hold records.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -144,9 +144,8 @@ fn every_acknowledged_record_survives_the_loss_of_all_controller_disks() {
     .unwrap();
 }
 
-/// Regression: the broker stored its lineage a second late, so the restore neither listed nor adopted the topic.
-#[test]
-fn a_topic_created_just_before_every_node_crashes_is_adopted() {
+/// Returns a killed cluster whose controller has lost its disk, and a backup from before the topic `newest`.
+fn crash_with_a_topic_newer_than_the_backup() -> (Cluster, PathBuf) {
     let mut cluster = Cluster::builder().start().unwrap();
     cluster.expect_in_logs(ROLLBACK_ERROR);
     let backup = cluster.dir().join("metadata.backup");
@@ -155,6 +154,13 @@ fn a_topic_created_just_before_every_node_crashes_is_adopted() {
     clients::kcat_produce(&cluster.bootstrap(), "newest", "none", b"acknowledged\n").unwrap();
     cluster.kill_all(&[broker(1), controller(1)]).unwrap();
     cluster.wipe(controller(1)).unwrap();
+    (cluster, backup)
+}
+
+/// Regression: the broker stored its lineage a second late, so the restore neither listed nor adopted the topic.
+#[test]
+fn a_topic_created_just_before_every_node_crashes_is_adopted() {
+    let (mut cluster, backup) = crash_with_a_topic_newer_than_the_backup();
     cluster.start(controller(1)).unwrap();
     cluster.start(broker(1)).unwrap();
 
@@ -167,14 +173,7 @@ fn a_topic_created_just_before_every_node_crashes_is_adopted() {
 
 #[test]
 fn a_restore_waits_for_a_log_that_cannot_be_read() {
-    let mut cluster = Cluster::builder().start().unwrap();
-    cluster.expect_in_logs(ROLLBACK_ERROR);
-    let backup = cluster.dir().join("metadata.backup");
-    with_controllers(&cluster, &format!("metadata backup {}", backup.display())).unwrap();
-    queries::create_topic(&cluster.bootstrap(), NewTopic::new("newest", 1, 1)).unwrap();
-    write(&cluster, "newest", "acknowledged");
-    cluster.kill_all(&[broker(1), controller(1)]).unwrap();
-    cluster.wipe(controller(1)).unwrap();
+    let (mut cluster, backup) = crash_with_a_topic_newer_than_the_backup();
     let topic_id = cluster
         .data_dir(broker(1))
         .unwrap()
