@@ -62,7 +62,7 @@ pub struct DriverTask {
     overridden_keys: OverriddenKeys,
 }
 
-/// Runs a step, which takes seconds for a large decision. Tokio may not poll any socket or timer while a worker is blocked.
+/// Runs a step, which takes seconds for a large decision. A blocked Tokio worker can stall every socket and timer.
 fn without_blocking_other_tasks<T>(step: impl FnOnce() -> T) -> T {
     match Handle::current().runtime_flavor() {
         RuntimeFlavor::MultiThread => tokio::task::block_in_place(step),

@@ -58,9 +58,9 @@ impl FollowerState {
     }
 
     pub(super) fn must_copy_log_again(&mut self, fetch: &AppendedFetch) -> bool {
-        let must = !self.has_copied_again && fetch.shows_missed_marker(self.log.end);
-        self.has_copied_again |= must;
-        must
+        let must_copy = !self.has_copied_again && fetch.shows_missed_marker(self.log.end);
+        self.has_copied_again |= must_copy;
+        must_copy
     }
 
     /// Applies the leader's high watermark and log start offset (F-25).

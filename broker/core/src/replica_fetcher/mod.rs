@@ -10,8 +10,8 @@
 //! ```
 //!
 //! Invariants: records are appended only at the log end offset, and only for the offset and leader epoch that were
-//! requested (F-25, F-26). A log is truncated only where the leader's epochs require it (F-23), or if the leader has
-//! deleted all of it. A request costs only the partitions that changed since the last one. This module must not hold
+//! requested (F-25, F-26). The fetcher truncates only where the leader's epochs require it (F-23), or if the leader has
+//! deleted the whole log. A request costs only the partitions that changed since the last one. This module must not hold
 //! records.
 
 mod messages;

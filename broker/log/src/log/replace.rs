@@ -27,8 +27,8 @@ pub struct ReplacedFiles {
 }
 
 impl ReplacedFiles {
-    /// Makes the new names and `txnindex-checkpoint` durable, and removes the old files. Readers with open handles are unaffected. Blocks on the
-    /// disk, and may run on any thread.
+    /// Makes the new names and `txnindex-checkpoint` durable, and removes the old files. Readers with open handles are
+    /// unaffected. Blocks on the disk, and may run on any thread.
     ///
     /// # Errors
     /// I/O errors. Leftover files are removed at the next startup.
