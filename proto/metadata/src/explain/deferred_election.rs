@@ -25,7 +25,7 @@ pub(super) fn explain(image: &Image, name: &str, state: &Partition, reported: &R
         format!("`millrace partition recover {name} --preview` shows what an unclean election would lose");
     let start = match (silent.as_slice(), unreadable) {
         ([], Some((id, _))) => {
-            format!("repair the disk of broker {id}, whose log names the error, and restart that broker")
+            format!("repair the disk of broker {id} and restart it; the broker has logged the error")
         }
         ([], None) => "start the brokers that are down, one of which may have the log".to_owned(),
         ([one], _) => format!("start broker {one} if it is down"),
