@@ -25,7 +25,6 @@ use super::event::{AppendOptions, Event, InlineLane, LaneHandle};
 use super::fetched_data::FetchedData;
 use super::partition::{AppendCost, LocalPartition, OpenFailure};
 use super::shared::{LaneContext, LogConfigs};
-use super::waiter::Waiters;
 use crate::critical_task;
 
 /// The maximum interval between timer checks.
@@ -57,7 +56,6 @@ pub fn start(count: usize, shared: &Arc<LaneContext>) -> std::io::Result<Vec<Lan
                 partitions: HashMap::new(),
                 unopened: HashMap::new(),
                 retry_open_at: Moment::START,
-                waiters: HashMap::new(),
                 unsynced: Vec::new(),
                 active: HashSet::new(),
                 next_tick: Moment::START,
@@ -96,7 +94,6 @@ struct Lane {
     unopened: HashMap<PartitionId, (ReplicaAssignment, Arc<Image>)>,
     /// The time of the next attempt to open them.
     retry_open_at: Moment,
-    waiters: Waiters,
     /// Partitions with appends that wait for a sync.
     unsynced: Vec<PartitionId>,
     /// The partitions that have timers, or have had an event since the last tick.
@@ -181,23 +178,22 @@ impl Lane {
                 delayed_produce: delayed,
             } => self.append(partition, &batch, options, delayed),
             Event::StartVerification(partition, txn_producer, reply) => {
-                self.with_partition(partition, |p, s, _| p.start_verification(s, txn_producer, reply))
+                self.with_partition(partition, |p, s| p.start_verification(s, txn_producer, reply))
             }
             Event::DescribeProducers(partition, reply) => {
-                self.with_partition(partition, |p, _, _| drop(reply.send(p.producers())))
+                self.with_partition(partition, |p, _| drop(reply.send(p.producers())))
             }
             Event::CancelWait(partition, waiter) => {
-                self.waiters.remove(&waiter);
-                self.with_partition(partition, |local, _, _| local.cancel_wait(waiter));
+                self.with_partition(partition, |local, _| local.cancel_wait(waiter));
             }
             Event::FollowerFetched {
                 partition,
                 follower,
                 fetch,
-            } => self.with_partition(partition, |p, s, w| p.on_follower_fetch(s, w, follower, fetch)),
+            } => self.with_partition(partition, |p, s| p.on_follower_fetch(s, follower, fetch)),
             Event::Fetched(part) => self.on_fetched(part),
             Event::AlterPartitionResponse(partition, response) => {
-                self.with_partition(partition, |p, s, w| p.on_alter_partition_response(s, w, response));
+                self.with_partition(partition, |p, s| p.on_alter_partition_response(s, response));
             }
             Event::Metadata { actions, image, done } => {
                 self.apply_actions(actions, &image);
@@ -207,31 +203,27 @@ impl Lane {
                 partition,
                 before,
                 reply,
-            } => self.with_partition(partition, |local, shared, waiters| {
+            } => self.with_partition(partition, |local, shared| {
                 // The caller may be gone.
-                let _ = reply.send(local.delete_records(shared, waiters, before));
+                let _ = reply.send(local.delete_records(shared, before));
             }),
-            Event::LowWatermark(partition, reply) => self.with_partition(partition, |local, _, _| {
+            Event::LowWatermark(partition, reply) => self.with_partition(partition, |local, _| {
                 let _ = reply.send(local.low_watermark());
             }),
-            Event::Synced(partition, done) => {
-                self.with_partition(partition, |p, s, w| p.on_synced(s, w, done))
-            }
+            Event::Synced(partition, done) => self.with_partition(partition, |p, s| p.on_synced(s, done)),
             Event::CollectCheckpoints(reply) => {
                 drop(reply.send(self.collect_from_each(LocalPartition::checkpoint_offsets)))
             }
             Event::DirectoryFailed(dir) => {
-                self.for_each_partition(|p, s, w| p.on_directory_failed(dir, s, w));
+                self.for_each_partition(|p, s| p.on_directory_failed(dir, s));
             }
             Event::ApplyRetention => self.for_each_partition(LocalPartition::apply_retention),
-            Event::ExpireProducers => self.for_each_partition(|p, s, _| p.expire_producers(s)),
+            Event::ExpireProducers => self.for_each_partition(|p, s| p.expire_producers(s)),
             Event::CollectCleanable(reply) => {
                 drop(reply.send(self.collect_from_each(LocalPartition::cleanable_range)))
             }
-            Event::Clean(partition, step) => self.with_partition(partition, |p, s, w| p.clean(s, w, step)),
-            Event::Move(partition, step) => {
-                self.with_partition(partition, |p, s, w| p.finish_move(s, w, *step))
-            }
+            Event::Clean(partition, step) => self.with_partition(partition, |p, s| p.clean(s, step)),
+            Event::Move(partition, step) => self.with_partition(partition, |p, s| p.finish_move(s, *step)),
             Event::Close(reply) => {
                 let _ = reply.send(self.close_logs());
                 return LoopControl::Stop;
@@ -257,17 +249,17 @@ impl Lane {
     fn with_partition(
         &mut self,
         partition: PartitionId,
-        act: impl FnOnce(&mut LocalPartition, &LaneContext, &mut Waiters),
+        act: impl FnOnce(&mut LocalPartition, &LaneContext),
     ) {
         if let Some(local) = self.partitions.get_mut(&partition) {
-            act(local, &self.shared, &mut self.waiters);
+            act(local, &self.shared);
             self.active.insert(partition);
         }
     }
 
-    fn for_each_partition(&mut self, act: impl Fn(&mut LocalPartition, &LaneContext, &mut Waiters)) {
+    fn for_each_partition(&mut self, act: impl Fn(&mut LocalPartition, &LaneContext)) {
         for local in self.partitions.values_mut() {
-            act(local, &self.shared, &mut self.waiters);
+            act(local, &self.shared);
         }
         self.next_full_tick = Moment::START;
     }
@@ -283,7 +275,7 @@ impl Lane {
             delayed.0.report(delayed.1, AppendState::Gone);
             return;
         };
-        local.append(&self.shared, &mut self.waiters, batch, options, delayed);
+        local.append(&self.shared, batch, options, delayed);
         self.active.insert(partition);
         if local.awaits_sync() && !self.unsynced.contains(&partition) {
             self.unsynced.push(partition);
@@ -293,7 +285,7 @@ impl Lane {
     fn on_fetched(&mut self, part: FetchedData) {
         self.active.insert(part.partition);
         match self.partitions.get_mut(&part.partition) {
-            Some(local) => local.on_fetched(&self.shared, &mut self.waiters, part),
+            Some(local) => local.on_fetched(&self.shared, part),
             None => part.discard(),
         }
     }
@@ -318,7 +310,7 @@ impl Lane {
             ReplicaChange::Delete(_) | ReplicaChange::Stop(_) => {
                 self.unopened.remove(&partition);
                 match self.partitions.remove(&partition) {
-                    Some(local) => local.delete(&self.shared, &mut self.waiters, deleted),
+                    Some(local) => local.delete(&self.shared, deleted),
                     None => self.shared.partitions.remove(partition),
                 }
             }
@@ -326,12 +318,12 @@ impl Lane {
             | ReplicaChange::MakeLeader(assignment)
             | ReplicaChange::MakeFollower(assignment)
             | ReplicaChange::Update(assignment) => match self.partitions.get_mut(&partition) {
-                Some(local) => local.apply_assignment(&self.shared, &mut self.waiters, assignment, configs),
+                Some(local) => local.apply_assignment(&self.shared, assignment, configs),
                 None => self.open(assignment, configs),
             },
             ReplicaChange::Reconfigure(_) => match self.unopened.get_mut(&partition) {
                 Some((_, pending_image)) => *pending_image = Arc::clone(configs.image),
-                None => self.with_partition(partition, |local, shared, _| local.configure(shared, configs)),
+                None => self.with_partition(partition, |local, shared| local.configure(shared, configs)),
             },
         }
     }
@@ -339,13 +331,7 @@ impl Lane {
     fn open(&mut self, assignment: ReplicaAssignment, configs: &mut LogConfigs<'_>) {
         let partition = assignment.partition;
         self.unopened.remove(&partition);
-        match LocalPartition::open(
-            &self.shared,
-            &mut self.waiters,
-            &self.handle,
-            assignment.clone(),
-            configs,
-        ) {
+        match LocalPartition::open(&self.shared, &self.handle, assignment.clone(), configs) {
             Ok(local) => {
                 self.partitions.insert(partition, local);
                 self.active.insert(partition);
@@ -362,7 +348,7 @@ impl Lane {
     fn sync_and_respond(&mut self) {
         for partition in std::mem::take(&mut self.unsynced) {
             if let Some(local) = self.partitions.get_mut(&partition) {
-                local.sync_and_respond(&self.shared, &mut self.waiters);
+                local.sync_and_respond(&self.shared);
                 // A resource ran out, so retry later.
                 if local.awaits_sync() {
                     self.unsynced.push(partition);
@@ -383,7 +369,7 @@ impl Lane {
         }
         self.active.retain(|partition| {
             self.partitions.get_mut(partition).is_some_and(|local| {
-                local.tick(&self.shared, &mut self.waiters, now);
+                local.tick(&self.shared, now);
                 local.has_timers()
             })
         });

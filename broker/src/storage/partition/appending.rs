@@ -16,7 +16,7 @@ use wire::batch::Batch;
 use super::super::delayed_produce::{AppendState, DelayedProduce};
 use super::super::event::AppendOptions;
 use super::super::shared::LaneContext;
-use super::super::waiter::{Waiter, Waiters};
+use super::super::waiter::Waiter;
 use super::{LocalPartition, UnsyncedAppend};
 
 impl LocalPartition {
@@ -24,7 +24,6 @@ impl LocalPartition {
     pub fn append(
         &mut self,
         shared: &LaneContext,
-        waiters: &mut Waiters,
         batch: &Batch,
         options: AppendOptions,
         delayed: (Arc<DelayedProduce>, usize),
@@ -63,7 +62,7 @@ impl LocalPartition {
                 match appended.sync {
                     // A log's appends must complete in offset order.
                     SyncAction::None | SyncAction::Background if self.unsynced_appends.is_empty() => {
-                        self.complete_append(shared, waiters, pending);
+                        self.complete_append(shared, pending);
                     }
                     _ => self.unsynced_appends.push_back(pending),
                 }
@@ -76,7 +75,7 @@ impl LocalPartition {
                 self.record_append_failure(&error, batch);
                 let log_start = self.log.log_start();
                 if let AppendError::Fault(fault) = &error {
-                    self.handle_fault(shared, waiters, "an append failed", fault);
+                    self.handle_fault(shared, "an append failed", fault);
                 }
                 delayed
                     .0
@@ -127,23 +126,23 @@ impl LocalPartition {
     }
 
     /// Syncs the log and completes the appends that waited for it. They keep waiting if a resource ran out.
-    pub fn sync_and_respond(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
+    pub fn sync_and_respond(&mut self, shared: &LaneContext) {
         if self.retry_sync_at.is_some_and(|retry_at| shared.now() < retry_at) {
             return;
         }
         let start = shared.clock.now();
         if let Err(fault) = self.make_durable(shared) {
-            return self.on_sync_failed(shared, waiters, &fault);
+            return self.on_sync_failed(shared, &fault);
         }
         let elapsed = shared.clock.now().since(start);
         while let Some(pending) = self.unsynced_appends.pop_front() {
             pending.delayed_produce.0.add_write_time(elapsed);
-            self.complete_append(shared, waiters, pending);
+            self.complete_append(shared, pending);
         }
     }
 
     /// Fails the appends that wait for a sync, so that their senders retry. The batches stay in the log.
-    pub(super) fn fail_unsynced_appends(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
+    pub(super) fn fail_unsynced_appends(&mut self, shared: &LaneContext) {
         while let Some(UnsyncedAppend {
             appended,
             delayed_produce: delayed,
@@ -155,12 +154,12 @@ impl LocalPartition {
             delayed
                 .0
                 .report(delayed.1, AppendState::Failed { error, log_start });
-            self.on_log_appended(shared, waiters, appended);
+            self.on_log_appended(shared, appended);
         }
     }
 
     /// Reports an append to the replica, and completes it unless it must wait for the ISR.
-    fn complete_append(&mut self, shared: &LaneContext, waiters: &mut Waiters, pending: UnsyncedAppend) {
+    fn complete_append(&mut self, shared: &LaneContext, pending: UnsyncedAppend) {
         let UnsyncedAppend {
             appended,
             acks,
@@ -169,22 +168,23 @@ impl LocalPartition {
         let end = appended.last_offset.next();
         if acks == Acks::All {
             let waiter = shared.new_waiter_id();
-            waiters.insert(waiter, Waiter::Produce(Arc::clone(&delayed), index));
+            self.waiters
+                .insert(waiter, Waiter::Produce(Arc::clone(&delayed), index));
             delayed.report(index, AppendState::Waiting { appended, waiter });
-            self.on_log_appended(shared, waiters, appended);
+            self.on_log_appended(shared, appended);
             let effects = match appended.outcome {
                 AppendOutcome::Written => self.replica.await_replication(waiter, end),
                 AppendOutcome::Duplicate => self.replica.await_duplicate_replication(waiter, end),
             };
-            self.apply_effects(shared, waiters, effects);
+            self.apply_effects(shared, effects);
         } else {
             let outcome = WaitOutcome::Replicated;
             delayed.report(index, AppendState::Appended { appended, outcome });
-            self.on_log_appended(shared, waiters, appended);
+            self.on_log_appended(shared, appended);
         }
     }
 
-    fn on_log_appended(&mut self, shared: &LaneContext, waiters: &mut Waiters, appended: AppendInfo) {
+    fn on_log_appended(&mut self, shared: &LaneContext, appended: AppendInfo) {
         if appended.outcome != AppendOutcome::Written {
             return;
         }
@@ -192,7 +192,7 @@ impl LocalPartition {
         let fetches = &self.handle.delayed_fetches;
         fetches.for_each_idle_follower(|follower, at| self.replica.on_idle_fetch(follower, at));
         let effects = self.replica.on_appended(end, shared.now());
-        self.apply_effects(shared, waiters, effects);
+        self.apply_effects(shared, effects);
         self.handle.delayed_fetches.wake(WakeReason::Appended);
     }
 }

@@ -10,7 +10,6 @@ use partition_log::{
 
 use super::super::cleaning::CleaningStep;
 use super::super::shared::LaneContext;
-use super::super::waiter::Waiters;
 use super::LocalPartition;
 
 impl LocalPartition {
@@ -42,11 +41,9 @@ impl LocalPartition {
     }
 
     /// Runs one step of a compaction pass. The reply is dropped if the cleaner is gone.
-    pub fn clean(&mut self, shared: &LaneContext, waiters: &mut Waiters, step: CleaningStep) {
+    pub fn clean(&mut self, shared: &LaneContext, step: CleaningStep) {
         match step {
-            CleaningStep::Begin(limits, reply) => {
-                drop(reply.send(self.begin_cleaning(shared, waiters, limits)))
-            }
+            CleaningStep::Begin(limits, reply) => drop(reply.send(self.begin_cleaning(shared, limits))),
             CleaningStep::Replace(mut replacement, reply) => {
                 let (name, topic) = (&self.handle.name, self.handle.id.topic);
                 let is_online = !self.is_offline();
@@ -61,11 +58,10 @@ impl LocalPartition {
     fn begin_cleaning(
         &mut self,
         shared: &LaneContext,
-        waiters: &mut Waiters,
         limits: CleanerLimits,
     ) -> Result<Option<CleaningPass>, LogFault> {
         // Retention is paused during a pass, and passes may run back to back.
-        self.apply_retention(shared, waiters);
+        self.apply_retention(shared);
         if self.is_offline() {
             return Ok(None);
         }

@@ -16,12 +16,11 @@ use tracing::{info, warn};
 
 use super::super::fetched_data::{FetchedData, FollowerOp};
 use super::super::shared::LaneContext;
-use super::super::waiter::Waiters;
 use super::LocalPartition;
 
 impl LocalPartition {
     /// Applies data fetched from the leader.
-    pub fn on_fetched(&mut self, shared: &LaneContext, waiters: &mut Waiters, part: FetchedData) {
+    pub fn on_fetched(&mut self, shared: &LaneContext, part: FetchedData) {
         if self.replica.check_follower_epoch(part.leader_epoch).is_err() {
             part.discard();
             return;
@@ -31,9 +30,9 @@ impl LocalPartition {
             self.touch(shared);
         }
         let outcome = self
-            .apply_follower_op(shared, waiters, part.op, part.leader_epoch)
+            .apply_follower_op(shared, part.op, part.leader_epoch)
             .unwrap_or_else(|fault| {
-                self.handle_fault(shared, waiters, "a follower write failed", &fault);
+                self.handle_fault(shared, "a follower write failed", &fault);
                 match fault.is_retriable() {
                     true => LogWriteOutcome::DiskFull,
                     false => LogWriteOutcome::Failed,
@@ -46,7 +45,6 @@ impl LocalPartition {
     fn apply_follower_op(
         &mut self,
         shared: &LaneContext,
-        waiters: &mut Waiters,
         op: FollowerOp,
         leader_epoch: LeaderEpoch,
     ) -> Result<LogWriteOutcome, LogFault> {
@@ -69,7 +67,7 @@ impl LocalPartition {
                             self.handle.traffic.replicated_in(u64::from(appended.size_bytes));
                             let end = LogEnd(appended.log_end);
                             let effects = self.replica.on_appended(end, shared.now());
-                            self.apply_effects(shared, waiters, effects);
+                            self.apply_effects(shared, effects);
                             self.write_back(shared);
                             self.sync_as_needed(appended.sync, shared)?;
                         }
@@ -98,7 +96,7 @@ impl LocalPartition {
                 }
                 self.publish_lag(high_watermark);
                 let effects = self.replica.apply_leader_offsets(high_watermark, log_start);
-                self.apply_effects(shared, waiters, effects);
+                self.apply_effects(shared, effects);
             }
             FollowerOp::Truncate(end) => self.truncate(shared, end)?,
             FollowerOp::Restart(start) => self.restart(shared, start)?,

@@ -17,7 +17,6 @@ use super::super::dirs::CheckpointOffsets;
 use super::super::event::LaneHandle;
 use super::super::partition_handle::{PartitionHandle, ReplicaSnapshot};
 use super::super::shared::{LaneContext, LogConfigs};
-use super::super::waiter::Waiters;
 use super::LocalPartition;
 use crate::convert;
 
@@ -38,7 +37,6 @@ impl LocalPartition {
     /// heartbeat reports to the controller.
     pub fn open(
         shared: &LaneContext,
-        waiters: &mut Waiters,
         lane: &LaneHandle,
         assignment: ReplicaAssignment,
         configs: &mut LogConfigs<'_>,
@@ -88,6 +86,7 @@ impl LocalPartition {
             checkpointed_point,
             handle,
             unsynced_appends: VecDeque::new(),
+            waiters: Default::default(),
             last_used: now,
             files_are_open: true,
             synced_at: now,
@@ -99,20 +98,20 @@ impl LocalPartition {
             recovered_end: (!shared.dirs.was_clean(dir)).then_some(offsets.end.0),
         };
         local.publish_high_watermark(offsets.high_watermark);
-        local.apply_effects(shared, waiters, effects);
+        local.apply_effects(shared, effects);
         // Release the files: thousands of logs may be opened together, and few are written soon.
-        local.checkpoint_recovery(shared, waiters, &report);
+        local.checkpoint_recovery(shared, &report);
         local.release_files(shared, Log::release_after_open);
         Ok(local)
     }
 
     /// Deletes a replica that was reassigned away or whose topic was deleted.
-    pub fn delete(mut self, shared: &LaneContext, waiters: &mut Waiters, deleted: &mut DeletedLogs) {
+    pub fn delete(mut self, shared: &LaneContext, deleted: &mut DeletedLogs) {
         shared.partitions.remove(self.handle.id);
         let offline = Replica::offline(self.replica.assignment().clone(), shared.lag_max);
         let ended = std::mem::replace(&mut self.replica, offline);
         let effects = ended.remove();
-        self.apply_effects(shared, waiters, effects);
+        self.apply_effects(shared, effects);
         self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
         let delay = self.log.config().file_delete_delay;
         drop(self.log);

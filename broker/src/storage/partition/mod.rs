@@ -54,6 +54,7 @@ pub struct LocalPartition {
     checkpointed_point: ids::Offset,
     handle: Arc<PartitionHandle>,
     unsynced_appends: VecDeque<UnsyncedAppend>,
+    waiters: Waiters,
     last_used: Moment,
     files_are_open: bool,
     /// The last time at which all data was durable or submitted for a sync.
@@ -104,7 +105,7 @@ impl LocalPartition {
         }
     }
 
-    fn apply_effects(&mut self, shared: &LaneContext, waiters: &mut Waiters, effects: Vec<Effect>) {
+    fn apply_effects(&mut self, shared: &LaneContext, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
                 Effect::EpochStarted {
@@ -138,7 +139,7 @@ impl LocalPartition {
                 }
                 Effect::LogStartMoved { to } => {
                     if let Err(error) = self.log.increment_log_start(to.0) {
-                        self.on_log_start_error(shared, waiters, &error);
+                        self.on_log_start_error(shared, &error);
                     }
                     self.handle.delayed_fetches.wake(WakeReason::StateChanged);
                 }
@@ -153,7 +154,7 @@ impl LocalPartition {
                     info!(partition = %self.handle.name, ?members, "ISR changed");
                 }
                 Effect::Completed { waiter, outcome } => {
-                    if let Some(pending) = waiters.remove(&waiter) {
+                    if let Some(pending) = self.waiters.remove(&waiter) {
                         pending.complete(outcome);
                     }
                 }
@@ -197,16 +198,10 @@ impl LocalPartition {
 
     /// Reports a disk error. If it fails the directory, the replica goes offline and the heartbeat reports that to the
     /// controller.
-    fn handle_fault(
-        &mut self,
-        shared: &LaneContext,
-        waiters: &mut Waiters,
-        operation: &'static str,
-        fault: &LogFault,
-    ) {
+    fn handle_fault(&mut self, shared: &LaneContext, operation: &'static str, fault: &LogFault) {
         self.report_fault(shared, operation, fault);
         if fault.is_log_dir_failure() {
-            self.go_offline(shared, waiters);
+            self.go_offline(shared);
         }
     }
 
@@ -219,20 +214,20 @@ impl LocalPartition {
         }
     }
 
-    fn on_log_start_error(&mut self, shared: &LaneContext, waiters: &mut Waiters, error: &ReadError) {
+    fn on_log_start_error(&mut self, shared: &LaneContext, error: &ReadError) {
         let operation = "cannot advance the log start offset";
         match error {
-            ReadError::Fault(fault) => self.handle_fault(shared, waiters, operation, fault),
+            ReadError::Fault(fault) => self.handle_fault(shared, operation, fault),
             ReadError::OffsetOutOfRange { .. } => {
                 error!(partition = %self.handle.name, %error, what = operation)
             }
         }
     }
 
-    fn go_offline(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
-        self.fail_unsynced_appends(shared, waiters);
+    fn go_offline(&mut self, shared: &LaneContext) {
+        self.fail_unsynced_appends(shared);
         let effects = self.replica.on_log_failed();
-        self.apply_effects(shared, waiters, effects);
+        self.apply_effects(shared, effects);
         self.publish_role();
     }
 

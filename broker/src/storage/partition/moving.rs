@@ -6,12 +6,11 @@ use partition_log::{FutureLog, LogFault};
 
 use super::super::moves::{FinishMove, LogMove};
 use super::super::shared::{LaneContext, PendingDeletion};
-use super::super::waiter::Waiters;
 use super::LocalPartition;
 
 impl LocalPartition {
     /// Performs the last step of a move.
-    pub fn finish_move(&mut self, shared: &LaneContext, waiters: &mut Waiters, step: FinishMove) {
+    pub fn finish_move(&mut self, shared: &LaneContext, step: FinishMove) {
         let FinishMove {
             log_move,
             mut copy,
@@ -22,7 +21,7 @@ impl LocalPartition {
         }
         let moved = self.switch_to_future_log(shared, &log_move, &mut copy);
         if self.awaits_sync() || self.needs_sync {
-            self.sync_and_respond(shared, waiters);
+            self.sync_and_respond(shared);
         }
         // The broker may be stopping.
         drop(reply.send((copy, moved)));

@@ -8,7 +8,7 @@ use tracing::info;
 
 use super::super::event::{DelayedDeleteRecords, DeletionFailure};
 use super::super::shared::{LaneContext, PendingDeletion};
-use super::super::waiter::{Waiter, Waiters};
+use super::super::waiter::Waiter;
 use super::LocalPartition;
 
 impl LocalPartition {
@@ -20,7 +20,6 @@ impl LocalPartition {
     pub fn delete_records(
         &mut self,
         shared: &LaneContext,
-        waiters: &mut Waiters,
         before: i64,
     ) -> Result<DelayedDeleteRecords, DeletionFailure> {
         let start = self
@@ -31,26 +30,26 @@ impl LocalPartition {
             return Err(DeletionFailure::PolicyViolation);
         }
         if let Err(error) = self.log.increment_log_start(start.0) {
-            self.on_log_start_error(shared, waiters, &error);
+            self.on_log_start_error(shared, &error);
             return Err(DeletionFailure::Fault);
         }
         info!(partition = %self.handle.name, log_start = start.0.0, "records deleted");
-        self.on_log_start_moved(shared, waiters, start);
+        self.on_log_start_moved(shared, start);
         let waiter = shared.new_waiter_id();
         let (sender, outcome) = oneshot::channel();
-        waiters.insert(waiter, Waiter::DeleteRecords(sender));
+        self.waiters.insert(waiter, Waiter::DeleteRecords(sender));
         let effects = self.replica.await_low_watermark(waiter, start);
-        self.apply_effects(shared, waiters, effects);
+        self.apply_effects(shared, effects);
         if shared.dirs.is_any_full() {
             // On a full disk, the purpose of the deletion is to free space now.
-            self.apply_retention(shared, waiters);
+            self.apply_retention(shared);
         }
         Ok(DelayedDeleteRecords { waiter, outcome })
     }
 
-    fn on_log_start_moved(&mut self, shared: &LaneContext, waiters: &mut Waiters, start: LogStart) {
+    fn on_log_start_moved(&mut self, shared: &LaneContext, start: LogStart) {
         let effects = self.replica.on_log_start_moved(start);
-        self.apply_effects(shared, waiters, effects);
+        self.apply_effects(shared, effects);
         self.handle.delayed_fetches.wake(WakeReason::StateChanged);
     }
 
@@ -65,7 +64,7 @@ impl LocalPartition {
     }
 
     /// Deletes segments past their retention.
-    pub fn apply_retention(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
+    pub fn apply_retention(&mut self, shared: &LaneContext) {
         if self.is_offline() {
             return;
         }
@@ -73,13 +72,13 @@ impl LocalPartition {
         match self.log.delete_old_segments(now) {
             Ok(deleted) if deleted.is_empty() => {}
             Ok(deleted) => {
-                self.on_log_start_moved(shared, waiters, LogStart(self.log.log_start()));
+                self.on_log_start_moved(shared, LogStart(self.log.log_start()));
                 info!(partition = %self.handle.name, segments = deleted.len(), log_start = self.log.log_start().0,
                     "deleting old segments");
                 let paths = deleted.into_iter().flat_map(|segment| segment.paths).collect();
                 shared.remove_later(self.log.config().file_delete_delay, PendingDeletion::Files(paths));
             }
-            Err(fault) => self.handle_fault(shared, waiters, "cannot delete old segments", &fault),
+            Err(fault) => self.handle_fault(shared, "cannot delete old segments", &fault),
         }
     }
 }

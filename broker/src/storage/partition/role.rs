@@ -9,7 +9,6 @@ use partition_log::Log;
 
 use super::super::dirs::DirIndex;
 use super::super::shared::{LaneContext, LogConfigs};
-use super::super::waiter::Waiters;
 use super::LocalPartition;
 use super::lifecycle::assigned_directory;
 
@@ -25,13 +24,12 @@ impl LocalPartition {
     pub fn apply_assignment(
         &mut self,
         shared: &LaneContext,
-        waiters: &mut Waiters,
         assignment: ReplicaAssignment,
         configs: &mut LogConfigs<'_>,
     ) {
         if self.awaits_sync() || self.needs_sync {
-            self.sync_and_respond(shared, waiters);
-            self.fail_unsynced_appends(shared, waiters);
+            self.sync_and_respond(shared);
+            self.fail_unsynced_appends(shared);
         }
         self.log.update_config(configs.get(shared, assignment.partition));
         // The controller may apply the report of an earlier move late.
@@ -39,7 +37,7 @@ impl LocalPartition {
             .dirs
             .is_in_assigned_dir(self.handle.id, self.dir, assigned_directory(&assignment));
         let effects = self.replica.apply_assignment(assignment, shared.now());
-        self.apply_effects(shared, waiters, effects);
+        self.apply_effects(shared, effects);
         self.publish_role();
     }
 
@@ -49,40 +47,30 @@ impl LocalPartition {
     }
 
     /// Handles a follower's fetch.
-    pub fn on_follower_fetch(
-        &mut self,
-        shared: &LaneContext,
-        waiters: &mut Waiters,
-        follower: BrokerId,
-        fetch: FollowerFetch,
-    ) {
+    pub fn on_follower_fetch(&mut self, shared: &LaneContext, follower: BrokerId, fetch: FollowerFetch) {
         // The read already returned any error to the follower; one here only means the state changed since.
         if let Ok(effects) = self.replica.on_follower_fetch(follower, fetch) {
-            self.apply_effects(shared, waiters, effects);
+            self.apply_effects(shared, effects);
         }
     }
 
     /// Handles the controller's response to an ISR proposal.
-    pub fn on_alter_partition_response(
-        &mut self,
-        shared: &LaneContext,
-        waiters: &mut Waiters,
-        response: AlterPartitionResult,
-    ) {
+    pub fn on_alter_partition_response(&mut self, shared: &LaneContext, response: AlterPartitionResult) {
         let effects = self.replica.on_alter_partition_response(response, shared.now());
-        self.apply_effects(shared, waiters, effects);
+        self.apply_effects(shared, effects);
     }
 
     /// Cancels a wait whose caller timed out.
     pub fn cancel_wait(&mut self, waiter: WaiterId) {
+        self.waiters.remove(&waiter);
         self.replica.cancel_waiter(waiter);
     }
 
     /// Takes the replica offline if it is in the failed directory, even if the disk would still serve it (L-55). A
     /// replica that kept fetching would rejoin the ISR.
-    pub fn on_directory_failed(&mut self, dir: DirIndex, shared: &LaneContext, waiters: &mut Waiters) {
+    pub fn on_directory_failed(&mut self, dir: DirIndex, shared: &LaneContext) {
         if self.dir == dir {
-            self.go_offline(shared, waiters);
+            self.go_offline(shared);
         }
     }
 
@@ -95,13 +83,13 @@ impl LocalPartition {
     }
 
     /// Runs the partition's timers.
-    pub fn tick(&mut self, shared: &LaneContext, waiters: &mut Waiters, now: Moment) {
+    pub fn tick(&mut self, shared: &LaneContext, now: Moment) {
         if self.is_offline() {
             return;
         }
         if self.replica.next_tick().is_some_and(|due| due <= now) {
             let effects = self.replica.tick(now);
-            self.apply_effects(shared, waiters, effects);
+            self.apply_effects(shared, effects);
         }
         self.publish_producers(shared);
         if !self.files_are_open && self.log.has_open_files() {
@@ -115,6 +103,6 @@ impl LocalPartition {
             self.sync_idle(shared);
         }
         self.sync_when_due(shared, now);
-        self.maybe_retry_sync(shared, waiters, now);
+        self.maybe_retry_sync(shared, now);
     }
 }

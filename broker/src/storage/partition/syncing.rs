@@ -10,7 +10,6 @@ use partition_log::{LogFault, OpenReport, SyncReceipt};
 use super::super::dirs::CheckpointOffsets;
 use super::super::shared::LaneContext;
 use super::super::sync::{self, SyncRequest};
-use super::super::waiter::Waiters;
 use super::LocalPartition;
 
 /// A log is synced at startup if recovery scanned at least this many bytes.
@@ -65,7 +64,7 @@ impl LocalPartition {
 
     /// Handles a failed sync. It is retried if a resource ran out. After any other failure the data on disk is unknown,
     /// so the replica goes offline.
-    pub(super) fn on_sync_failed(&mut self, shared: &LaneContext, waiters: &mut Waiters, fault: &LogFault) {
+    pub(super) fn on_sync_failed(&mut self, shared: &LaneContext, fault: &LogFault) {
         let since = *self.not_synced_since.get_or_insert(shared.now());
         let broken = shared
             .dirs
@@ -73,16 +72,16 @@ impl LocalPartition {
         let fault = broken.as_ref().unwrap_or(fault);
         self.report_fault(shared, "a sync failed", fault);
         if !fault.is_retriable() {
-            self.go_offline(shared, waiters);
+            self.go_offline(shared);
         }
     }
 
-    pub(super) fn maybe_retry_sync(&mut self, shared: &LaneContext, waiters: &mut Waiters, now: Moment) {
+    pub(super) fn maybe_retry_sync(&mut self, shared: &LaneContext, now: Moment) {
         if self.retry_sync_at.is_none_or(|retry_at| now < retry_at) {
             return;
         }
         match self.needs_sync {
-            true => self.sync_and_respond(shared, waiters),
+            true => self.sync_and_respond(shared),
             false => {
                 self.retry_sync_at = None;
                 self.sync_in_background(shared);
@@ -101,17 +100,12 @@ impl LocalPartition {
 
     /// Syncs and checkpoints a log whose recovery was expensive, so that the work is not lost if the process is killed
     /// before it serves. Cheap recoveries are simply repeated.
-    pub(super) fn checkpoint_recovery(
-        &mut self,
-        shared: &LaneContext,
-        waiters: &mut Waiters,
-        report: &OpenReport,
-    ) {
+    pub(super) fn checkpoint_recovery(&mut self, shared: &LaneContext, report: &OpenReport) {
         if report.scanned_bytes < RECOVERY_SYNC_MIN_BYTES {
             return;
         }
         if let Err(fault) = self.make_durable(shared) {
-            return self.on_sync_failed(shared, waiters, &fault);
+            return self.on_sync_failed(shared, &fault);
         }
         let point = self.log.recovery_point();
         self.checkpointed_point = self.checkpointed_point.max(point);
@@ -169,18 +163,13 @@ impl LocalPartition {
     }
 
     /// Handles the result of a background sync.
-    pub fn on_synced(
-        &mut self,
-        shared: &LaneContext,
-        waiters: &mut Waiters,
-        done: Result<SyncReceipt, LogFault>,
-    ) {
+    pub fn on_synced(&mut self, shared: &LaneContext, done: Result<SyncReceipt, LogFault>) {
         match done {
             Ok(synced) => self.log.finish_sync(synced),
             Err(fault) => {
                 self.retry_sync_at = Some(shared.now().after(SYNC_RETRY_BACKOFF));
                 self.needs_sync |= self.log.needs_rewrite();
-                self.on_sync_failed(shared, waiters, &fault);
+                self.on_sync_failed(shared, &fault);
             }
         }
     }
