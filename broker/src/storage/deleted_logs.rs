@@ -1,25 +1,69 @@
-//! The logs that one metadata change deletes. Their renames share one sync per log directory.
+//! Deletes the logs of removed replicas. The renames of one metadata change share one sync per log directory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 use std::time::Duration;
+
+use ids::PartitionId;
+use partition_log::TopicPartition;
+use tracing::info;
 
 use super::dirs::DirIndex;
 use super::shared::{LaneContext, PendingDeletion};
 
-/// Renamed partition directories, with the delay before their removal.
+/// The log of a replica that is no longer on this broker.
+pub struct RemovedLog {
+    pub name: TopicPartition,
+    pub dir: DirIndex,
+    /// The time for which readers may still use the files.
+    pub delay: Duration,
+}
+
+/// A lane's deletions in progress.
 #[derive(Default)]
-pub struct DeletedLogs(BTreeMap<DirIndex, Vec<(PathBuf, Duration)>>);
+pub struct DeletedLogs {
+    /// Renamed partition directories, with the delay before their removal.
+    renamed: BTreeMap<DirIndex, Vec<(PathBuf, Duration)>>,
+    /// Logs whose rename ran out of a resource. While one remains, a graceful shutdown does not count as clean.
+    failed: HashMap<PartitionId, RemovedLog>,
+}
 
 impl DeletedLogs {
-    /// Adds a directory that was renamed.
-    pub fn add(&mut self, dir: DirIndex, path: PathBuf, delay: Duration) {
-        self.0.entry(dir).or_default().push((path, delay));
+    /// Renames a log's directory. Call [`DeletedLogs::finish`] afterwards.
+    pub fn delete(&mut self, shared: &LaneContext, partition: PartitionId, log: RemovedLog) {
+        match shared.dirs.delete(&log.name, partition.topic) {
+            Ok(Some((dir, path))) => {
+                info!(partition = %log.name, "log deleted");
+                self.renamed.entry(dir).or_default().push((path, log.delay));
+            }
+            Ok(None) => {}
+            Err(fault) => {
+                shared
+                    .dirs
+                    .report_fault(log.dir, "cannot delete a log", &log.name, &fault);
+                if fault.is_retriable() {
+                    self.failed.insert(partition, log);
+                }
+            }
+        }
+    }
+
+    /// Keeps a log whose deletion failed, because the replica was assigned to this broker again.
+    pub fn cancel(&mut self, partition: PartitionId) {
+        self.failed.remove(&partition);
+    }
+
+    /// Retries the deletions that failed.
+    pub fn retry(&mut self, shared: &LaneContext) {
+        for (partition, log) in std::mem::take(&mut self.failed) {
+            self.delete(shared, partition, log);
+        }
+        self.finish(shared);
     }
 
     /// Makes the renames durable and schedules the removals.
-    pub fn finish(self, shared: &LaneContext) {
-        for (dir, logs) in self.0 {
+    pub fn finish(&mut self, shared: &LaneContext) {
+        for (dir, logs) in std::mem::take(&mut self.renamed) {
             if let Err(fault) = shared.dirs.sync(dir) {
                 shared
                     .dirs

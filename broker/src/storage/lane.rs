@@ -55,6 +55,7 @@ pub fn start(count: usize, shared: &Arc<LaneContext>) -> std::io::Result<Vec<Lan
                 handle: handle.clone(),
                 partitions: HashMap::new(),
                 unopened: HashMap::new(),
+                deleted: DeletedLogs::default(),
                 retry_open_at: Moment::START,
                 unsynced: Vec::new(),
                 active: HashSet::new(),
@@ -92,7 +93,8 @@ struct Lane {
     partitions: HashMap<PartitionId, LocalPartition>,
     /// Partitions whose log could not be opened because a resource, such as disk space, ran out.
     unopened: HashMap<PartitionId, (ReplicaAssignment, Arc<Image>)>,
-    /// The time of the next attempt to open them.
+    deleted: DeletedLogs,
+    /// The time of the next attempt to open and delete logs.
     retry_open_at: Moment,
     /// Partitions with appends that wait for a sync.
     unsynced: Vec<PartitionId>,
@@ -234,6 +236,7 @@ impl Lane {
 
     fn close_logs(&mut self) -> Vec<CheckpointOffsets> {
         self.sync_and_respond();
+        self.deleted.retry(&self.shared);
         let local = self.partitions.drain().map(|(_, local)| local);
         closing::close_all(local.collect(), &self.shared)
     }
@@ -291,26 +294,23 @@ impl Lane {
     }
 
     fn apply_actions(&mut self, actions: Vec<ReplicaChange>, image: &Arc<Image>) {
-        let (mut configs, mut deleted) = (LogConfigs::new(image), DeletedLogs::default());
+        let mut configs = LogConfigs::new(image);
         for action in actions {
-            self.apply_action(action, &mut configs, &mut deleted);
+            self.apply_action(action, &mut configs);
         }
-        deleted.finish(&self.shared);
+        self.deleted.finish(&self.shared);
     }
 
-    fn apply_action(
-        &mut self,
-        action: ReplicaChange,
-        configs: &mut LogConfigs<'_>,
-        deleted: &mut DeletedLogs,
-    ) {
+    fn apply_action(&mut self, action: ReplicaChange, configs: &mut LogConfigs<'_>) {
         let partition = action.partition();
         self.active.insert(partition);
         match action {
             ReplicaChange::Delete(_) | ReplicaChange::Stop(_) => {
                 self.unopened.remove(&partition);
                 match self.partitions.remove(&partition) {
-                    Some(local) => local.delete(&self.shared, deleted),
+                    Some(local) => self
+                        .deleted
+                        .delete(&self.shared, partition, local.remove(&self.shared)),
                     None => self.shared.partitions.remove(partition),
                 }
             }
@@ -331,6 +331,7 @@ impl Lane {
     fn open(&mut self, assignment: ReplicaAssignment, configs: &mut LogConfigs<'_>) {
         let partition = assignment.partition;
         self.unopened.remove(&partition);
+        self.deleted.cancel(partition);
         match LocalPartition::open(&self.shared, &self.handle, assignment.clone(), configs) {
             Ok(local) => {
                 self.partitions.insert(partition, local);
@@ -375,8 +376,9 @@ impl Lane {
         });
         // Iterating over a set costs its capacity.
         self.active.shrink_to(BATCH_MAX);
-        if self.retry_open_at <= now && !self.unopened.is_empty() {
+        if self.retry_open_at <= now {
             self.retry_open_at = now.after(OPEN_RETRY_BACKOFF);
+            self.deleted.retry(&self.shared);
             for (assignment, image) in std::mem::take(&mut self.unopened).into_values() {
                 self.open(assignment, &mut LogConfigs::new(&image));
             }

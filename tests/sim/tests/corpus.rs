@@ -594,3 +594,27 @@ fn a_full_truncation_on_a_full_disk_keeps_the_log_directory_online() {
     };
     assert_passes(15_830_823, &limits);
 }
+
+/// A full disk kept a deleted topic's log in place. The broker's later graceful shutdown then counted as unclean, and it left the ELR.
+#[test]
+fn a_deletion_that_failed_on_a_full_disk_is_retried() {
+    let limits = Constraints {
+        faults: Some(vec![1, 3, 7, 10, 11]),
+        without: vec![
+            Extension::BitRot,
+            Extension::Configs,
+            Extension::FailedSyncs,
+            Extension::Directories,
+            Extension::Reassign,
+            Extension::Compaction,
+            Extension::Upgrades,
+            Extension::Unclean,
+            Extension::Witnesses,
+            Extension::Rollback,
+            Extension::Unverified,
+            Extension::Moves,
+        ],
+        ..Constraints::default()
+    };
+    assert_passes(15_832_905, &limits);
+}

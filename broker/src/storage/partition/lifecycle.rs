@@ -12,7 +12,7 @@ use partition_log::{Log, LogFault, SyncJob, SyncReceipt, TopicPartition};
 use tracing::{info, warn};
 
 use super::super::delayed_fetch::DelayedFetches;
-use super::super::deleted_logs::DeletedLogs;
+use super::super::deleted_logs::RemovedLog;
 use super::super::dirs::CheckpointOffsets;
 use super::super::event::LaneHandle;
 use super::super::partition_handle::{PartitionHandle, ReplicaSnapshot};
@@ -105,27 +105,18 @@ impl LocalPartition {
         Ok(local)
     }
 
-    /// Deletes a replica that was reassigned away or whose topic was deleted.
-    pub fn delete(mut self, shared: &LaneContext, deleted: &mut DeletedLogs) {
+    /// Stops a replica that was reassigned away or whose topic was deleted, and returns the log to delete.
+    pub fn remove(mut self, shared: &LaneContext) -> RemovedLog {
         shared.partitions.remove(self.handle.id);
         let offline = Replica::offline(self.replica.assignment().clone(), shared.lag_max);
         let ended = std::mem::replace(&mut self.replica, offline);
         let effects = ended.remove();
         self.apply_effects(shared, effects);
         self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
-        let delay = self.log.config().file_delete_delay;
-        drop(self.log);
-        match shared.dirs.delete(&self.handle.name, self.handle.id.topic) {
-            Ok(Some((dir, path))) => {
-                info!(partition = %self.handle.name, "log deleted");
-                deleted.add(dir, path, delay);
-            }
-            Ok(None) => {}
-            Err(fault) => {
-                shared
-                    .dirs
-                    .report_fault(self.dir, "cannot delete a log", &self.handle.name, &fault)
-            }
+        RemovedLog {
+            name: self.handle.name.clone(),
+            dir: self.dir,
+            delay: self.log.config().file_delete_delay,
         }
     }
 

@@ -318,3 +318,23 @@ fn checkpoint_io_error_takes_the_directory_offline() {
     assert!(follower.dirs.is_offline(DirIndex(0)));
     assert_eq!(follower.dirs.offline_dirs(), [DirIndex(0)]);
 }
+
+/// Regression: the log stayed on the disk until a restart, and the shutdown before it counted as unclean.
+#[test]
+fn a_deletion_that_fails_on_a_full_disk_is_retried_unless_the_replica_returns() {
+    for returns in [false, true] {
+        let follower = Follower::new();
+        let is_in_place = || follower.disk.exists("/logs/orders-0".as_ref()).unwrap();
+        follower.disk.set_inodes_exhausted(true);
+        follower.apply_metadata(&image("1"), |it| ReplicaChange::Delete(it.partition));
+        assert!(is_in_place());
+        if returns {
+            follower.apply_metadata(&image("1"), ReplicaChange::Create);
+        }
+
+        follower.disk.set_inodes_exhausted(false);
+        follower.close();
+
+        assert_eq!(is_in_place(), returns);
+    }
+}

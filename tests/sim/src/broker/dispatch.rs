@@ -22,6 +22,7 @@ impl Broker {
             Task::Sync(partition, job) => self.sync(at, partition, &job, out),
             Task::RetryOpen(partition) => self.retry_open(at, partition, out),
             Task::Checkpoint => {
+                self.retry_deletions(out);
                 self.checkpoint_all(out);
                 self.tasks
                     .schedule(at.elapsed + self.config.checkpoint_interval, Task::Checkpoint);

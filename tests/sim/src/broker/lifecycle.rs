@@ -157,6 +157,7 @@ impl Broker {
         if *cause == StopCause::Released {
             out.push(Output::Mark(Mark::CleanShutdown));
         }
+        self.retry_deletions(out);
         let mut closed = Ok(());
         for dir in self.dirs.online() {
             closed = closed.and(self.close_logs(dir));

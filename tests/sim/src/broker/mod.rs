@@ -170,6 +170,8 @@ pub struct Broker {
     owners: LogOwners<TopicPartition>,
     /// Partitions whose log could not be opened on a full disk, with their assignment and image.
     unopened: BTreeMap<PartitionId, (ReplicaAssignment, Arc<Image>)>,
+    /// Logs of removed replicas that a full disk has kept from being deleted.
+    undeleted: BTreeMap<PartitionId, (partition_log::TopicPartition, dirs::DirIndex)>,
     fetchers: BTreeMap<BrokerId, ReplicaFetcher>,
     alter_partition: AlterPartitionManager,
     producer_ids: ProducerIdManager,
@@ -252,6 +254,7 @@ impl Broker {
             partitions: BTreeMap::new(),
             owners: LogOwners::default(),
             unopened: BTreeMap::new(),
+            undeleted: BTreeMap::new(),
             fetchers: BTreeMap::new(),
             alter_partition: AlterPartitionManager::default(),
             producer_ids: ProducerIdManager::default(),

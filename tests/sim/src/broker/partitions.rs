@@ -72,6 +72,7 @@ impl Broker {
         out: &mut Vec<Output>,
     ) {
         let (partition, now) = (assignment.partition, self.now(at));
+        self.undeleted.remove(&partition);
         let Some(topic) = image.topics.get(&partition.topic) else {
             return;
         };
@@ -219,11 +220,30 @@ impl Broker {
         let effects = local.replica.remove();
         drop(local.log);
         self.apply_effects(at, partition, effects, out);
-        if !self.owners.release(&local.name, partition.topic) {
+        self.delete_log(partition, (local.name, local.dir), out);
+    }
+
+    fn delete_log(
+        &mut self,
+        partition: PartitionId,
+        (name, dir): (TopicPartition, DirIndex),
+        out: &mut Vec<Output>,
+    ) {
+        if !self.owners.release(&name, partition.topic) {
             return;
         }
-        if let Err(fault) = self.dirs.delete(&local.name) {
-            self.on_disk_fault(local.dir, &fault, out);
+        if let Err(fault) = self.dirs.delete(&name) {
+            self.on_disk_fault(dir, &fault, out);
+            if fault.is_retriable() {
+                self.undeleted.insert(partition, (name, dir));
+            }
+        }
+    }
+
+    /// Retries the deletions that a full disk prevented.
+    pub(super) fn retry_deletions(&mut self, out: &mut Vec<Output>) {
+        for (partition, log) in std::mem::take(&mut self.undeleted) {
+            self.delete_log(partition, log, out);
         }
     }
 
