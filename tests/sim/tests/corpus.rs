@@ -618,3 +618,16 @@ fn a_deletion_that_failed_on_a_full_disk_is_retried() {
     };
     assert_passes(15_832_905, &limits);
 }
+
+/// Power losses removed every log of the empty last partition of `__consumer_offsets`. The topic was adopted with one partition
+/// fewer, so groups mapped to partitions that lacked their offsets.
+#[test]
+fn an_internal_topic_keeps_its_partition_count_after_a_rollback() {
+    use Extension::{Moves, NearlyFullDisks, Reassign, StopAll, Unclean, Unverified};
+    let limits = Constraints {
+        faults: Some(vec![1, 8, 9, 16, 17, 18]),
+        without: vec![NearlyFullDisks, StopAll, Reassign, Unclean, Unverified, Moves],
+        ..Constraints::default()
+    };
+    assert_passes(15_832_093, &limits);
+}

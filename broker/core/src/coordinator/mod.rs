@@ -17,5 +17,5 @@ pub use context::{
 };
 pub use partitioning::{
     CoordinatorType, GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, coordinator_partition,
-    local_coordinator_partition, partition_for,
+    defines_partition_count, local_coordinator_partition, partition_for,
 };

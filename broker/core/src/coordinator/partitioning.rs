@@ -39,6 +39,19 @@ impl CoordinatorType {
     }
 }
 
+/// Returns true for the last partition of an internal topic. Its log must be durable even while it is empty: after a
+/// loss of the metadata, only the logs show the partition count, which decides where each ID is stored.
+#[must_use]
+pub fn defines_partition_count(image: &Image, partition: PartitionId) -> bool {
+    image.topics.get(&partition.topic).is_some_and(|topic| {
+        CoordinatorType::ALL.iter().any(|kind| kind.topic() == topic.name)
+            && topic
+                .partitions
+                .get_max()
+                .is_some_and(|(last, _)| *last == partition.index)
+    })
+}
+
 /// Returns the partition of a group ID or transactional ID, if the internal topic exists. The partition's leader is the
 /// coordinator.
 #[must_use]

@@ -194,8 +194,11 @@ impl Log {
         }))
     }
 
-    /// Makes `partition.metadata` and the directory durable before the first append.
-    fn sync_identity(&mut self) -> Result<(), LogFault> {
+    /// Makes `partition.metadata` and the directory durable. The first append does this by itself.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn sync_identity(&mut self) -> Result<(), LogFault> {
         if self.identity_state == IdentityState::Durable {
             return Ok(());
         }

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use arc_swap::ArcSwap;
+use broker_core::coordinator::defines_partition_count;
 use broker_core::fetch::WakeReason;
 use broker_core::replica::{Replica, ReplicaAssignment};
 use ids::{DirectoryId, PartitionId};
+use metadata::image::Image;
 use partition_log::{Log, LogFault, SyncJob, SyncReceipt, TopicPartition};
 use tracing::{info, warn};
 
@@ -99,10 +101,19 @@ impl LocalPartition {
         };
         local.publish_high_watermark(offsets.high_watermark);
         local.apply_effects(shared, effects);
+        local.sync_if_it_defines_partition_count(shared, configs.image);
         // Release the files: thousands of logs may be opened together, and few are written soon.
         local.checkpoint_recovery(shared, &report);
         local.release_files(shared, Log::release_after_open);
         Ok(local)
+    }
+
+    fn sync_if_it_defines_partition_count(&mut self, shared: &LaneContext, image: &Image) {
+        if defines_partition_count(image, self.handle.id)
+            && let Err(fault) = self.log.sync_identity()
+        {
+            self.handle_fault(shared, "cannot sync a new log", &fault);
+        }
     }
 
     /// Stops a replica that was reassigned away or whose topic was deleted, and returns the log to delete.

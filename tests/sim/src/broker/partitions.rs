@@ -85,7 +85,7 @@ impl Broker {
         let assigned = assigned.unwrap_or(DirectoryId::UNASSIGNED);
         let existing = self.dirs.dir_of(&name);
         let dir = existing.unwrap_or_else(|| self.dirs.choose(assigned));
-        let (log, dir) = match self.open_log(at, &name, partition, (assigned, config), out) {
+        let (mut log, dir) = match self.open_log(at, &name, partition, (assigned, config), out) {
             Ok(opened) => opened,
             Err(LogFault::DiskFull { .. }) => {
                 out.push(Output::Mark(Mark::DiskFull));
@@ -97,6 +97,11 @@ impl Broker {
             Err(fault @ LogFault::Io { .. }) => return self.on_disk_fault(dir, &fault, out),
             Err(fault) => return self.fail(format!("{name} cannot be opened: {fault}"), out),
         };
+        if broker_core::coordinator::defines_partition_count(image, partition)
+            && let Err(fault) = log.sync_identity()
+        {
+            self.on_disk_fault(dir, &fault, out);
+        }
         let bounds = log.bounds();
         let offsets = LogOffsets::recovered(
             LogStart(bounds.log_start),
