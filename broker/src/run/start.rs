@@ -67,7 +67,7 @@ pub fn lanes(
         metrics: Arc::clone(&node.metrics),
         lag_max: node.settings.replica_lag_max,
         syncs: SyncThreads::start(node.dirs.count(), &node.metrics)?,
-        watchdog: StallWatchdog::start(lane_count(), tokio::runtime::Handle::current())?,
+        watchdog: StallWatchdog::start(tokio::runtime::Handle::current())?,
         proposals,
         fetcher_commands,
         pending_deletions,

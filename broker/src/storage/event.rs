@@ -12,7 +12,6 @@ use broker_core::replica::{AlterPartitionResult, DeleteRecordsRefusal, FollowerF
 use broker_core::replica_changes::ReplicaChange;
 use ids::{BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
-use parking_lot::Mutex;
 use partition_log::{
     ActiveProducer, AppendOrigin, LogFault, SyncReceipt, TxnAppend, TxnProducer, VerificationStatus,
 };
@@ -20,7 +19,7 @@ use tokio::sync::oneshot;
 use wire::batch::Batch;
 
 use super::cleaning::{CleanableRanges, CleaningStep};
-use super::delayed_produce::DelayedProduce;
+use super::delayed_produce::{AppendState, DelayedProduce};
 use super::dirs::{CheckpointOffsets, DirIndex};
 use super::fetched_data::FetchedData;
 use super::moves::FinishMove;
@@ -36,6 +35,8 @@ pub enum Event {
         /// The request to report to, and the batch's index in it.
         delayed_produce: (Arc<DelayedProduce>, usize),
     },
+    /// Syncs the log once for all appends that wait for a sync, and completes them.
+    SyncAppends(PartitionId),
     /// Starts verifying a producer's transactional write (T-20). There is no reply if this broker is not the leader.
     StartVerification(PartitionId, TxnProducer, oneshot::Sender<VerificationStatus>),
     /// Lists the log's producers. There is no reply if the partition is not on this broker.
@@ -88,6 +89,48 @@ pub enum Event {
     Move(PartitionId, Box<FinishMove>),
     /// Closes every log and stops the lane.
     Close(oneshot::Sender<Vec<CheckpointOffsets>>),
+    /// Wakes the worker for the events that waited for an inline write.
+    Resume,
+}
+
+impl Event {
+    /// Returns the event's partition, or `None` if it concerns the whole lane.
+    pub fn partition(&self) -> Option<PartitionId> {
+        match self {
+            Self::Append { partition, .. }
+            | Self::SyncAppends(partition)
+            | Self::StartVerification(partition, ..)
+            | Self::DescribeProducers(partition, _)
+            | Self::CancelWait(partition, _)
+            | Self::FollowerFetched { partition, .. }
+            | Self::Fetched(FetchedData { partition, .. })
+            | Self::AlterPartitionResponse(partition, _)
+            | Self::DeleteRecords { partition, .. }
+            | Self::LowWatermark(partition, _)
+            | Self::Synced(partition, _)
+            | Self::Clean(partition, _)
+            | Self::Move(partition, _) => Some(*partition),
+            Self::Metadata { .. }
+            | Self::CollectCheckpoints(_)
+            | Self::DirectoryFailed(_)
+            | Self::ApplyRetention
+            | Self::ExpireProducers
+            | Self::CollectCleanable(_)
+            | Self::Close(_)
+            | Self::Resume => None,
+        }
+    }
+
+    /// Ends an event whose partition is not on this broker. Other senders see their reply channels close.
+    pub fn reject(self) {
+        if let Self::Append {
+            delayed_produce: (delayed, index),
+            ..
+        } = self
+        {
+            delayed.report(index, AppendState::Gone);
+        }
+    }
 }
 
 /// The options of an append.
@@ -120,9 +163,9 @@ pub enum DeletionFailure {
 }
 
 /// A lane that the sender of an event can run on its own thread.
-pub trait InlineLane: Send {
+pub trait InlineLane: Send + Sync {
     /// Handles the event if that is quick, and otherwise returns it.
-    fn try_handle_inline(&mut self, event: Event) -> Option<Event>;
+    fn try_handle_inline(&self, event: Event) -> Option<Event>;
 }
 
 /// A handle for sending events to a lane.
@@ -134,9 +177,9 @@ pub struct LaneHandle {
 
 #[derive(Debug, Default)]
 struct LaneState {
-    /// The number of events that were sent and are not finished.
+    /// The number of events that were sent and that the lane has not scheduled.
     queued: AtomicUsize,
-    lane: OnceLock<Weak<Mutex<dyn InlineLane>>>,
+    lane: OnceLock<Weak<dyn InlineLane>>,
 }
 
 impl LaneHandle {
@@ -148,17 +191,17 @@ impl LaneHandle {
     }
 
     /// Allows [`LaneHandle::send_or_run_inline`] to run this lane.
-    pub fn attach(&self, lane: Weak<Mutex<dyn InlineLane>>) {
+    pub fn attach(&self, lane: Weak<dyn InlineLane>) {
         self.state.lane.get_or_init(|| lane);
     }
 
-    pub(super) fn inline_lane(&self) -> Option<Arc<Mutex<dyn InlineLane>>> {
+    pub(super) fn inline_lane(&self) -> Option<Arc<dyn InlineLane>> {
         self.state.lane.get()?.upgrade()
     }
 
-    /// Records that the lane has finished `events` queued events.
-    pub fn mark_processed(&self, events: usize) {
-        self.state.queued.fetch_sub(events, Ordering::Release);
+    /// Records that the lane has scheduled a queued event, so that no later event can overtake it.
+    pub fn mark_scheduled(&self) {
+        self.state.queued.fetch_sub(1, Ordering::Release);
     }
 
     /// Queues an event. Does nothing after the lane has stopped.
@@ -176,8 +219,8 @@ impl LaneHandle {
     pub fn send_or_run_inline(&self, event: Event) {
         let is_idle = self.state.queued.load(Ordering::Acquire) == 0;
         let lane = self.inline_lane().filter(|_| is_idle);
-        let unhandled = match lane.as_deref().and_then(Mutex::try_lock) {
-            Some(mut lane) => lane.try_handle_inline(event),
+        let unhandled = match lane {
+            Some(lane) => lane.try_handle_inline(event),
             None => Some(event),
         };
         if let Some(event) = unhandled {

@@ -1,11 +1,11 @@
 //! This broker's partitions: the lanes that change them, the views that read them, and the threads that sync them.
 //!
 //! ```text
-//!  lane ─────────── a thread that owns a subset of the partitions; closing: its shutdown
+//!  lane ─────────── owns a subset of the partitions and schedules their events; closing: its shutdown
 //!   └─ partition ── one partition, with a file for each kind of event
 //!       └─ shared ── the state and output channels that all lanes share
 //!           ├─ partition_handle ── a partition as seen from outside its lane
-//!           ├─ stall_watchdog ──── keeps the network running while one of its threads waits for a disk
+//!           ├─ stall_watchdog ──── keeps other work running while a thread waits for a disk
 //!           └─ sync ────────────── threads that make logs durable
 //!               └─ event ── a lane's events and its handle
 //!                   ├─ delayed_produce, fetched_data, waiter, cleaning, moves ── pending operations

@@ -1,100 +1,136 @@
-//! The stall watchdog: a network thread that writes inline for an idle lane may block on a stalled disk, and must not
-//! hold up other connections.
+//! The stall watchdog notices a thread that is blocked on a stalled disk, so that another thread takes over its other work.
 //!
 //! The runtime has more threads than lanes, but parked threads do not notice that the thread polling the sockets is
-//! blocked. The watchdog wakes one when a write takes long, and parks itself while there are no writes.
+//! blocked. The watchdog wakes one when an inline write takes long. It parks itself while there are no writes.
 //!
 //! This module must not add more than a few atomic additions to a write.
 
+use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
 use crate::critical_task;
 
-/// The check interval. Other connections wait at most twice this long.
+/// The check interval. Other work waits at most twice this long.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The watchdog's shared state.
-#[derive(Debug)]
+#[derive(Default)]
 pub struct StallWatchdog {
-    /// For each lane, the number of write starts and ends. It is odd during a write.
-    counters: Box<[WriteCounter]>,
+    network: Option<Handle>,
+    watched: Mutex<Vec<Arc<WatchedWrites>>>,
     is_parked: AtomicBool,
     thread: OnceLock<Thread>,
 }
 
-/// A counter on its own cache line.
-#[derive(Debug, Default)]
+/// The counters of one kind of write, on their own cache line.
 #[repr(align(64))]
-struct WriteCounter(AtomicU64);
+struct WatchedWrites {
+    started: AtomicU64,
+    finished: AtomicU64,
+    on_stall: Box<dyn Fn() + Send + Sync>,
+}
 
-impl StallWatchdog {
-    /// Starts the watchdog for `lanes` lanes and the `network` runtime.
-    ///
-    /// # Errors
-    /// The thread cannot be spawned.
-    pub fn start(lanes: usize, network: Handle) -> std::io::Result<Arc<StallWatchdog>> {
-        let watchdog = StallWatchdog::without_thread(lanes);
-        let this = Arc::clone(&watchdog);
-        critical_task::spawn_thread("lookout".to_owned(), "lookout", move || this.run(&network))?;
-        Ok(watchdog)
-    }
+/// Runs one kind of write under the watchdog.
+pub struct Watch {
+    watchdog: Arc<StallWatchdog>,
+    writes: Arc<WatchedWrites>,
+}
 
-    /// Creates a watchdog without starting its thread.
-    pub(super) fn without_thread(lanes: usize) -> Arc<StallWatchdog> {
-        Arc::new(StallWatchdog {
-            counters: (0..lanes).map(|_| WriteCounter::default()).collect(),
-            is_parked: AtomicBool::new(false),
-            thread: OnceLock::new(),
-        })
-    }
-
-    /// Runs an inline write for `lane` under the watchdog.
-    pub fn watch<T>(&self, lane: usize, write: impl FnOnce() -> T) -> T {
-        let counters = &self.counters[lane].0;
-        counters.fetch_add(1, SeqCst);
-        if self.is_parked.load(SeqCst)
-            && let Some(thread) = self.thread.get()
+impl Watch {
+    /// Runs a write.
+    pub fn run<T>(&self, write: impl FnOnce() -> T) -> T {
+        self.writes.started.fetch_add(1, SeqCst);
+        if self.watchdog.is_parked.load(SeqCst)
+            && let Some(thread) = self.watchdog.thread.get()
         {
             thread.unpark();
         }
         let written = write();
-        counters.fetch_add(1, SeqCst);
+        self.writes.finished.fetch_add(1, SeqCst);
         written
     }
 
-    fn run(&self, network: &Handle) {
+    /// Returns true if a write is in progress.
+    pub fn is_running(&self) -> bool {
+        self.writes.finished.load(SeqCst) < self.writes.started.load(SeqCst)
+    }
+}
+
+impl fmt::Debug for StallWatchdog {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("StallWatchdog").finish_non_exhaustive()
+    }
+}
+
+impl StallWatchdog {
+    /// Starts the watchdog for the `network` runtime.
+    ///
+    /// # Errors
+    /// The thread cannot be spawned.
+    pub fn start(network: Handle) -> std::io::Result<Arc<StallWatchdog>> {
+        let watchdog = Arc::new(StallWatchdog {
+            network: Some(network),
+            ..StallWatchdog::default()
+        });
+        let this = Arc::clone(&watchdog);
+        critical_task::spawn_thread("lookout".to_owned(), "lookout", move || this.run())?;
+        Ok(watchdog)
+    }
+
+    /// Returns a watch that calls `on_stall` at every check at which writes are in progress and none has started or finished.
+    pub fn watch(self: &Arc<Self>, on_stall: impl Fn() + Send + Sync + 'static) -> Watch {
+        let writes = Arc::new(WatchedWrites {
+            started: AtomicU64::new(0),
+            finished: AtomicU64::new(0),
+            on_stall: Box::new(on_stall),
+        });
+        self.watched.lock().push(Arc::clone(&writes));
+        let watchdog = Arc::clone(self);
+        Watch { watchdog, writes }
+    }
+
+    /// Returns a watch for writes on network threads, one at a time.
+    pub fn watch_network_threads(self: &Arc<Self>) -> Watch {
+        let network = self.network.clone();
+        // Spawning from outside wakes a parked thread, which then takes over polling the sockets.
+        self.watch(move || drop(network.as_ref().map(|runtime| runtime.spawn(async {}))))
+    }
+
+    /// Returns the finished and the started writes of each watch.
+    fn sample(&self) -> Vec<(u64, u64)> {
+        let watched = self.watched.lock();
+        watched
+            .iter()
+            .map(|it| (it.finished.load(SeqCst), it.started.load(SeqCst)))
+            .collect()
+    }
+
+    fn run(&self) {
         self.thread.get_or_init(thread::current);
-        let sample = || -> Vec<u64> {
-            self.counters
-                .iter()
-                .map(|counters| counters.0.load(SeqCst))
-                .collect()
-        };
-        let mut before = sample();
+        let mut before = self.sample();
         loop {
             thread::sleep(CHECK_INTERVAL);
-            let now = sample();
-            if now
-                .iter()
-                .zip(&before)
-                .any(|(now, before)| now == before && now % 2 == 1)
-            {
-                // Spawning from outside wakes a parked thread, which then takes over polling the sockets.
-                drop(network.spawn(async {}));
-            } else if now == before {
+            let now = self.sample();
+            for ((writes, now), before) in self.watched.lock().iter().zip(&now).zip(&before) {
+                if now == before && now.0 < now.1 {
+                    (writes.on_stall)();
+                }
+            }
+            if now == before && now.iter().all(|(finished, started)| finished == started) {
                 // Set the flag before checking again, so that any write that starts now unparks this thread.
                 self.is_parked.store(true, SeqCst);
-                while sample() == now {
+                while self.sample() == now {
                     thread::park();
                 }
                 self.is_parked.store(false, SeqCst);
             }
-            before = sample();
+            before = self.sample();
         }
     }
 }
@@ -137,12 +173,13 @@ mod tests {
             .enable_io()
             .build()
             .unwrap();
-        let watchdog = StallWatchdog::start(1, runtime.handle().clone()).unwrap();
+        let watchdog = StallWatchdog::start(runtime.handle().clone()).unwrap();
         let ((stalls, is_stalled), (heals, is_healed)) = (channel(), channel::<()>());
-        let this = Arc::clone(&watchdog);
+        let watch = watchdog.watch_network_threads();
         let mut writer = served(&runtime, move |byte| {
             if byte == 1 {
-                this.watch(0, || stalls.send(()).map(|()| is_healed.recv()).unwrap())
+                watch
+                    .run(|| stalls.send(()).map(|()| is_healed.recv()).unwrap())
                     .ok();
             }
         });

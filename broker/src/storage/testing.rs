@@ -126,6 +126,10 @@ impl Follower {
 
     /// Starts a broker process on this disk.
     pub(super) fn with_disk(disk: SimDisk) -> Follower {
+        Follower::with_watchdog(disk, Arc::default())
+    }
+
+    pub(super) fn with_watchdog(disk: SimDisk, watchdog: Arc<StallWatchdog>) -> Follower {
         let dirs = Arc::new(dirs_on(&disk));
         let ((proposals, a), (fetching, b), (deletions_tx, c)) =
             (unbounded_channel(), unbounded_channel(), unbounded_channel());
@@ -139,7 +143,7 @@ impl Follower {
             metrics: BrokerMetrics::new(Arc::new(SimClock::new(WallMs(1_000_000)))),
             lag_max: Duration::from_secs(30),
             syncs: SyncThreads::without_threads(1),
-            watchdog: StallWatchdog::without_thread(1),
+            watchdog,
             proposals,
             fetcher_commands: fetching,
             pending_deletions: deletions_tx,
@@ -183,7 +187,30 @@ impl Follower {
     }
 
     pub(super) fn apply_metadata(&self, image: &Arc<Image>, action: fn(ReplicaAssignment) -> ReplicaChange) {
-        let assignment = ReplicaAssignment::from_image(image, ORDERS, BrokerId(1), MinIsr(1)).unwrap();
+        self.apply_metadata_to(ORDERS, image, action);
+    }
+
+    /// Creates [`ORDERS`] and a second partition of its topic, which is returned.
+    pub(super) fn create_two_partitions(&self, flush_messages: &str) -> PartitionId {
+        let (mut image, index) = (image(flush_messages), PartitionIndex(1));
+        let topic = Arc::make_mut(Arc::make_mut(&mut image).topics.get_mut(&ORDERS.topic).unwrap());
+        topic
+            .partitions
+            .insert(index, Arc::clone(&topic.partitions[&ORDERS.index]));
+        let second = PartitionId { index, ..ORDERS };
+        for partition in [ORDERS, second] {
+            self.apply_metadata_to(partition, &image, ReplicaChange::Create);
+        }
+        second
+    }
+
+    fn apply_metadata_to(
+        &self,
+        partition: PartitionId,
+        image: &Arc<Image>,
+        action: fn(ReplicaAssignment) -> ReplicaChange,
+    ) {
+        let assignment = ReplicaAssignment::from_image(image, partition, BrokerId(1), MinIsr(1)).unwrap();
         let (done, is_done) = oneshot::channel();
         self.lane.send(Event::Metadata {
             actions: vec![action(assignment)],

@@ -6,6 +6,7 @@ use partition_log::StoredCompression;
 use wire::batch::Batch;
 use wire::codec::Codec;
 
+use super::super::event::Event;
 use super::super::fetched_data::FollowerOp;
 use super::LocalPartition;
 
@@ -26,8 +27,17 @@ pub enum AppendCost {
 }
 
 impl LocalPartition {
-    /// Returns the cost of appending a producer's batch.
-    pub fn batch_cost(&self, batch: &Batch) -> AppendCost {
+    /// Returns the cost of handling an event.
+    pub fn cost(&self, event: &Event) -> AppendCost {
+        match event {
+            Event::Append { batch, .. } => self.batch_cost(batch),
+            Event::Fetched(data) => self.follower_op_cost(&data.op),
+            Event::FollowerFetched { .. } => AppendCost::InMemory,
+            _ => AppendCost::Blocking,
+        }
+    }
+
+    fn batch_cost(&self, batch: &Batch) -> AppendCost {
         let size = batch.header.size();
         match (self.log.config().compression, batch.header.attributes.codec()) {
             (StoredCompression::Producer, Some(Codec::None)) => self.write_cost(size),
@@ -36,8 +46,7 @@ impl LocalPartition {
         }
     }
 
-    /// Returns the cost of applying fetched data.
-    pub fn follower_op_cost(&self, op: &FollowerOp) -> AppendCost {
+    fn follower_op_cost(&self, op: &FollowerOp) -> AppendCost {
         let start = self.log.log_start().0;
         match op {
             // A new log start offset may need to be written to disk.

@@ -8,6 +8,7 @@
 mod append_cost;
 mod appending;
 mod cleaning;
+mod dispatch;
 mod following;
 mod lifecycle;
 mod moving;

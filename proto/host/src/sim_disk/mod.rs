@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, IoSlice};
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Barrier, Mutex, MutexGuard};
 
 use self::contents::FileContents;
 use self::names::{Inode, NameChange, NameEntry};
@@ -76,6 +76,7 @@ struct State {
     sync_fault: Option<(&'static str, SyncFault)>,
     /// A file name suffix, and the bit to flip in the last byte of the next write to such a file.
     corrupt_write: Option<(&'static str, u8)>,
+    stalled_write: Option<Arc<Barrier>>,
     wall: WallMs,
     counts: IoCounts,
 }
@@ -191,6 +192,12 @@ impl SimDisk {
     /// Silently flips one bit in the last byte of the next write to a file whose name ends with `suffix`.
     pub fn corrupt_next_write(&self, suffix: &'static str, bit: u8) {
         self.state().corrupt_write = Some((suffix, bit));
+    }
+
+    /// Blocks the next write, while the rest of the disk works. The caller's first wait on the barrier returns when the write
+    /// is blocked, and its second wait releases the write.
+    pub fn stall_next_write(&self) -> Arc<Barrier> {
+        Arc::clone(self.state().stalled_write.insert(Arc::new(Barrier::new(2))))
     }
 
     /// Sets the modification time that later writes record.
@@ -357,6 +364,11 @@ impl SimFile {
     fn write(&self, bytes: &[u8], at: u64) -> io::Result<()> {
         if !self.writable {
             return Err(io::ErrorKind::PermissionDenied.into());
+        }
+        let stall = self.disk.state().stalled_write.take();
+        if let Some(barrier) = stall {
+            barrier.wait();
+            barrier.wait();
         }
         self.with_state(|state| {
             state.count_op(DiskOp::Write)?;

@@ -1,0 +1,218 @@
+//! A lane exclusively owns a subset of the partitions, and applies the events of each partition one at a time. Its worker
+//! thread takes events from a queue; while the queue is empty, senders run small events inline. Reads bypass the lane (see
+//! [`super::partition_handle`]).
+//!
+//! A thread takes a partition out of the lane while it works on it, so a write that stalls blocks only that partition. If
+//! the worker stalls, the watchdog starts a temporary worker for the other partitions.
+//!
+//! This module must not wait for another lane, a socket or a controller.
+
+mod partitions;
+mod schedule;
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::Receiver;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use ids::{Moment, PartitionId};
+use parking_lot::{Mutex, MutexGuard};
+use tracing::warn;
+
+use self::partitions::LanePartitions;
+use self::schedule::Schedule;
+use super::event::{Event, InlineLane, LaneHandle};
+use super::partition::AppendCost;
+use super::shared::LaneContext;
+use super::stall_watchdog::Watch;
+use crate::critical_task;
+
+/// The maximum number of events handled before their syncs and responses are done together.
+const BATCH_MAX: usize = 256;
+/// The maximum number of temporary workers. If more writes stall at once, the disk is not accepting any.
+const TEMPORARY_WORKERS_MAX: usize = 4;
+/// A lane that is busy for this long at a stretch may have a stalling disk.
+const STALL_THRESHOLD: Duration = Duration::from_millis(20);
+/// After a stall, only the lane's own threads write for this long.
+const STALL_COOLDOWN: Duration = Duration::from_secs(1);
+
+/// Starts the lanes.
+///
+/// # Errors
+/// A thread cannot be spawned.
+pub fn start(count: usize, shared: &Arc<LaneContext>) -> std::io::Result<Vec<LaneHandle>> {
+    shared.dirs.rewrite_checkpoints();
+    (0..count)
+        .map(|index| {
+            let lane = Lane::new(index, shared);
+            let (handle, inline): (_, Arc<dyn InlineLane>) = (lane.handle.clone(), lane.clone());
+            handle.attach(Arc::downgrade(&inline));
+            shared.metrics.lanes.add_thread();
+            critical_task::spawn_thread(
+                format!("lane-{index}"),
+                "lane",
+                move || while lane.process_batch() {},
+            )?;
+            Ok(handle)
+        })
+        .collect()
+}
+
+struct Lane {
+    index: usize,
+    shared: Arc<LaneContext>,
+    handle: LaneHandle,
+    /// A worker keeps this lock until it has locked `state`, so that events are scheduled in the order of the queue.
+    queue: Mutex<Receiver<Event>>,
+    state: Mutex<LaneState>,
+    inline_watch: Watch,
+    worker_watch: Watch,
+    temporary_workers: AtomicUsize,
+}
+
+struct LaneState {
+    partitions: LanePartitions,
+    schedule: Schedule<Event>,
+    /// The earliest time at which network threads may write inline.
+    inline_allowed_at: Moment,
+    /// A network thread is writing. Allowing only one keeps the others free while the disk stalls.
+    is_writing_inline: bool,
+}
+
+impl InlineLane for Lane {
+    fn try_handle_inline(&self, event: Event) -> Option<Event> {
+        let (Some(partition), Some(mut state)) = (event.partition(), self.state.try_lock()) else {
+            return Some(event);
+        };
+        let Some(local) = state
+            .partitions
+            .get(partition)
+            .filter(|_| state.schedule.is_idle())
+        else {
+            return Some(event);
+        };
+        let start = self.shared.clock.now();
+        match local.cost(&event) {
+            AppendCost::InMemory => {
+                critical_task::call("lane", || state.partitions.handle_in_place(partition, event))
+            }
+            AppendCost::SingleWrite if !state.is_writing_inline && state.inline_allowed_at <= start => {
+                state.is_writing_inline = true;
+                critical_task::call("lane", || {
+                    self.handle_unlocked(&mut state, partition, event, &self.inline_watch)
+                });
+                state.is_writing_inline = false;
+                if !state.schedule.is_idle() {
+                    self.handle.send(Event::Resume);
+                }
+            }
+            AppendCost::SingleWrite | AppendCost::Blocking => return Some(event),
+        }
+        self.record_busy_time(&mut state, start);
+        None
+    }
+}
+
+impl Lane {
+    fn new(index: usize, shared: &Arc<LaneContext>) -> Arc<Lane> {
+        let (handle, queue) = LaneHandle::channel();
+        Arc::new_cyclic(|lane: &Weak<Lane>| {
+            let lane = lane.clone();
+            Lane {
+                index,
+                shared: Arc::clone(shared),
+                queue: Mutex::new(queue),
+                state: Mutex::new(LaneState {
+                    partitions: LanePartitions::new(Arc::clone(shared), handle.clone()),
+                    schedule: Schedule::default(),
+                    inline_allowed_at: Moment::START,
+                    is_writing_inline: false,
+                }),
+                handle,
+                inline_watch: shared.watchdog.watch_network_threads(),
+                worker_watch: shared
+                    .watchdog
+                    .watch(move || lane.upgrade().into_iter().for_each(Lane::add_worker)),
+                temporary_workers: AtomicUsize::new(0),
+            }
+        })
+    }
+
+    /// Starts a worker that runs until no other worker is stalled. Does nothing if a worker is waiting for events.
+    fn add_worker(self: Arc<Self>) {
+        if self.queue.is_locked() || TEMPORARY_WORKERS_MAX <= self.temporary_workers.load(Ordering::Relaxed) {
+            return;
+        }
+        self.temporary_workers.fetch_add(1, Ordering::Relaxed);
+        let lane = Arc::clone(&self);
+        let spawned = critical_task::spawn_thread(format!("lane-{}-extra", self.index), "lane", move || {
+            while lane.process_batch() && lane.worker_watch.is_running() {}
+            lane.temporary_workers.fetch_sub(1, Ordering::Relaxed);
+        });
+        if let Err(error) = spawned {
+            // The count stays raised, which limits the attempts and these warnings.
+            warn!(%error, "cannot start a thread, so a stalled write delays other partitions");
+        }
+    }
+
+    /// Waits for an event or a tick, and handles one batch of events. Returns false once the lane is closed.
+    fn process_batch(&self) -> bool {
+        let queue = self.queue.lock();
+        let first = queue.recv_timeout(partitions::TICK).ok();
+        let mut state = self.state.lock();
+        drop(queue);
+        let start = self.shared.clock.now();
+        let more = std::iter::from_fn(|| self.queue.try_lock()?.try_recv().ok());
+        for event in first.into_iter().chain(more.take(BATCH_MAX)) {
+            state.schedule.push(event.partition(), event);
+            self.handle.mark_scheduled();
+            self.run_scheduled(&mut state);
+        }
+        for partition in state.partitions.take_unsynced() {
+            state
+                .schedule
+                .push(Some(partition), Event::SyncAppends(partition));
+        }
+        self.run_scheduled(&mut state);
+        state.partitions.tick();
+        self.record_busy_time(&mut state, start);
+        !state.partitions.is_closed()
+    }
+
+    fn run_scheduled(&self, state: &mut MutexGuard<'_, LaneState>) {
+        while !state.partitions.is_closed()
+            && let Some(event) = state.schedule.pop()
+        {
+            match event.partition() {
+                Some(partition) => self.handle_unlocked(state, partition, event, &self.worker_watch),
+                None => state.partitions.handle_for_all(event),
+            }
+        }
+    }
+
+    /// Handles a partition's event while other threads may use the rest of the lane.
+    fn handle_unlocked(
+        &self,
+        state: &mut MutexGuard<'_, LaneState>,
+        partition: PartitionId,
+        event: Event,
+        watch: &Watch,
+    ) {
+        let Some(mut local) = state.partitions.take(partition) else {
+            return event.reject();
+        };
+        state.schedule.begin(partition);
+        MutexGuard::unlocked(state, || watch.run(|| local.handle(&self.shared, event)));
+        state.schedule.end(partition);
+        state.partitions.put_back(partition, local);
+    }
+
+    fn record_busy_time(&self, state: &mut LaneState, start: Moment) {
+        let now = self.shared.clock.now();
+        let worked = now.since(start);
+        self.shared.metrics.lanes.record(worked);
+        if STALL_THRESHOLD <= worked {
+            state.inline_allowed_at = now.after(STALL_COOLDOWN);
+        }
+    }
+}
