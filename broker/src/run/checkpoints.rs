@@ -18,6 +18,8 @@ use crate::storage::shared::PendingDeletion;
 const RECOVERY_INTERVAL: Duration = Duration::from_secs(60);
 /// The minimum interval, which applies while logs are compacted back to back.
 const RECOVERY_INTERVAL_MIN: Duration = Duration::from_secs(1);
+/// The interval at which the high watermark checkpoint is rebuilt from all partitions.
+const FULL_HIGH_WATERMARKS_INTERVAL: Duration = Duration::from_secs(300);
 /// The delay before the first retention check.
 const RETENTION_INITIAL_DELAY: Duration = Duration::from_secs(30);
 /// The retention check interval while a disk is full.
@@ -27,15 +29,23 @@ const REMOVE_RETRY_BACKOFF: Duration = Duration::from_secs(10);
 /// The interval for checking whether a disk is full.
 const FULL_DISK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Checkpoints high watermarks until the node stops.
+/// Checkpoints high watermarks until the node stops. It asks only the partitions that have changed, except for an occasional
+/// full checkpoint that drops the entries of deleted partitions.
 pub async fn checkpoint_high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval: Duration) {
+    let mut last_full = dirs.now();
     loop {
         tokio::time::sleep(interval).await;
-        let offsets = collect_offsets(&lanes).await;
-        write_checkpoint("watermarks", &dirs, move |dirs| {
-            dirs.write_high_watermarks(&offsets)
-        })
-        .await;
+        if dirs.now().since(last_full) < FULL_HIGH_WATERMARKS_INTERVAL {
+            let changed = collect_offsets(&lanes, Event::CollectChangedCheckpoints).await;
+            write_checkpoint("watermarks", &dirs, move |dirs| {
+                dirs.update_high_watermarks(&changed)
+            })
+            .await;
+        } else {
+            last_full = dirs.now();
+            let all = collect_offsets(&lanes, Event::CollectCheckpoints).await;
+            write_checkpoint("watermarks", &dirs, move |dirs| dirs.write_high_watermarks(&all)).await;
+        }
     }
 }
 
@@ -49,7 +59,7 @@ pub async fn checkpoint_recovery_points(lanes: Vec<LaneHandle>, dirs: Arc<LogDir
             dirs.checkpoint_requested(),
         )
         .await;
-        let offsets = collect_offsets(&lanes).await;
+        let offsets = collect_offsets(&lanes, Event::CollectCheckpoints).await;
         write_checkpoint("recovery points", &dirs, move |dirs| {
             dirs.write_recovery_checkpoints(&offsets)
         })
@@ -57,11 +67,14 @@ pub async fn checkpoint_recovery_points(lanes: Vec<LaneHandle>, dirs: Arc<LogDir
     }
 }
 
-async fn collect_offsets(lanes: &[LaneHandle]) -> Vec<CheckpointOffsets> {
+async fn collect_offsets(
+    lanes: &[LaneHandle],
+    request: fn(oneshot::Sender<Vec<CheckpointOffsets>>) -> Event,
+) -> Vec<CheckpointOffsets> {
     let mut all = Vec::new();
     for lane in lanes {
         let (reply, offsets_rx) = oneshot::channel();
-        lane.send(Event::CollectCheckpoints(reply));
+        lane.send(request(reply));
         // The offsets of a closed lane are checkpointed during shutdown.
         all.extend(offsets_rx.await.unwrap_or_default());
     }

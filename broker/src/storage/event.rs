@@ -75,6 +75,8 @@ pub enum Event {
     Synced(PartitionId, Result<SyncReceipt, LogFault>),
     /// Collects the offsets for the checkpoints.
     CollectCheckpoints(oneshot::Sender<Vec<CheckpointOffsets>>),
+    /// Collects the offsets of the partitions that have had an event since this was last sent.
+    CollectChangedCheckpoints(oneshot::Sender<Vec<CheckpointOffsets>>),
     /// A log directory failed.
     DirectoryFailed(DirIndex),
     /// Deletes old segments (L-30 to L-33).
@@ -112,6 +114,7 @@ impl Event {
             | Self::Move(partition, _) => Some(*partition),
             Self::Metadata { .. }
             | Self::CollectCheckpoints(_)
+            | Self::CollectChangedCheckpoints(_)
             | Self::DirectoryFailed(_)
             | Self::ApplyRetention
             | Self::ExpireProducers

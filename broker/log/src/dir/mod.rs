@@ -407,6 +407,15 @@ impl LogDir {
         self.replace_checkpoint(HIGH_WATERMARKS, |dir| &mut dir.high_watermarks, offsets)
     }
 
+    /// Writes the high watermark checkpoint with these entries changed.
+    ///
+    /// # Errors
+    /// I/O errors. The next write then includes the changes.
+    pub fn update_high_watermarks(&mut self, changed: Vec<(TopicPartition, Offset)>) -> Result<(), LogFault> {
+        self.high_watermarks.extend(changed);
+        self.write_offsets(HIGH_WATERMARKS, &self.high_watermarks)
+    }
+
     /// Replaces the cleaner checkpoint, omitting logs that were never compacted.
     ///
     /// # Errors

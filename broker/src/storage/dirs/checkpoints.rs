@@ -19,6 +19,8 @@ use crate::storage::recovery::RecoveryProgress;
 /// The interval for checkpointing recovery points during recovery.
 const RECOVERY_CHECKPOINT_INTERVAL_MS: i64 = 1_000;
 
+const HIGH_WATERMARKS: &str = "the high watermarks";
+
 /// States whether every log assigned to this broker was opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogLoading {
@@ -129,12 +131,30 @@ impl LogDirs {
     /// Disk errors.
     pub fn write_high_watermarks(&self, offsets: &[CheckpointOffsets]) -> Result<(), LogFault> {
         self.write_checkpoint(
-            "the high watermarks",
+            HIGH_WATERMARKS,
             offsets,
             |entry| entry.high_watermark,
             LogDir::high_watermark,
             LogDir::write_high_watermarks,
         )
+    }
+
+    /// Checkpoints the high watermarks of the logs that changed, and keeps those of the others.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn update_high_watermarks(&self, changed: &[CheckpointOffsets]) -> Result<(), LogFault> {
+        self.write_to_each_dir(HIGH_WATERMARKS, |dir, log_dir| {
+            let truncations = self.truncations.lock();
+            let current = changed
+                .iter()
+                .filter(|it| it.dir == dir && !truncations.is_stale(it));
+            let entries = current
+                .map(|it| (it.partition.clone(), it.high_watermark))
+                .collect();
+            drop(truncations);
+            log_dir.update_high_watermarks(entries)
+        })
     }
 
     /// Checkpoints the recovery points, log start offsets and cleaner offsets.
@@ -186,7 +206,6 @@ impl LogDirs {
     }
 
     /// Writes one checkpoint file in every online directory. Stale offsets and unopened logs keep their stored values.
-    /// A failure is reported here and does not stop the other directories.
     fn write_checkpoint(
         &self,
         operation: &'static str,
@@ -196,28 +215,37 @@ impl LogDirs {
         write: impl Fn(&mut LogDir, &[(TopicPartition, Offset)]) -> Result<(), LogFault>,
     ) -> Result<(), LogFault> {
         let unopened = self.unopened_logs();
-        let mut result = Ok(());
-        for (index, dir) in self.dirs.iter().enumerate() {
-            if self.is_offline(DirIndex(index)) {
-                continue;
-            }
-            let mut log_dir = dir.log_dir.lock();
+        self.write_to_each_dir(operation, |dir, log_dir| {
             let mut entries: Vec<_> = {
                 let truncations = self.truncations.lock();
                 let offset = |entry: &CheckpointOffsets| match truncations.is_stale(entry) {
-                    true => stored(&log_dir, &entry.partition),
+                    true => stored(log_dir, &entry.partition),
                     false => Some(select(entry)),
                 };
-                let entries = offsets.iter().filter(|entry| entry.dir.0 == index);
+                let entries = offsets.iter().filter(|entry| entry.dir == dir);
                 entries
                     .filter_map(|entry| Some((entry.partition.clone(), offset(entry)?)))
                     .collect()
             };
-            let others = unopened.iter().filter(|(_, location)| location.0 == index);
-            entries.extend(others.filter_map(|(name, _)| Some((name.clone(), stored(&log_dir, name)?))));
-            let written = write(&mut log_dir, &entries);
-            drop(log_dir);
-            result = result.and(self.record_checkpoint_result(DirIndex(index), operation, written));
+            let others = unopened.iter().filter(|(_, location)| **location == dir);
+            entries.extend(others.filter_map(|(name, _)| Some((name.clone(), stored(log_dir, name)?))));
+            write(log_dir, &entries)
+        })
+    }
+
+    /// Runs a write in every online directory. A failure is reported here and does not stop the other directories.
+    fn write_to_each_dir(
+        &self,
+        operation: &'static str,
+        write: impl Fn(DirIndex, &mut LogDir) -> Result<(), LogFault>,
+    ) -> Result<(), LogFault> {
+        let mut result = Ok(());
+        for dir in (0..self.dirs.len())
+            .map(DirIndex)
+            .filter(|dir| !self.is_offline(*dir))
+        {
+            let written = write(dir, &mut self.dirs[dir.0].log_dir.lock());
+            result = result.and(self.record_checkpoint_result(dir, operation, written));
         }
         result
     }

@@ -41,6 +41,8 @@ pub struct LanePartitions {
     unsynced: Vec<PartitionId>,
     /// The partitions that have timers, or have had an event since the last tick.
     active: HashSet<PartitionId>,
+    /// The partitions whose high watermark may have moved since the last checkpoint.
+    changed: HashSet<PartitionId>,
     next_tick: Moment,
     next_full_tick: Moment,
     is_closed: bool,
@@ -58,6 +60,7 @@ impl LanePartitions {
             retry_open_at: Moment::START,
             unsynced: Vec::new(),
             active: HashSet::new(),
+            changed: HashSet::new(),
             next_tick: Moment::START,
             next_full_tick: Moment::START,
             is_closed: false,
@@ -108,6 +111,7 @@ impl LanePartitions {
             Event::CollectCheckpoints(reply) => {
                 drop(reply.send(self.collect_from_each(LocalPartition::checkpoint_offsets)))
             }
+            Event::CollectChangedCheckpoints(reply) => drop(reply.send(self.collect_changed())),
             Event::CollectCleanable(reply) => {
                 drop(reply.send(self.collect_from_each(LocalPartition::cleanable_range)))
             }
@@ -130,6 +134,14 @@ impl LanePartitions {
             local.sync_and_respond(&self.shared);
         }
         closing::close_all(all, &self.shared)
+    }
+
+    fn collect_changed(&mut self) -> Vec<CheckpointOffsets> {
+        self.changed.extend(&self.active);
+        let changed = std::mem::take(&mut self.changed).into_iter();
+        changed
+            .filter_map(|id| self.partitions.get_mut(&id)?.checkpoint_offsets(&self.shared))
+            .collect()
     }
 
     fn collect_from_each<T>(
@@ -217,6 +229,7 @@ impl LanePartitions {
             return;
         }
         self.next_tick = now.after(TICK);
+        self.changed.extend(&self.active);
         if self.next_full_tick <= now {
             self.next_full_tick = now.after(FULL_TICK_INTERVAL);
             self.active.extend(self.partitions.keys());

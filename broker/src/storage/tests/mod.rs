@@ -1,5 +1,6 @@
 //! Lane tests for a follower that may become leader, on an in-memory disk. One file per subject.
 
+mod checkpoints;
 mod failed_sync;
 mod full_disk;
 mod inline_append;
