@@ -14,7 +14,7 @@ use super::shared::LaneContext;
 /// The number of logs whose files are open at a time. An active log has a handful of files.
 const CLOSE_BATCH_SIZE: usize = 256;
 /// The number of concurrent syncs.
-const SYNC_PARALLELISM: usize = 8;
+const SYNC_PARALLELISM: usize = 32;
 
 /// Closes all logs and returns their checkpoint offsets.
 pub fn close_all(local: Vec<LocalPartition>, shared: &LaneContext) -> Vec<CheckpointOffsets> {
