@@ -17,7 +17,7 @@ use crate::scenarios::compaction::{fast_cleaner, file_sizes};
 use crate::{queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(300);
-/// Measured rounds, after one warm-up round.
+/// Measured rounds, after the warm-up.
 const ROUNDS: usize = 3;
 const LOG_BYTES: usize = 768 << 20;
 const BATCH_BYTES: usize = 64 << 10;
@@ -47,9 +47,10 @@ fn compare_with_kafka(value_bytes: usize) -> Result<String> {
     let kafka = kafka.environment(Role::Broker, "_JAVA_OPTIONS", PRODUCTION_JVM_OPTIONS);
     let both = [fast_cleaner().start()?, kafka.start()?];
     let mut measurements = [Measurements::default(), Measurements::default()];
+    let mut warm_ups = Vec::new();
     for cluster in &both {
         queries::create_topic(&cluster.bootstrap(), NewTopic::new("watched", 1, 1))?;
-        round(cluster, "warming", value_bytes, &mut Measurements::default())?;
+        warm_ups.push(warm_up(cluster, value_bytes)?);
     }
     for number in 0..ROUNDS {
         for at in [number % 2, 1 - number % 2] {
@@ -76,12 +77,25 @@ fn compare_with_kafka(value_bytes: usize) -> Result<String> {
         )
     };
     Ok(format!(
-        "{:.1} × Apache Kafka's speed (goal 2), {:.2} × its p99 meanwhile (goal: p99 grows by 10 % at most)\n{}\n{}",
+        "{:.1} × Apache Kafka's speed (goal 2), {:.2} × its p99 meanwhile (goal: p99 grows by 10 % at most)\n{}\n{}\n\
+         warm-up, MB/s: Millrace {:.0?}, Apache Kafka {:.0?}",
         ours.0 / kafka.0,
         ours.2 / kafka.2,
         format_line("Millrace", ours),
-        format_line("Apache Kafka", kafka)
+        format_line("Apache Kafka", kafka),
+        warm_ups[0],
+        warm_ups[1],
     ))
+}
+
+/// Repeats the round until it is less than 5 % faster than the one before. Returns the speed of each.
+fn warm_up(cluster: &Cluster, value_bytes: usize) -> Result<Vec<f64>> {
+    let mut runs = Measurements::default();
+    while !matches!(runs.megabytes_per_second[..], [.., before, last] if last < 1.05 * before) {
+        let topic = format!("warming-{}", runs.megabytes_per_second.len());
+        round(cluster, &topic, value_bytes, &mut runs)?;
+    }
+    Ok(runs.megabytes_per_second)
 }
 
 fn quantile(values: &mut [f64], share: f64) -> f64 {

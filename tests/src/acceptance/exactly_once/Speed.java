@@ -9,8 +9,8 @@ import org.apache.kafka.common.serialization.*;
 
 /**
  * Benchmarks two clusters alternately, with default client settings and the topic `speed`.
- * Arguments: both addresses, warm-up seconds per cluster, seconds per measurement, number of rounds.
- * Prints `figure CLUSTER WHAT VALUE`: transactions per second for each transaction size, and every latency in milliseconds.
+ * Arguments: both addresses, seconds per warm-up run, seconds per measurement, number of rounds.
+ * Prints `figure CLUSTER WHAT VALUE`: transactions per second of each warm-up run and for each transaction size, and every latency in milliseconds.
  */
 public class Speed {
     static final int PARTITIONS = 3, WARMERS = 8;
@@ -20,7 +20,7 @@ public class Speed {
 
     public static void main(String[] arguments) throws Exception {
         long warming = Long.parseLong(arguments[2]) * SECOND, each = Long.parseLong(arguments[3]) * SECOND;
-        for (int at = 0; at < 2; at++) warm(arguments[at], warming);
+        for (int at = 0; at < 2; at++) warmUntilSteady(at, arguments[at], warming);
         for (int round = 0; round < Integer.parseInt(arguments[4]); round++) {
             for (int at : new int[] {round % 2, 1 - round % 2}) {
                 try (var producer = producer(arguments[at], "measured")) {
@@ -35,8 +35,19 @@ public class Speed {
         }
     }
 
-    /** Runs several producers concurrently, so that the JIT compilers of client and broker see enough calls. */
-    static void warm(String bootstrap, long time) throws Exception {
+    /** Repeats the warm-up until two runs in a row are less than 5 % faster than the best one before them. */
+    static void warmUntilSteady(int cluster, String bootstrap, long time) throws Exception {
+        double best = 0;
+        for (int steadyRuns = 0; steadyRuns < 2; ) {
+            double rate = warm(bootstrap, time);
+            System.out.println("figure " + cluster + " warm-up " + Math.round(rate));
+            steadyRuns = rate < 1.05 * best ? steadyRuns + 1 : 0;
+            best = Math.max(best, rate);
+        }
+    }
+
+    /** Runs several producers concurrently, so that the JIT compilers of client and broker see enough calls. Returns their total rate. */
+    static double warm(String bootstrap, long time) throws Exception {
         var pool = Executors.newCachedThreadPool(task -> { var thread = new Thread(task); thread.setDaemon(true); return thread; });
         var warmers = new ArrayList<Callable<Object>>();
         for (int number = 0; number < WARMERS; number++) {
@@ -47,7 +58,9 @@ public class Speed {
                 }
             });
         }
-        for (var done : pool.invokeAll(warmers)) done.get();
+        double total = 0;
+        for (var done : pool.invokeAll(warmers)) if (done.get() instanceof Double rate) total += rate;
+        return total;
     }
 
     static Producer<String, byte[]> producer(String bootstrap, String id) {

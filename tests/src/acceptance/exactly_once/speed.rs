@@ -9,8 +9,8 @@ use crate::cluster::{Cluster, Role};
 use crate::raw::requests::NewTopic;
 use crate::{clients, kafka, queries};
 
-/// Warm-up time for each system.
-const WARM_UP_SECONDS: u32 = 30;
+/// Duration of each warm-up run. The runs repeat until the system is steady.
+const WARM_UP_SECONDS: u32 = 20;
 /// Duration of each throughput measurement. Latency measurements take twice as long.
 const EACH_SECONDS: u32 = 4;
 const ROUNDS: u32 = 3;
@@ -43,6 +43,14 @@ fn compare_with_kafka() -> Result<String> {
     };
     let verdict = |is_met| if is_met { "met" } else { "MISSED" };
     let mut lines = Vec::new();
+    for (cluster, name) in ["Millrace", "Apache Kafka"].into_iter().enumerate() {
+        let prefix = format!("figure {cluster} warm-up ");
+        let rates: Vec<_> = printed
+            .lines()
+            .filter_map(|line| line.strip_prefix(&prefix))
+            .collect();
+        lines.push(format!("warm-up of {name}, transactions/s: {}", rates.join(" ")));
+    }
     for records in ["1", "100"] {
         let (ours, theirs) = both(records, 0.5)?;
         let (ratio, goal) = (ours / theirs, verdict(2.0 * theirs <= ours));

@@ -22,6 +22,9 @@ use crate::terminal::eprint;
 
 const SYSTEMS: [System; 2] = [System::Kafka, System::Millrace];
 
+/// The minimum warm-up of a new Apache Kafka cluster. Its JVMs can look steady for some seconds long before they are warm.
+const JVM_WARM_UP_MIN: Duration = Duration::from_secs(120);
+
 /// A cluster that is ready for one scenario.
 struct Target<'a> {
     cluster: &'a RunningCluster,
@@ -35,6 +38,7 @@ pub struct RoundRunner<'a> {
     args: &'a CompareArgs,
     /// Half of Apache Kafka's throughput after its warm-up, by record size.
     half_rates: BTreeMap<usize, u64>,
+    is_kafka_new: bool,
     comparison: &'a mut Comparison,
 }
 
@@ -45,6 +49,7 @@ impl<'a> RoundRunner<'a> {
             env,
             args,
             half_rates: BTreeMap::new(),
+            is_kafka_new: true,
             comparison,
         }
     }
@@ -161,12 +166,16 @@ impl<'a> RoundRunner<'a> {
         };
         let (target, clock) = (Target { cluster, large_topic }, OsClock::new());
         let deadline = clock.now().after(Duration::from_secs(self.args.warm_up_limit));
+        let earliest_end = match cluster.system == System::Kafka && std::mem::take(&mut self.is_kafka_new) {
+            true => clock.now().after(JVM_WARM_UP_MIN),
+            false => clock.now(),
+        };
         let mut warm_up = WarmUp::new(cluster.system);
         let last = loop {
             let run = self.measure(&target, scenario).await?;
             eprint(&format!("{}, warm-up, {}", scenario.name, run.brief()));
             warm_up.record(run.measurements());
-            if warm_up.is_steady() || deadline <= clock.now() {
+            if (warm_up.is_steady() && earliest_end <= clock.now()) || deadline <= clock.now() {
                 break run;
             }
         };
