@@ -89,6 +89,7 @@ const PURE_DEPENDENCIES: &[&str] = &[
     "base64",
     "bytes",
     "equivalent",
+    "regex",
     "imbl",
     "prost",
     "smallvec",

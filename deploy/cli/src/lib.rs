@@ -6,14 +6,15 @@
 //!
 //! From the top layer down: [`run`] executes a command line; [`args`] parses it; [`commands`] has one module per
 //! command; [`reassignment`] moves replicas; [`cluster`] talks to the cluster; [`terminal`] writes the output;
-//! [`error`], [`parse`] and [`address`] are shared by all. [`node`] is the entry point of the node binaries, which are
-//! installed with this one.
+//! [`error`], [`parse`], [`address`] and [`config_files`] are shared by all. [`node`] is the entry point of the node
+//! binaries, which are installed with this one.
 #![deny(clippy::unwrap_used)]
 
 pub mod address;
 pub mod args;
 pub mod cluster;
 pub mod commands;
+pub mod config_files;
 pub mod error;
 pub mod node;
 pub mod parse;

@@ -7,6 +7,8 @@ use clap::Args;
 use host::ExitReason;
 use metadata::config::NodeConfig;
 
+use crate::config_files::local_sources;
+
 /// Arguments of a node.
 #[derive(Debug, Args)]
 pub struct NodeArgs {
@@ -53,7 +55,7 @@ impl NodeArgs {
             }
             None => None,
         };
-        NodeConfig::resolve(text.as_deref(), &host::env_vars(), &self.sets)
+        NodeConfig::load(text.as_deref(), &self.sets, local_sources(&host::env_vars()))
             .map_err(|errors| errors.iter().map(ToString::to_string).collect())
     }
 }

@@ -26,11 +26,17 @@ impl std::error::Error for PropertiesError {}
 
 /// Parses properties into key-value pairs, in order. A key may appear more than once.
 pub fn parse_properties(text: &str) -> Result<Vec<(String, String)>, PropertiesError> {
+    let numbered = parse_numbered_properties(text)?.into_iter();
+    Ok(numbered.map(|(_, key, value)| (key, value)).collect())
+}
+
+/// Like [`parse_properties`], and returns the number of each property's first line before its key.
+pub fn parse_numbered_properties(text: &str) -> Result<Vec<(usize, String, String)>, PropertiesError> {
     let mut pairs = Vec::new();
     for (line, logical) in logical_lines(text) {
         let (key, value) = split(&logical);
         let unescape = |part: &[char]| unescape(part).ok_or(PropertiesError { line });
-        pairs.push((unescape(key)?, unescape(value)?));
+        pairs.push((line, unescape(key)?, unescape(value)?));
     }
     Ok(pairs)
 }
@@ -46,10 +52,11 @@ pub fn render_property(key: &str, value: &str) -> String {
         );
     }
     line.push('=');
-    for (index, letter) in value.chars().enumerate() {
-        // Only leading spaces need escaping, because they would be read as the separator.
-        let inside = value.chars().take(index).any(|earlier| earlier != ' ');
-        escape(letter, (letter == ' ' && !inside).then_some('\\'), &mut line);
+    // Only leading spaces need escaping, because they would be read as the separator.
+    let mut is_leading = true;
+    for letter in value.chars() {
+        is_leading &= letter == ' ';
+        escape(letter, is_leading.then_some('\\'), &mut line);
     }
     line
 }

@@ -40,7 +40,13 @@ struct CachedToken {
 impl TokenProvider {
     pub(crate) fn new(source: &TokenEndpoint, fetch: &FetchFn, clock: Arc<dyn Clock>) -> TokenProvider {
         let basic = source.client_credentials.as_ref().map(|(id, secret)| {
-            let user_and_secret = format!("{id}:{}", secret.reveal());
+            let encode = |text: &str| match source.encodes_credentials {
+                true => utf8_percent_encode(text, FORM_ENCODE_SET)
+                    .to_string()
+                    .replace("%20", "+"),
+                false => text.to_owned(),
+            };
+            let user_and_secret = format!("{}:{}", encode(id), encode(secret.reveal()));
             Secret::new(BASE64_STANDARD.encode(user_and_secret))
         });
         // A file contains the bare token.
@@ -145,6 +151,7 @@ mod tests {
             url: url.to_owned(),
             tls: None,
             client_credentials: Some(("broker 1".to_owned(), Secret::new("s3cret"))),
+            encodes_credentials: false,
             scope: Some("kafka write&read".to_owned()),
         }
     }
@@ -154,6 +161,19 @@ mod tests {
         let claims =
             base64::prelude::BASE64_URL_SAFE_NO_PAD.encode(format!("{{\"exp\":{}}}", issued_at + 100));
         format!("eyJhbGciOiJSUzI1NiJ9.{claims}.AAAA")
+    }
+
+    #[test]
+    fn credentials_are_url_encoded_on_request() {
+        let source = TokenEndpoint {
+            client_credentials: Some(("a b".to_owned(), Secret::new("c:d+"))),
+            encodes_credentials: true,
+            ..source("https://issuer/token")
+        };
+        let fetch: FetchFn = Arc::new(|_| async { Err(String::new()) }.boxed());
+        let provider = TokenProvider::new(&source, &fetch, Arc::new(SimClock::new(WallMs(0))));
+        let sent = provider.target.basic_auth.unwrap();
+        assert_eq!(BASE64_STANDARD.decode(sent.reveal()).unwrap(), b"a+b:c%3Ad%2B");
     }
 
     #[tokio::test]

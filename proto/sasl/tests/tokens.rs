@@ -136,6 +136,7 @@ fn oauth_client_settings() -> SaslClientSettings {
     SaslClientSettings {
         mechanism: SaslMechanism::OauthBearer,
         credentials: SaslCredentials::Token(TokenEndpoint {
+            encodes_credentials: false,
             url: "https://issuer/token".to_owned(),
             tls: None,
             client_credentials: None,

@@ -12,6 +12,7 @@ use crate::address::Address;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::controller_set::{ClusterIdentity, ControllerQuery};
 use crate::cluster::quorum::{Quorum, controller_query};
+use crate::config_files::local_sources;
 use crate::error::CliError;
 use crate::parse::{CommaList, flatten_lists};
 
@@ -170,7 +171,7 @@ pub fn load_client_config(
         let named = lines.iter().map(|line| format!("{sources}: {line}"));
         CliError::Usage(named.collect())
     };
-    let settings = ClientSettings::parse(&text);
+    let settings = ClientSettings::load(&text, local_sources(&host::env_vars()));
     let settings = settings.map_err(|errors| invalid(errors.iter().map(ToString::to_string).collect()))?;
     let tls = settings.tls.as_ref().map(Tls::open).transpose();
     let brokers = settings.bootstrap.into_iter();

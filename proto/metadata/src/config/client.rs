@@ -8,13 +8,14 @@ use std::collections::BTreeMap;
 use super::catalogue::{KeyState, Scope, catalogue};
 use super::error::{ConfigError, ConfigErrorKind};
 use super::host_port::{is_valid_host, split_host_port};
-use super::node::{is_safe_value, unsupported_error};
+use super::key_errors::{is_safe_value, unsupported_error};
+use super::properties::Properties;
+use super::providers::{ConfigSources, PROVIDERS, Providers};
 use super::sasl::SaslClientSettings;
 use super::sasl_parser::parse_client_sasl;
 use super::tls::{TlsConfigReader, TlsSettings};
 use super::value::{Value, ValueType};
 use crate::record::SecurityProtocol;
-use ids::properties::{BAD_UNICODE_ESCAPE, parse_properties};
 
 const BOOTSTRAP: &str = "bootstrap.servers";
 const PROTOCOL: &str = "security.protocol";
@@ -31,30 +32,29 @@ pub struct ClientSettings {
 }
 
 impl ClientSettings {
-    /// Parses the text of the file.
+    /// Like [`Self::load`], for a file without placeholders.
+    ///
+    /// # Errors
+    /// Same as [`Self::load`].
+    pub fn parse(text: &str) -> Result<ClientSettings, Vec<ConfigError>> {
+        Self::load(text, ConfigSources::without_files(&[]))
+    }
+
+    /// Parses the text of the file, and resolves the placeholders of config providers.
     ///
     /// # Errors
     /// Every error in the file. The value of an unknown key is omitted, because it may be a secret.
-    pub fn parse(text: &str) -> Result<ClientSettings, Vec<ConfigError>> {
-        let syntax = |line| {
-            ConfigError::new(
-                &format!("line {line}"),
-                None,
-                ConfigErrorKind::Syntax,
-                BAD_UNICODE_ESCAPE,
-            )
-        };
-        let pairs = parse_properties(text).map_err(|error| vec![syntax(error.line)])?;
-        // Text copied from web pages may be indented with non-breaking spaces. Without trimming, such a key would be
-        // ignored.
-        let trimmed = pairs
-            .into_iter()
-            .map(|(key, value)| (key.trim().to_owned(), value));
-        let properties: BTreeMap<String, String> = trimmed.collect();
-        let mut errors: Vec<ConfigError> = properties
-            .keys()
-            .filter_map(|key| check_unknown_security_key(key))
-            .collect();
+    pub fn load(text: &str, sources: ConfigSources<'_>) -> Result<ClientSettings, Vec<ConfigError>> {
+        let mut errors = Vec::new();
+        let properties = connection_properties(text, sources, &mut errors);
+        if !errors.is_empty() {
+            return Err(errors);
+        }
+        errors.extend(
+            properties
+                .keys()
+                .filter_map(|key| check_unknown_security_key(key)),
+        );
         let bootstrap = parse_bootstrap(&properties, &mut errors);
         let protocol = parse_protocol(&properties, &mut errors);
         let tls = match protocol {
@@ -72,6 +72,26 @@ impl ClientSettings {
             false => Err(errors),
         }
     }
+}
+
+/// Returns the keys that concern the connection, with their placeholders resolved.
+fn connection_properties(
+    text: &str,
+    sources: ConfigSources<'_>,
+    errors: &mut Vec<ConfigError>,
+) -> BTreeMap<String, String> {
+    let (mut properties, _) = Properties::parse_lenient(text, errors);
+    let prefixes = [BOOTSTRAP, PROVIDERS, "security.", "ssl", "sasl."];
+    properties
+        .0
+        .retain(|key, _| prefixes.iter().any(|prefix| key.starts_with(prefix)));
+    Providers::take(&mut properties, sources, errors).substitute_all(&mut properties, errors);
+    properties.reject_misplaced_secrets(errors);
+    properties
+        .0
+        .into_iter()
+        .map(|(key, value)| (key, value.text))
+        .collect()
 }
 
 /// Returns an error if `key` looks like a security key but does not exist.
@@ -152,7 +172,15 @@ fn parse_sasl(
     let mut provided: BTreeMap<&str, Value> = BTreeMap::new();
     for (name, text) in properties.iter().filter(|(name, _)| name.starts_with("sasl.")) {
         match catalogue().find(Scope::Node, name) {
-            Some(key) if key.state == KeyState::Rejected => errors.push(unsupported_error(key, text)),
+            Some(key) if key.state == KeyState::Rejected => {
+                // Kerberos keys matter only for GSSAPI, which is rejected as a mechanism.
+                let uses_tokens = properties
+                    .get(MECHANISM)
+                    .is_some_and(|name| name.trim() == "OAUTHBEARER");
+                if uses_tokens && name.starts_with("sasl.oauthbearer.") && is_assertion_source(name, text) {
+                    errors.push(unsupported_error(key, text));
+                }
+            }
             Some(key) => match key.parse(text) {
                 Ok(value) => drop(provided.insert(key.name, value)),
                 Err(error) => errors.push(error),
@@ -169,6 +197,22 @@ fn parse_sasl(
     parse_client_sasl(properties.get(MECHANISM).map(String::as_str), &provided, errors)
 }
 
+/// Returns true if the key makes Kafka's clients request a token with an assertion. The other assertion keys only tune
+/// that request.
+fn is_assertion_source(name: &str, text: &str) -> bool {
+    name.ends_with(".file") && !text.trim().is_empty()
+}
+
+/// Returns true if a value names what Kafka's clients use by default.
+fn is_builtin_tls_plugin(text: &str) -> bool {
+    [
+        "",
+        "SunJSSE",
+        "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
+    ]
+    .contains(&text.trim())
+}
+
 /// Parses `ssl.*` with the definitions of the node keys.
 fn parse_tls(properties: &BTreeMap<String, String>, errors: &mut Vec<ConfigError>) -> TlsSettings {
     let mut provided: BTreeMap<&str, Value> = BTreeMap::new();
@@ -180,7 +224,9 @@ fn parse_tls(properties: &BTreeMap<String, String>, errors: &mut Vec<ConfigError
         };
         match key.parse(text) {
             Ok(value)
-                if key.state == KeyState::Rejected && !is_safe_value(key, &value) && !text.is_empty() =>
+                if key.state == KeyState::Rejected
+                    && !is_safe_value(key, &value)
+                    && !is_builtin_tls_plugin(text) =>
             {
                 errors.push(unsupported_error(key, text));
             }

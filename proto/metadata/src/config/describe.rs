@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::catalogue::{Key, Scope, UpdateMode, catalogue};
-use super::node::{LISTENER_PREFIX, NodeConfig};
+use super::listener_keys::LISTENER_PREFIX;
+use super::node::NodeConfig;
 use super::value::{Value, ValueType};
 
 /// One layer of configuration overrides, stored as key and value strings as in the image.

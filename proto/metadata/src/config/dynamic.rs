@@ -2,14 +2,15 @@
 
 use super::catalogue::{Key, KeyState, Scope, UpdateMode, catalogue};
 use super::error::{ConfigError, ConfigErrorKind};
-use super::node::{
-    is_listener_scoped, is_safe_value, split_listener_prefix, split_mechanism_prefix, unsupported_error,
+use super::key_errors::{is_safe_value, unsupported_error};
+use super::listener_keys::{
+    LISTENER_LIMITS, is_listener_scoped, split_listener_prefix, split_mechanism_prefix,
 };
 use super::per_ip_limits::{self, parse_per_ip_limits};
 use crate::record::ConfigResource;
 
 /// Keys that are dynamic in Kafka but that Millrace reads only at startup.
-const STATIC_ONLY: [&str; 2] = ["listeners", "listener.security.protocol.map"];
+const STATIC_ONLY: [&str; 3] = ["config.providers", "listeners", "listener.security.protocol.map"];
 
 /// Keys that may be 0 in a file, but must be at least 1 when set dynamically, as in Kafka.
 const AT_LEAST_ONE: [&str; 3] = [
@@ -41,7 +42,7 @@ pub fn validate_override(resource: &ConfigResource, name: &str, text: &str) -> R
     }
     const RESTART_REQUIRED: &str =
         "this key is read only at broker startup: set it in the configuration file and restart the broker";
-    let is_reconfigurable = key.name == "max.connection.creation.rate";
+    let is_reconfigurable = mechanism.is_none() && LISTENER_LIMITS.contains(&key.name);
     if is_listener_scoped(key, mechanism) && !is_reconfigurable {
         return Err(ConfigError {
             key: name.to_owned(),
@@ -49,9 +50,13 @@ pub fn validate_override(resource: &ConfigResource, name: &str, text: &str) -> R
         });
     }
     if listener_key != name {
-        let checked = match is_reconfigurable {
-            true => validate_value(key, text),
-            false => Ok(()),
+        let checked = match key.state {
+            KeyState::Supported if !is_reconfigurable => {
+                let allowed = format!("this key cannot be set per listener: set it as {}", key.name);
+                Err(key.error(text, ConfigErrorKind::OutOfRange, allowed))
+            }
+            KeyState::Supported | KeyState::Rejected => validate_value(key, text),
+            KeyState::Ignored => Ok(()),
         };
         return checked.map_err(|error| ConfigError {
             key: name.to_owned(),

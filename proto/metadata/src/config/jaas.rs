@@ -1,4 +1,5 @@
-//! The parser for `sasl.jaas.config`, compatible with Kafka's: a login module, a flag, options and a semicolon.
+//! The parser for `sasl.jaas.config` and JAAS files, compatible with Kafka's. An entry consists of a login module, a
+//! flag, options and a semicolon.
 //!
 //! Errors give only a position, because with a missing quotation mark any part of the text may be the secret.
 
@@ -34,34 +35,26 @@ impl JaasConfig {
     /// # Errors
     /// The problem and its character position, without any part of the text.
     pub fn parse(text: &str) -> Result<JaasConfig, String> {
-        let mut tokens = Tokenizer {
-            chars: text.chars().peekable(),
-            position: 0,
+        let mut tokens = Tokenizer::new(text);
+        let parsed = tokens.next().and_then(|first| {
+            let jaas = tokens.login_module(first)?;
+            match tokens.next()? {
+                Token::End => Ok(jaas),
+                _ => Err("only one login module is allowed"),
+            }
+        });
+        parsed.map_err(|what| format!("{what} (at character {})", tokens.position.max(1)))
+    }
+
+    /// Formats the login module as a value of `sasl.jaas.config`.
+    pub fn render(&self) -> String {
+        let option = |(name, value): (&String, &Secret)| {
+            let is_word = name.starts_with(char::is_alphabetic) && name.chars().all(is_word_char);
+            let name = if is_word { name.clone() } else { quote(name) };
+            format!(" {name}={}", quote(value.reveal()))
         };
-        let Token::Word(module) = tokens.next()? else {
-            return Err(tokens.error("expected a login module"));
-        };
-        match tokens.next()? {
-            Token::Word(flag) if FLAGS.iter().any(|known| known.eq_ignore_ascii_case(&flag)) => {}
-            _ => return Err(tokens.error("expected the word required after the login module")),
-        }
-        let mut options = BTreeMap::new();
-        loop {
-            let name = match tokens.next()? {
-                Token::Symbol(';') => break,
-                Token::End => return Err(tokens.error("expected a semicolon at the end")),
-                Token::Word(name) => name,
-                Token::Symbol(_) => return Err(tokens.error(OPTION_EXPECTED)),
-            };
-            match (tokens.next()?, tokens.next()?) {
-                (Token::Symbol('='), Token::Word(value)) => options.insert(name, Secret::new(value)),
-                _ => return Err(tokens.error(OPTION_EXPECTED)),
-            };
-        }
-        match tokens.next()? {
-            Token::End => Ok(JaasConfig { module, options }),
-            _ => Err(tokens.error("only one login module is allowed")),
-        }
+        let options: String = self.options.iter().map(option).collect();
+        format!("{} required{options};", self.module)
     }
 
     /// Returns the value of an option, if it is set and not empty.
@@ -71,6 +64,29 @@ impl JaasConfig {
             .map(Secret::reveal)
             .filter(|text| !text.is_empty())
     }
+}
+
+/// Quotes an option name or value.
+fn quote(text: &str) -> String {
+    let escape = |ch: char| match ch {
+        '"' | '\\' => format!("\\{ch}"),
+        '\n' => "\\n".to_owned(),
+        '\r' => "\\r".to_owned(),
+        other => other.to_string(),
+    };
+    format!("\"{}\"", text.chars().map(escape).collect::<String>())
+}
+
+/// Parses a JAAS file, and returns the login modules of each section.
+///
+/// # Errors
+/// The problem and its line, without any part of the text.
+pub(super) fn parse_sections(text: &str) -> Result<BTreeMap<String, Vec<JaasConfig>>, String> {
+    let mut tokens = Tokenizer::new(text);
+    tokens.sections().map_err(|what| {
+        let before = text.chars().take(tokens.position.saturating_sub(1));
+        format!("{what} (in line {})", 1 + before.filter(|ch| *ch == '\n').count())
+    })
 }
 
 const OPTION_EXPECTED: &str =
@@ -90,9 +106,58 @@ struct Tokenizer<'a> {
     position: usize,
 }
 
-impl Tokenizer<'_> {
-    fn error(&self, what: &str) -> String {
-        format!("{what} (at character {})", self.position.max(1))
+impl<'a> Tokenizer<'a> {
+    fn new(text: &'a str) -> Self {
+        Self {
+            chars: text.chars().peekable(),
+            position: 0,
+        }
+    }
+
+    fn sections(&mut self) -> Result<BTreeMap<String, Vec<JaasConfig>>, &'static str> {
+        let mut sections = BTreeMap::new();
+        loop {
+            let name = match self.next()? {
+                Token::End => return Ok(sections),
+                Token::Symbol(';') => continue,
+                Token::Word(name) if self.next()? == Token::Symbol('{') => name,
+                _ => return Err("expected the start of a section, such as KafkaServer {"),
+            };
+            let mut modules = Vec::new();
+            loop {
+                match self.next()? {
+                    Token::Symbol('}') => break,
+                    first => modules.push(self.login_module(first)?),
+                }
+            }
+            if sections.insert(name, modules).is_some() {
+                return Err("a section appears twice");
+            }
+        }
+    }
+
+    /// Reads a login module up to its semicolon.
+    fn login_module(&mut self, first: Token) -> Result<JaasConfig, &'static str> {
+        let Token::Word(module) = first else {
+            return Err("expected a login module");
+        };
+        match self.next()? {
+            Token::Word(flag) if FLAGS.iter().any(|known| known.eq_ignore_ascii_case(&flag)) => {}
+            _ => return Err("expected the word required after the login module"),
+        }
+        let mut options = BTreeMap::new();
+        loop {
+            let name = match self.next()? {
+                Token::Symbol(';') => return Ok(JaasConfig { module, options }),
+                Token::End | Token::Symbol('}') => return Err("expected a semicolon at the end"),
+                Token::Word(name) => name,
+                Token::Symbol(_) => return Err(OPTION_EXPECTED),
+            };
+            match (self.next()?, self.next()?) {
+                (Token::Symbol('='), Token::Word(value)) => options.insert(name, Secret::new(value)),
+                _ => return Err(OPTION_EXPECTED),
+            };
+        }
     }
 
     fn next_char(&mut self) -> Option<char> {
@@ -101,7 +166,7 @@ impl Tokenizer<'_> {
         ch
     }
 
-    fn next(&mut self) -> Result<Token, String> {
+    fn next(&mut self) -> Result<Token, &'static str> {
         loop {
             let Some(ch) = self.next_char() else {
                 return Ok(Token::End);
@@ -145,14 +210,14 @@ impl Tokenizer<'_> {
         word
     }
 
-    fn quoted(&mut self, quote_char: char) -> Result<String, String> {
+    fn quoted(&mut self, quote_char: char) -> Result<String, &'static str> {
         let mut text = String::new();
         loop {
             match self.next_char() {
                 Some(ch) if ch == quote_char => return Ok(text),
                 Some('\\') => text.extend(self.escaped()),
                 None | Some('\n' | '\r') => {
-                    return Err(self.error("a quotation mark is not closed on its line"));
+                    return Err("a quotation mark is not closed on its line");
                 }
                 Some(ch) => text.push(ch),
             }
@@ -276,27 +341,22 @@ mod tests {
         }
     }
 
-    /// Quotes an option name or value as an operator would.
-    fn quote(text: &str) -> String {
-        let escape = |ch: char| match ch {
-            '"' | '\\' => format!("\\{ch}"),
-            '\n' => "\\n".to_owned(),
-            '\r' => "\\r".to_owned(),
-            other => other.to_string(),
-        };
-        format!("\"{}\"", text.chars().map(escape).collect::<String>())
-    }
-
     proptest! {
         #[test]
         fn quoted_options_round_trip(provided in prop::collection::btree_map(any::<String>(), any::<String>(), 0..5)) {
             let text: String = provided.iter().map(|(name, value)| format!(" {}={}", quote(name), quote(value))).collect();
             let expected: Vec<(String, String)> = provided.into_iter().collect();
             prop_assert_eq!(options(&text), expected);
+            let jaas = JaasConfig::parse(&format!("a.B required {text};")).unwrap();
+            let file = format!("KafkaServer {{\n{}\n}};", jaas.render());
+            prop_assert_eq!(&parse_sections(&file).unwrap()["KafkaServer"], &[jaas]);
         }
 
         #[test]
-        fn arbitrary_input_parses_or_fails_cleanly(text in "([a-z=;/*'\"\\\\0-9 \n.@-]|required|ü){0,40}") {
+        fn arbitrary_input_parses_or_fails_cleanly(text in "([a-z=;{}/*'\"\\\\0-9 \n.@-]|required|ü){0,40}") {
+            if let Err(error) = parse_sections(&text) {
+                prop_assert!(error.contains("(in line "));
+            }
             if let Ok(jaas) = JaasConfig::parse(&text) {
                 prop_assert!(!jaas.module.is_empty() || text.contains(['"', '\'']));
             }

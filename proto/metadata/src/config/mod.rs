@@ -1,7 +1,7 @@
 //! Configuration: the catalogue of keys, and the typed settings of nodes and topics.
 //!
 //! The input is text (a `server.properties`, `key=value` pairs, overrides from the image), and the output is typed
-//! values or errors. This module opens no file, reads no environment variable and does not know the caller.
+//! values or errors. This module opens no file and reads no environment variable: the caller passes them in.
 //!
 //! Three tables next to this file define the keys: `kafka.tsv` (Kafka 4.4's keys), `millrace.tsv` (Millrace's own keys)
 //! and `states.tsv` (the support state and description of each key). To support a key, add its line to `states.tsv` in
@@ -22,11 +22,17 @@ mod host_port;
 mod ineffective;
 mod initial_credentials;
 mod jaas;
+mod jaas_file;
+mod key_errors;
+mod listener_keys;
 mod listeners;
+mod load;
 mod metrics_listener;
 mod node;
 mod oauthbearer;
 mod per_ip_limits;
+mod properties;
+mod providers;
 mod reference_page;
 mod sasl;
 mod sasl_parser;
@@ -37,6 +43,7 @@ mod topic_settings;
 mod typo_hints;
 mod validator;
 mod value;
+mod variables;
 mod voters;
 
 pub use broker::{BrokerSettings, ConnectionLimits, ReplicaFetchSettings, ReplicaSelector, TopicDefaults};
@@ -63,8 +70,10 @@ pub use ineffective::{OverriddenKeys, other_role_warnings};
 pub use initial_credentials::{InitialCredential, InitialSecret};
 pub use listeners::{AdvertisedAddress, BrokerListener, ControllerListener, ListenerAddress};
 pub use metrics_listener::MetricsListener;
-pub use node::{NodeConfig, NodeId, Role, ValueOrigin};
+pub use node::{NodeConfig, NodeId, Role};
 pub use per_ip_limits::parse_per_ip_limits;
+pub use properties::ValueOrigin;
+pub use providers::ConfigSources;
 pub use reference_page::render_reference_page;
 pub use sasl::{
     JwtSettings, SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, TokenEndpoint,

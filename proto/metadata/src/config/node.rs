@@ -1,26 +1,21 @@
-//! The static configuration of a node, merged from the file, the environment and the command line, and validated.
+//! The static configuration of a node, with every key and value validated.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use super::catalogue::{Key, KeyState, Scope, catalogue, env_var_name};
+use super::catalogue::{KeyState, Scope, catalogue};
 use super::error::{ConfigError, ConfigErrorKind, ConfigWarning};
-use super::sasl::{ENABLED_MECHANISMS, JAAS, MAX_REAUTH_MS, SaslMechanism};
-use super::typo_hints::{self, is_env_var_set};
-use super::value::{Value, ValueType};
-use ids::properties::{BAD_UNICODE_ESCAPE, parse_properties};
-
-/// The origin of a value. A later variant overrides an earlier one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ValueOrigin {
-    /// In `server.properties`.
-    File,
-    /// In a variable `MILLRACE_CONF_…`.
-    Environment,
-    /// With `--set`.
-    CommandLine,
-}
+use super::key_errors::{
+    is_safe_value, misplaced_key_error, unknown_key_error, unsupported_error, unsupported_hint,
+};
+use super::listener_keys::{
+    LISTENER_PREFIX, is_listener_scoped, split_listener_prefix, split_mechanism_prefix,
+};
+use super::properties::{Properties, Property, ValueOrigin};
+use super::sasl::{JAAS, SaslMechanism};
+use super::typo_hints;
+use super::value::Value;
 
 /// The role of a node. Brokers and controllers are separate programs, so a node has exactly one role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,8 +70,6 @@ impl fmt::Debug for NodeConfig {
     }
 }
 
-const ENV_PREFIX: &str = "MILLRACE_CONF_";
-
 /// Prefixes of keys that Kafka passes to plugins. Without the plugins they have no effect.
 const PLUGIN_PREFIXES: [&str; 2] = ["rsm.config.", "rlmm.config."];
 
@@ -92,57 +85,23 @@ impl NodeConfig {
         }
     }
 
-    /// Merges a file's text, environment variables and `--set` pairs; a later source overrides an earlier one.
-    /// Variables that are empty or do not start with `MILLRACE_CONF_` are ignored.
-    ///
-    /// # Errors
-    /// Every error, in key order: unknown keys, values of the wrong type or out of range, unsupported features, and a
-    /// missing `process.roles` or `node.id`.
-    pub fn resolve(
-        file_text: Option<&str>,
-        env: &[(String, String)],
-        sets: &[(String, String)],
+    /// Validates each property. `warnings` and `errors` are those that loading has found so far.
+    pub(super) fn from_properties(
+        properties: Properties,
+        warnings: Vec<ConfigWarning>,
+        mut errors: Vec<ConfigError>,
     ) -> Result<Self, Vec<ConfigError>> {
-        let mut errors = Vec::new();
-        let mut properties: BTreeMap<String, (String, ValueOrigin)> = BTreeMap::new();
-        match parse_properties(file_text.unwrap_or_default()) {
-            Ok(pairs) => properties.extend(
-                pairs
-                    .into_iter()
-                    .map(|(key, value)| (key, (value, ValueOrigin::File))),
-            ),
-            Err(error) => {
-                let at = format!("line {}", error.line);
-                errors.push(ConfigError::new(
-                    &at,
-                    None,
-                    ConfigErrorKind::Syntax,
-                    BAD_UNICODE_ESCAPE,
-                ));
-            }
-        }
-        for (name, value) in env
-            .iter()
-            .filter(|(name, value)| name.starts_with(ENV_PREFIX) && is_env_var_set(name, value))
-        {
-            properties.insert(env_var_to_key(name), (value.clone(), ValueOrigin::Environment));
-        }
-        properties.extend(
-            sets.iter()
-                .map(|(key, value)| (key.clone(), (value.clone(), ValueOrigin::CommandLine))),
-        );
-
         let mut node = Self::with_defaults(Role::Broker, NodeId(0));
-        for (key, (text, origin)) in properties {
-            if let Err(error) = node.set(&key, text, origin) {
-                errors.push(error);
-            }
+        node.warnings = warnings;
+        for (key, Property { text, origin }) in properties.0 {
+            errors.extend(node.set(&key, text, origin).err());
         }
         node.resolve_identity(&mut errors);
         if errors.is_empty() { Ok(node) } else { Err(errors) }
     }
 
-    fn set(&mut self, name: &str, text: String, origin: ValueOrigin) -> Result<(), ConfigError> {
+    /// Validates and stores one key.
+    pub(super) fn set(&mut self, name: &str, text: String, origin: ValueOrigin) -> Result<(), ConfigError> {
         let Some(key) = catalogue().find(Scope::Node, name) else {
             return self.set_unlisted(name, &text);
         };
@@ -216,17 +175,7 @@ impl NodeConfig {
             self.warnings.push(ConfigWarning::ignored(name));
             return Ok(());
         }
-        let allowed = catalogue().nearest(Scope::Node, name).map_or_else(
-            || "neither Kafka nor Millrace has this key; `millrace keys` lists the valid keys".to_owned(),
-            |suggestion| format!("did you mean {suggestion}?"),
-        );
-        let display_value = (!may_be_secret(name)).then_some(text);
-        Err(ConfigError::new(
-            name,
-            display_value,
-            ConfigErrorKind::UnknownKey,
-            allowed,
-        ))
+        Err(unknown_key_error(name, text))
     }
 
     /// Determines the role and the ID from `process.roles`, `node.id` and its older name `broker.id`.
@@ -372,6 +321,19 @@ impl NodeConfig {
             .get(&(listener.to_ascii_lowercase(), None, definition.name))
     }
 
+    /// Returns each per-listener key that was set: the lower-case listener name, the full key and its value.
+    pub(super) fn listener_keys(&self) -> impl Iterator<Item = (&str, String, &Value)> {
+        self.listener_overrides
+            .iter()
+            .map(|((listener, mechanism, key), value)| {
+                (
+                    listener.as_str(),
+                    Self::scoped_prefix(listener, *mechanism) + key,
+                    value,
+                )
+            })
+    }
+
     /// Returns the key prefix of a listener, or an empty string if the listener has no keys of its own.
     pub(super) fn listener_prefix(&self, listener: &str) -> String {
         let named = listener.to_ascii_lowercase();
@@ -432,154 +394,4 @@ impl NodeConfig {
     pub fn millis(&self, key: &str) -> Duration {
         Duration::from_millis(u64::try_from(self.integer(key)).unwrap_or(0))
     }
-}
-
-pub(super) const LISTENER_PREFIX: &str = "listener.name.";
-
-/// Splits a per-listener key into the listener name and the rest.
-pub(super) fn split_listener_prefix(name: &str) -> Option<(&str, &str)> {
-    name.strip_prefix(LISTENER_PREFIX)?.split_once('.')
-}
-
-/// Splits off the SASL mechanism prefix of a per-listener key, if it has one.
-pub(super) fn split_mechanism_prefix(inner: &str) -> (Option<SaslMechanism>, &str) {
-    let split = inner.split_once('.').and_then(|(first, key)| {
-        let mechanism = SaslMechanism::from_name(&first.to_ascii_uppercase())?;
-        Some((Some(mechanism), key))
-    });
-    split.unwrap_or((None, inner))
-}
-
-/// Returns true if a key can be set per listener or, given a mechanism, per SASL mechanism.
-pub(super) fn is_listener_scoped(key: &Key, mechanism: Option<SaslMechanism>) -> bool {
-    const LISTENER_WIDE_KEYS: [&str; 2] = [ENABLED_MECHANISMS, "sasl.server.max.receive.size"];
-    let is_sasl_key = key.name == MAX_REAUTH_MS
-        || key.name.starts_with("sasl.") && !key.name.starts_with("sasl.mechanism.");
-    key.state == KeyState::Supported
-        && match mechanism {
-            Some(_) => is_sasl_key && !LISTENER_WIDE_KEYS.contains(&key.name),
-            None => {
-                let may_differ = key.name.starts_with("ssl.") || key.name == "max.connection.creation.rate";
-                is_sasl_key || may_differ
-            }
-        }
-}
-
-/// Builds the error for a per-listener SASL key that is unknown or cannot be set per listener.
-fn misplaced_key_error(name: &str, key: Option<&Key>) -> ConfigError {
-    let (problem, allowed) = match key {
-        Some(key) => (
-            ConfigErrorKind::Conflict,
-            format!(
-                "this key cannot be set per listener or mechanism: set it as {}",
-                key.name
-            ),
-        ),
-        None if name.contains(".gssapi.") => (ConfigErrorKind::Unsupported, KERBEROS_UNSUPPORTED.to_owned()),
-        None => (
-            ConfigErrorKind::UnknownKey,
-            format!("per-listener SASL keys have the form {LISTENER_PREFIX}NAME.MECHANISM.{JAAS}"),
-        ),
-    };
-    ConfigError::new(name, None, problem, allowed)
-}
-
-/// Maps an environment variable to its key. A per-listener variable is recognised by the key at its end.
-fn env_var_to_key(variable: &str) -> String {
-    let named = |name: &str| {
-        let mut keys = catalogue().keys(Scope::Node);
-        keys.find(|key| env_var_name(key.name) == name)
-            .map(|key| key.name)
-    };
-    if let Some(key) = named(variable) {
-        return key.to_owned();
-    }
-    let listener_key = variable.strip_prefix(&env_var_name(LISTENER_PREFIX));
-    let split = listener_key.and_then(|rest| {
-        let ends = rest.match_indices('_').map(|(at, _)| at);
-        ends.filter_map(|at| Some((&rest[..at], named(&format!("{ENV_PREFIX}{}", &rest[at + 1..]))?)))
-            .next()
-    });
-    match split {
-        Some((scope, key)) => format!("{LISTENER_PREFIX}{}.{key}", env_var_scope(scope, key)),
-        None => variable.to_owned(),
-    }
-}
-
-/// Maps the middle part of a variable to a listener name, followed by the SASL mechanism if it has one.
-fn env_var_scope(scope: &str, key: &str) -> String {
-    let is_sasl_key = |mechanism: &SaslMechanism| {
-        let key = catalogue().find(Scope::Node, key);
-        key.is_some_and(|key| is_listener_scoped(key, Some(*mechanism)))
-    };
-    let ends_with = |mechanism: SaslMechanism| {
-        let listener = scope.strip_suffix(&mechanism.name().replace('-', "_"))?;
-        let listener = listener
-            .strip_suffix('_')
-            .filter(|listener| !listener.is_empty())?;
-        Some(format!("{listener}.{}", mechanism.name()))
-    };
-    let mut supported = SaslMechanism::ALL.into_iter().filter(is_sasl_key);
-    let narrowed = supported.find_map(ends_with);
-    narrowed.unwrap_or_else(|| scope.to_owned()).to_ascii_lowercase()
-}
-
-/// Returns true if an unknown key may be a misspelt sensitive key, whose value must not be shown.
-fn may_be_secret(name: &str) -> bool {
-    const WORDS: [&str; 7] = ["pas", "secret", "jaas", "token", "credential", "ssl", "sasl"];
-    let suggestion = catalogue().nearest(Scope::Node, name);
-    let nearest_key = suggestion.and_then(|suggestion| catalogue().find(Scope::Node, suggestion));
-    let name = name.to_ascii_lowercase();
-    nearest_key.is_some_and(|key| key.sensitive) || WORDS.iter().any(|word| name.contains(word))
-}
-
-const KERBEROS_UNSUPPORTED: &str = "GSSAPI (Kerberos) is not supported; remove the key, and authenticate users with SCRAM-SHA-512, \
- OAUTHBEARER or PLAIN";
-
-/// Explains why a key is rejected and what to do instead.
-fn unsupported_hint(key: &str) -> &'static str {
-    match key {
-        "delegation.token.secret.key" => {
-            "delegation tokens are not supported; remove the key, and give each client its own SCRAM user"
-        }
-        _ if key.starts_with("sasl.kerberos.") => KERBEROS_UNSUPPORTED,
-        _ if key.starts_with("sasl.oauthbearer.assertion.") => {
-            "requesting tokens with an assertion is not supported; remove the key, and set \
-             sasl.oauthbearer.client.credentials.client.id"
-        }
-        _ => "Millrace does not support this feature yet and cannot safely ignore it; remove the key",
-    }
-}
-
-/// Returns true if a rejected key has the value that leaves its feature off.
-pub(super) fn is_safe_value(key: &Key, value: &Value) -> bool {
-    key.safe_value
-        .and_then(|text| key.value_type.parse(text))
-        .as_ref()
-        == Some(value)
-}
-
-pub(super) fn unsupported_error(key: &Key, text: &str) -> ConfigError {
-    let or_empty = |text: &str| {
-        if text.is_empty() {
-            "empty".to_owned()
-        } else {
-            text.to_owned()
-        }
-    };
-    let allowed = key.safe_value.map_or_else(
-        || unsupported_hint(key.name).to_owned(),
-        |safe_value| {
-            format!(
-                "Millrace does not support this feature yet and cannot safely ignore it; the value must be {}",
-                or_empty(safe_value)
-            )
-        },
-    );
-    let display_value = if key.value_type == ValueType::Password {
-        ""
-    } else {
-        text
-    };
-    key.error(display_value, ConfigErrorKind::Unsupported, allowed)
 }

@@ -98,6 +98,7 @@ pub(super) fn parse_token_endpoint(
         tls: tls(scope, &url, jaas, errors),
         url,
         client_credentials: client.map(|(id, secret)| (id, Secret::new(secret))),
+        encodes_credentials: value(scope, "sasl.oauthbearer.header.urlencode") == Value::Boolean(true),
         scope: either(SCOPE, "scope"),
     })
 }

@@ -118,6 +118,8 @@ pub struct TokenEndpoint {
     pub tls: Option<TlsSettings>,
     /// The client ID and secret for token requests. A `file:` URL needs none.
     pub client_credentials: Option<(String, Secret)>,
+    /// True if the ID and the secret are URL-encoded in the request, as RFC 6749 describes.
+    pub encodes_credentials: bool,
     /// The scope to request.
     pub scope: Option<String>,
 }

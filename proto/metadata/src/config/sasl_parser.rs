@@ -334,6 +334,7 @@ const CLASSES: [(&str, &[&str]); 6] = [
         &[
             "oauthbearer.DefaultJwtValidator",
             "oauthbearer.BrokerJwtValidator",
+            "oauthbearer.ClientJwtValidator",
         ],
     ),
 ];

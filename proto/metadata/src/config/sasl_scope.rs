@@ -61,7 +61,7 @@ impl SaslScope<'_> {
     }
 }
 
-const fn login_module(mechanism: SaslMechanism) -> &'static str {
+pub(super) const fn login_module(mechanism: SaslMechanism) -> &'static str {
     match mechanism {
         SaslMechanism::Plain => "org.apache.kafka.common.security.plain.PlainLoginModule",
         SaslMechanism::Scram(_) => "org.apache.kafka.common.security.scram.ScramLoginModule",

@@ -6,7 +6,8 @@ use std::fmt;
 use super::catalogue::{KeyState, Scope, catalogue};
 use super::describe::{ConfigLayers, topic_value};
 use super::error::ConfigError;
-use super::node::{NodeConfig, is_safe_value, unsupported_error};
+use super::key_errors::{is_safe_value, unsupported_error};
+use super::node::NodeConfig;
 
 /// The reason why a topic configuration is rejected. Each maps to INVALID_CONFIG, with the display text as the message.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,12 +8,17 @@ pub fn is_env_var_set(variable: &str, value: &str) -> bool {
     !value.trim().is_empty() || variable.ends_with("_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM")
 }
 
-/// Returns a hint if the value includes quotes or a trailing comment, which a shell would have removed.
+/// Returns a hint if the value includes quotes, a placeholder or a trailing comment, which a shell would have removed.
 pub(super) fn quote_or_comment_hint(text: &str) -> Option<&'static str> {
     const QUOTES: [char; 7] = ['"', '\'', '“', '”', '„', '‘', '’'];
     let text = text.trim();
     if text.starts_with(QUOTES) && text.ends_with(QUOTES) {
         return Some("quotes count as part of the value");
+    }
+    if text.contains("${") && text.contains(':') && text.contains('}') {
+        return Some(
+            "the placeholder counts as part of the value, because config.providers does not name its provider",
+        );
     }
     let has_comment = text.contains(" #") || text.contains("\t#");
     has_comment.then_some("put a comment on a line of its own, otherwise it counts as part of the value")

@@ -14,6 +14,7 @@ use super::password::{self, INITIAL_CREDENTIALS};
 use crate::address::Address;
 use crate::commands::certificates::properties;
 use crate::commands::certificates::subject::Subject;
+use crate::config_files::local_sources;
 use crate::terminal::shell_quote;
 use crate::terminal::table::pluralize;
 
@@ -356,10 +357,9 @@ impl ClusterPlan {
     /// Returns a warning, with a fix, for each replica count that exceeds the number of brokers. `environment` applies
     /// to every node.
     pub fn unsatisfiable_settings(&self, environment: &[(String, String)]) -> Vec<String> {
-        let config = self
-            .nodes
-            .last()
-            .and_then(|node| NodeConfig::resolve(Some(&self.properties(node)), environment, &[]).ok());
+        let config = self.nodes.last().and_then(|node| {
+            NodeConfig::load(Some(&self.properties(node)), &[], local_sources(environment)).ok()
+        });
         let Some(config) = config else {
             return Vec::new();
         };
@@ -457,7 +457,7 @@ fn command_config_arg(path: PathBuf) -> String {
 }
 
 fn resolve(text: &str, environment: &[(String, String)], role: Role) -> Result<NodeConfig, Vec<ConfigError>> {
-    let config = NodeConfig::resolve(Some(text), environment, &[])?;
+    let config = NodeConfig::load(Some(text), &[], local_sources(environment))?;
     match role {
         Role::Controller => ControllerSettings::from_config(&config).map(drop)?,
         Role::Broker => BrokerSettings::from_config(&config).map(drop)?,

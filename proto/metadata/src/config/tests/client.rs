@@ -120,3 +120,13 @@ fn unsupported_settings_are_rejected_with_a_reason() {
         assert_eq!(error_lines(text), [expected], "{text}");
     }
 }
+
+#[test]
+fn keys_that_do_not_concern_the_mechanism_are_ignored() {
+    let settings = read(
+        "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.kerberos.service.name=kafka\nssl.provider=SunJSSE\n\
+         sasl.oauthbearer.assertion.file=/token\nsasl.oauthbearer.header.urlencode=true\n\
+         sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=a password=b;",
+    );
+    assert!(settings.sasl.is_some());
+}

@@ -67,7 +67,9 @@ fn catalogue_contains_every_kafka_and_millrace_key() {
         "controller.listener.trusted.network",
         "initial.feature.levels",
         "initial.scram.credentials",
+        "java.security.auth.login.config",
         "metrics.listener",
+        "sasl.oauthbearer.header.urlencode",
         "super.users",
         "unclean.leader.election.wait.ms",
     ];

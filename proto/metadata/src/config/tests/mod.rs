@@ -5,17 +5,22 @@ mod defaults;
 mod describe;
 mod dynamic;
 mod initial_credentials;
+mod jaas_file;
 mod listeners;
 mod properties;
+mod providers;
 mod recorded;
 mod resolve;
 mod roles;
 mod sasl;
+mod secrets;
 mod tls;
 mod topics;
 mod typo_hints;
 
-use super::{ConfigError, NodeConfig};
+use std::path::Path;
+
+use super::{ConfigError, ConfigSources, NodeConfig};
 
 /// Resolves a minimal broker configuration, with `extra` as `--set` pairs.
 fn broker(extra: &[(&str, &str)]) -> Result<NodeConfig, Vec<ConfigError>> {
@@ -35,4 +40,23 @@ fn pairs(provided: &[(&str, &str)]) -> Vec<(String, String)> {
         .iter()
         .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
         .collect()
+}
+
+/// Loads a minimal broker configuration followed by `lines`. `outside` has the variables and, under names that start
+/// with a slash, the files. Errors are joined into one text.
+fn load_broker(lines: &str, outside: &[(&str, &str)]) -> Result<NodeConfig, String> {
+    let file =
+        format!("process.roles=broker\nnode.id=7\ncontroller.quorum.voters=1@127.0.0.1:19091\n{lines}");
+    let read_file = |path: &Path| {
+        let found = outside.iter().find(|(name, _)| Path::new(name) == path);
+        found
+            .map(|(_, text)| (*text).to_owned())
+            .ok_or_else(|| "no such file".to_owned())
+    };
+    let sources = ConfigSources {
+        env: &pairs(outside),
+        read_file: &read_file,
+    };
+    let joined = |errors: Vec<ConfigError>| errors.iter().map(|error| format!("{error}\n")).collect();
+    NodeConfig::load(Some(&file), &[], sources).map_err(joined)
 }

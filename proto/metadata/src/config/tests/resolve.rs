@@ -58,23 +58,23 @@ fn an_error_is_one_line_with_key_value_and_what_is_allowed() {
         ),
         (
             "num.partition",
-            "1",
+            "1\n2",
             ConfigErrorKind::UnknownKey,
-            "num.partition=1: unknown key; did you mean num.partitions?",
+            "num.partition=1\\n2: unknown key; did you mean num.partitions?",
         ),
         (
             "zookeeper.connect",
             "a\nb",
             ConfigErrorKind::UnknownKey,
-            "zookeeper.connect=a\\nb: unknown key; neither Kafka nor Millrace has this key; `millrace \
+            "zookeeper.connect: unknown key; neither Kafka nor Millrace has this key; `millrace \
              keys` lists the valid keys",
         ),
         (
-            "config.providers",
-            "org.Any",
+            "remote.log.storage.system.enable",
+            "true",
             ConfigErrorKind::Unsupported,
-            "config.providers=org.Any: refused; Millrace does not support this feature yet and cannot \
-             safely ignore it; the value must be empty",
+            "remote.log.storage.system.enable=true: refused; Millrace does not support this feature yet and cannot \
+             safely ignore it; the value must be false",
         ),
         (
             "auto.create.topics.enable",
@@ -270,12 +270,12 @@ fn a_secret_is_not_shown_under_a_misspelt_name_either() {
 
 #[test]
 fn listener_keys_are_ignored_or_rejected_like_the_base_key() {
-    let node = broker(&[("listener.name.plaintext.max.connections", "3")]).unwrap();
+    let node = broker(&[("listener.name.plaintext.num.network.threads", "3")]).unwrap();
     assert_eq!(
         node.warnings(),
         [ConfigWarning {
             hint: None,
-            key: "listener.name.plaintext.max.connections".to_owned()
+            key: "listener.name.plaintext.num.network.threads".to_owned()
         }]
     );
     for rejected_key in [
