@@ -246,6 +246,20 @@ fn listener_connection_rate_delays_new_connections() {
 }
 
 #[test]
+fn listener_connection_limit_leaves_other_listeners_open() {
+    let broker = Broker::start(&[
+        "listeners=PLAINTEXT://127.0.0.1:0,OUT-1://127.0.0.1:0",
+        "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,OUT-1:PLAINTEXT",
+        "listener.name.out-1.max.connections=1",
+    ]);
+    let mut held = [broker.connect(), broker.connect(), broker.connect_to(1)];
+    for peer in &mut held {
+        peer.call(0, &ApiVersionsRequest::default());
+    }
+    assert!(broker.connect_to(1).is_closed());
+}
+
+#[test]
 fn per_ip_connection_overrides_apply_and_can_change_at_run_time() {
     let overrides = "max.connections.per.ip.overrides";
     let broker = Broker::start(&[&format!("{overrides}=127.0.0.1:2")]);

@@ -79,8 +79,12 @@ pub async fn accept(
 impl ListenerContext {
     /// Authenticates a client and then serves it. A client that sends nothing does not take a connection slot.
     async fn handshake_and_serve(self, stream: TcpStream, host: IpAddr) {
-        let limits = self.node.connection_limits(host);
-        if !self.node.connections.has_capacity(host, limits) {
+        let limits = self.node.connection_limits(&self.listener.name, host);
+        if !self
+            .node
+            .connections
+            .has_capacity(&self.listener.name, host, limits)
+        {
             return self.log_limit_reached(host);
         }
         if let Some(accepted) = self.listener.handshake(&self.node, stream, host).await {
@@ -122,7 +126,8 @@ impl ListenerContext {
 
     fn spawn_connection(&self, accepted: AcceptedConnection, host: IpAddr) {
         let node = Arc::clone(&self.node);
-        let Some(admitted) = node.connections.try_acquire(host, node.connection_limits(host)) else {
+        let limits = node.connection_limits(&self.listener.name, host);
+        let Some(admitted) = node.connections.try_acquire(&self.listener.name, host, limits) else {
             return self.log_limit_reached(host);
         };
         node.metrics.connections.inc();

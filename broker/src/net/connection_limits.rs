@@ -1,21 +1,29 @@
-//! Connection counts and limits, in total and per IP address.
+//! Connection counts and limits: in total, per listener and per IP address.
 //!
 //! This module must not know what a connection is for.
 
 use std::collections::HashMap;
+use std::hash::Hash;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// The number of open connections, in total and per IP address.
+/// The number of open connections.
 #[derive(Debug, Default)]
 #[doc(alias = "ConnectionQuotas")]
 pub struct ConnectionCounts {
-    by_address: Mutex<(usize, HashMap<IpAddr, usize>)>,
+    counts: Mutex<Counts>,
     /// Notified when the last connection closes.
     all_closed: Notify,
+}
+
+#[derive(Debug, Default)]
+struct Counts {
+    total: usize,
+    by_listener: HashMap<Arc<str>, usize>,
+    by_address: HashMap<IpAddr, usize>,
 }
 
 /// The maximum numbers of connections.
@@ -23,14 +31,24 @@ pub struct ConnectionCounts {
 pub struct ConnectionLimits {
     /// `max.connections`.
     pub total: usize,
+    /// `listener.name.NAME.max.connections`.
+    pub per_listener: usize,
     /// `max.connections.per.ip`.
     pub per_ip: usize,
+}
+
+impl Counts {
+    fn has_capacity(&self, listener: &str, address: IpAddr, limits: ConnectionLimits) -> bool {
+        self.total < limits.total
+            && self.by_listener.get(listener).copied().unwrap_or(0) < limits.per_listener
+            && self.by_address.get(&address).copied().unwrap_or(0) < limits.per_ip
+    }
 }
 
 impl ConnectionCounts {
     /// Returns the number of open connections.
     pub fn count(&self) -> usize {
-        self.by_address.lock().0
+        self.counts.lock().total
     }
 
     /// Waits until all connections are closed.
@@ -40,29 +58,28 @@ impl ConnectionCounts {
         }
     }
 
-    /// Returns true if one more connection from `address` is within the limits.
-    pub fn has_capacity(&self, address: IpAddr, limits: ConnectionLimits) -> bool {
-        let (total, by_address) = &*self.by_address.lock();
-        let from_ip = by_address.get(&address).copied().unwrap_or(0);
-        *total < limits.total && from_ip < limits.per_ip
+    /// Returns true if one more connection from `address` to `listener` is within the limits.
+    pub fn has_capacity(&self, listener: &str, address: IpAddr, limits: ConnectionLimits) -> bool {
+        self.counts.lock().has_capacity(listener, address, limits)
     }
 
     /// Acquires a connection slot, or returns `None` at a limit.
     pub fn try_acquire(
         self: &Arc<Self>,
+        listener: &Arc<str>,
         address: IpAddr,
         limits: ConnectionLimits,
     ) -> Option<ConnectionPermit> {
-        let mut counts = self.by_address.lock();
-        let (total, by_address) = &mut *counts;
-        let from_ip = by_address.get(&address).copied().unwrap_or(0);
-        if limits.total <= *total || limits.per_ip <= from_ip {
+        let mut counts = self.counts.lock();
+        if !counts.has_capacity(listener, address, limits) {
             return None;
         }
-        *total += 1;
-        by_address.insert(address, from_ip + 1);
+        counts.total += 1;
+        *counts.by_listener.entry(Arc::clone(listener)).or_default() += 1;
+        *counts.by_address.entry(address).or_default() += 1;
         Some(ConnectionPermit {
             counts: Arc::clone(self),
+            listener: Arc::clone(listener),
             address,
         })
     }
@@ -71,23 +88,28 @@ impl ConnectionCounts {
 /// A connection slot, released on drop.
 pub struct ConnectionPermit {
     counts: Arc<ConnectionCounts>,
+    listener: Arc<str>,
     address: IpAddr,
 }
 
 impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        let mut counts = self.counts.by_address.lock();
-        let (total, by_address) = &mut *counts;
-        *total -= 1;
-        if *total == 0 {
+        let mut counts = self.counts.counts.lock();
+        counts.total -= 1;
+        if counts.total == 0 {
             // `notify_one` stores a permit for a waiter that is just starting to wait.
             self.counts.all_closed.notify_one();
         }
-        if let Some(from_ip) = by_address.get_mut(&self.address) {
-            *from_ip -= 1;
-            if *from_ip == 0 {
-                by_address.remove(&self.address);
-            }
+        decrement(&mut counts.by_listener, &self.listener);
+        decrement(&mut counts.by_address, &self.address);
+    }
+}
+
+fn decrement<K: Hash + Eq>(counts: &mut HashMap<K, usize>, key: &K) {
+    if let Some(count) = counts.get_mut(key) {
+        *count -= 1;
+        if *count == 0 {
+            counts.remove(key);
         }
     }
 }

@@ -14,14 +14,15 @@ use super::Node;
 use crate::net::connection_limits::ConnectionLimits;
 use crate::quotas::ConnectionRateLimits;
 
+const MAX: &str = "max.connections";
 const RATE: &str = "max.connection.creation.rate";
 
 /// Dynamic config overrides, for one broker or for all.
 type Overrides<'a> = Option<&'a BTreeMap<String, String>>;
 
 impl Node {
-    /// Returns the current connection limits, in total and for this address.
-    pub fn connection_limits(&self, host: IpAddr) -> ConnectionLimits {
+    /// Returns the current connection limits, in total, for this listener and for this address.
+    pub fn connection_limits(&self, listener: &str, host: IpAddr) -> ConnectionLimits {
         let image = &self.published.load().image;
         let (broker_config, cluster) = self.dynamic_configs(image);
         let value = |key| broker_value(key, &self.config, &broker_config, &cluster);
@@ -29,7 +30,14 @@ impl Node {
         let overrides = parse_per_ip_limits(&overrides.unwrap_or_default()).unwrap_or_default();
         let ip_override = overrides.get(&host.to_canonical()).copied();
         ConnectionLimits {
-            total: count(&value("max.connections")),
+            total: count(&value(MAX)),
+            per_listener: count(&listener_value(
+                MAX,
+                listener,
+                &self.config,
+                &broker_config,
+                &cluster,
+            )),
             per_ip: ip_override
                 .map_or_else(|| count(&value("max.connections.per.ip")), |limit| limit as usize),
         }

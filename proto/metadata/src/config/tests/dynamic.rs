@@ -55,6 +55,16 @@ fn static_keys_and_invalid_values_are_rejected_as_overrides() {
         ),
         ("max.connection.creation.rate", "0", ConfigErrorKind::OutOfRange),
         (
+            "listener.name.out.max.connections",
+            "0",
+            ConfigErrorKind::OutOfRange,
+        ),
+        (
+            "listener.name.out.max.connections.per.ip",
+            "1",
+            ConfigErrorKind::OutOfRange,
+        ),
+        (
             "max.connections.per.ip.overrides",
             "orders:5",
             ConfigErrorKind::OutOfRange,
