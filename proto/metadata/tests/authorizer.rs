@@ -178,11 +178,15 @@ proptest! {
 
     /// If any topic is writable, one of these is: a name in an ACL, an extension of such a name, or a name in no ACL.
     #[test]
-    fn authorize_by_resource_type_allows_iff_some_resource_is_allowed(acl_list in acl_lists(12), from in select(ADDRESSES)) {
+    fn authorize_by_resource_type_allows_iff_some_resource_is_allowed(
+        acl_list in acl_lists(12),
+        from in select(ADDRESSES),
+        open in any::<bool>(),
+    ) {
         let (principal, host): (Principal, IpAddr) = (Principal::user("alice"), from.parse().unwrap());
         let acls = acls(&acl_list);
         let context = AuthContext { principal: &principal, host };
-        let authorizer = authorizer(false);
+        let authorizer = authorizer(open);
         let longer = NAMES.iter().map(|name| format!("{name}z"));
         let mut names = NAMES.iter().map(ToString::to_string).chain(longer).chain(["z".to_owned()]);
 

@@ -119,7 +119,11 @@ impl Authorizer {
         operation: Operation,
         resource_type: ResourceType,
     ) -> bool {
-        if self.is_super_user(context.principal) {
+        // Only wildcard ACLs match the empty name, so it stands for every resource without ACLs of its own.
+        if self
+            .authorize(acls, context, operation, resource_type, "")
+            .is_allowed()
+        {
             return true;
         }
         let principal_name = context.principal.to_string();
@@ -145,8 +149,7 @@ impl Authorizer {
                 PatternType::Literal => acl.pattern_type == PatternType::Literal && acl.name == denied.name,
             })
         };
-        let any_allowed = allowed.iter().any(|acl| is_wildcard(acl) || !is_dominated(acl));
-        any_allowed || (self.allow_if_no_acl_found && acls.for_resource_type(resource_type).next().is_none())
+        allowed.iter().any(|acl| !is_dominated(acl))
     }
 }
 
