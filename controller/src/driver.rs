@@ -381,7 +381,11 @@ impl DriverTask {
                 if self.active.borrow().is_some() {
                     self.metrics.record_delta(&published.delta);
                     log_changes::log_delta(&self.published.image(), &published.delta);
-                    if !published.delta.configs.is_empty() || !published.delta.brokers.is_empty() {
+                    let has_acls = |image: &Image| !image.security.acls.is_empty();
+                    if !published.delta.configs.is_empty()
+                        || !published.delta.brokers.is_empty()
+                        || has_acls(&self.published.image()) != has_acls(&publication.image)
+                    {
                         self.warn_of_overridden_keys(&publication.image);
                     }
                 }

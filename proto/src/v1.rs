@@ -11,6 +11,17 @@ pub struct Caller {
     /// Identifies the request, so that a retry after a failover gets the result of the first attempt.
     #[prost(string, tag = "4")]
     pub request_id: ::prost::alloc::string::String,
+    /// Present if the broker has an authorizer. A controller without one then applies the ACLs as the broker would.
+    #[prost(message, optional, tag = "5")]
+    pub authorizer: ::core::option::Option<BrokerAuthorizer>,
+}
+/// A broker's authorization settings, as far as they concern one client.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BrokerAuthorizer {
+    #[prost(bool, tag = "1")]
+    pub is_super_user: bool,
+    #[prost(bool, tag = "2")]
+    pub allow_if_no_acl_found: bool,
 }
 /// The reason why a request was rejected. The broker maps `kind` to Kafka's error codes in one place.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

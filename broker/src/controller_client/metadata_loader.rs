@@ -175,7 +175,10 @@ impl MetadataStream {
     /// Waits for the broker's first registration, because it may raise the cluster-wide `min.insync.replicas`.
     fn warn_of_overridden_keys(&mut self, before: &Image, after: &Image) {
         let is_registered = |image: &Image| image.brokers.contains_key(&self.node.id);
-        if is_registered(after) && !(is_registered(before) && before.configs.ptr_eq(&after.configs)) {
+        let is_unchanged = is_registered(before)
+            && before.configs.ptr_eq(&after.configs)
+            && before.security.acls.is_empty() == after.security.acls.is_empty();
+        if is_registered(after) && !is_unchanged {
             for warning in self.overridden_keys.new_warnings(&self.node.config, after) {
                 tracing::warn!("{warning}");
             }

@@ -108,6 +108,15 @@ impl RequestContext {
             client_id: self.client_id.as_deref().unwrap_or_default().to_owned(),
             client_host: self.client_host.to_string(),
             request_id: self.node.request_id(),
+            authorizer: self
+                .node
+                .settings
+                .authorizer
+                .as_ref()
+                .map(|authorizer| v1::BrokerAuthorizer {
+                    is_super_user: authorizer.is_super_user(&self.peer.principal),
+                    allow_if_no_acl_found: authorizer.allow_if_no_acl_found,
+                }),
         }
     }
 

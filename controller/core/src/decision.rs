@@ -4,7 +4,7 @@
 use ids::{BrokerEpoch, BrokerId, Moment, Term};
 use metadata::image::{Broker, Image};
 use metadata::record::Record;
-use metadata::security::{AuthContext, CLUSTER_NAME, Operation, ResourceType};
+use metadata::security::{AuthContext, Authorizer, CLUSTER_NAME, Operation, ResourceType};
 
 use crate::command::Reply;
 use crate::mutation_quota::{MutationQuota, QuotaUsage};
@@ -30,10 +30,18 @@ pub struct DecisionContext<'a> {
 }
 
 impl DecisionContext<'_> {
+    /// Returns this controller's authorizer or else that of the forwarding broker.
+    pub(crate) fn authorizer(&self) -> Option<&Authorizer> {
+        let of_broker = self
+            .requester
+            .and_then(|requester| requester.broker_authorizer.as_ref());
+        self.settings.authorizer.as_ref().or(of_broker)
+    }
+
     /// Returns true if the requester may perform the operation on the resource.
     #[must_use]
     pub fn is_authorized(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
-        let (Some(authorizer), Some(requester)) = (&self.settings.authorizer, self.requester) else {
+        let (Some(authorizer), Some(requester)) = (self.authorizer(), self.requester) else {
             return true;
         };
         let auth_context = AuthContext {

@@ -3,6 +3,7 @@
 use core::net::IpAddr;
 
 use metadata::principal::Principal;
+use metadata::security::Authorizer;
 
 /// A client for which a broker forwards a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -11,4 +12,7 @@ pub struct Requester {
     pub principal: Principal,
     pub host: IpAddr,
     pub client_id: String,
+    /// The broker's authorizer. It applies if the controller has none, so that a key that is missing on one node does
+    /// not disable the ACLs.
+    pub broker_authorizer: Option<Authorizer>,
 }

@@ -4,6 +4,7 @@ use controller_core::requester::Requester;
 use metadata::batch::Provenance;
 use metadata::principal::Principal;
 use metadata::rollback::BrokerLineage;
+use metadata::security::Authorizer;
 use millrace_proto::v1;
 
 use crate::inbox::CommandOrigin;
@@ -20,11 +21,20 @@ pub fn client_origin(caller: Option<v1::Caller>) -> CommandOrigin {
             ..CommandOrigin::default()
         };
     };
+    let principal = caller
+        .principal
+        .parse()
+        .unwrap_or_else(|()| Principal::anonymous());
     let requester = Requester {
-        principal: caller
-            .principal
-            .parse()
-            .unwrap_or_else(|()| Principal::anonymous()),
+        broker_authorizer: caller.authorizer.map(|authorizer| Authorizer {
+            super_users: authorizer
+                .is_super_user
+                .then(|| principal.clone())
+                .into_iter()
+                .collect(),
+            allow_if_no_acl_found: authorizer.allow_if_no_acl_found,
+        }),
+        principal,
         host: caller.client_host.parse().unwrap_or(UNKNOWN_HOST),
         client_id: caller.client_id.clone(),
     };

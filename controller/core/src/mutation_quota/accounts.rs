@@ -117,6 +117,7 @@ mod tests {
             principal: Principal::anonymous(),
             host: [127, 0, 0, 1].into(),
             client_id: id.to_string(),
+            broker_authorizer: None,
         }
     }
 

@@ -14,7 +14,7 @@ use crate::refusal::Refusal;
 
 /// Checks that an authorizer is configured and that the requester may change ACLs (R4.50).
 fn authorize_acl_change(context: &DecisionContext<'_>) -> Result<(), Refusal> {
-    match context.settings.authorizer {
+    match context.authorizer() {
         Some(_) => context.authorize_cluster(Operation::Alter),
         None => Err(Refusal::SecurityDisabled),
     }

@@ -11,7 +11,7 @@ use metadata::feature::bootstrap_records;
 use metadata::image::Image;
 use metadata::principal::Principal;
 use metadata::record::{ConfigResource, Record};
-use metadata::security::{Acl, Operation, PatternType, Permission, ResourceType};
+use metadata::security::{Acl, Authorizer, Operation, PatternType, Permission, ResourceType};
 use proptest::prelude::*;
 
 use crate::fixture::{Fixture, settings};
@@ -29,6 +29,7 @@ fn user(name: &str) -> Requester {
         principal: Principal::user(name),
         host: [127, 0, 0, 1].into(),
         client_id: String::new(),
+        broker_authorizer: None,
     }
 }
 
@@ -136,6 +137,26 @@ fn refusal(result: Result<Reply, Refusal>) -> Option<Refusal> {
         Ok(Reply::LeadersElected(_)) => None,
         Ok(other) => panic!("{other:?}"),
     }
+}
+
+#[test]
+fn a_controller_without_an_authorizer_applies_that_of_the_broker() {
+    let mut fixture = Fixture::follower(settings(&[]), fixture(&[]).image().clone());
+    fixture.become_leader();
+    let mut delete_as = |super_users: &[Principal]| {
+        let authorizer = Authorizer {
+            super_users: super_users.to_vec(),
+            allow_if_no_acl_found: false,
+        };
+        let alice = Requester {
+            broker_authorizer: Some(authorizer),
+            ..user("alice")
+        };
+        refusal(fixture.call_as(&alice, delete(&[named("orders")])))
+    };
+
+    assert!(delete_as(&[]).is_some_and(|refusal| is_denied(&refusal)));
+    assert_eq!(delete_as(&[Principal::user("alice")]), None);
 }
 
 fn is_denied(refusal: &Refusal) -> bool {

@@ -39,6 +39,7 @@ fn client(client_id: &str) -> Requester {
         principal: Principal::anonymous(),
         host: [127, 0, 0, 1].into(),
         client_id: client_id.to_owned(),
+        broker_authorizer: None,
     }
 }
 

@@ -37,6 +37,7 @@ impl OverriddenKeys {
     pub fn new_warnings(&mut self, node: &NodeConfig, image: &Image) -> Vec<String> {
         let mut current = overridden_keys(node, image);
         current.extend(min_isr_unused_by_brokers(node, image));
+        current.extend(acls_without_authorizer(node, image));
         let new = current.difference(&self.reported).cloned().collect();
         self.reported = current;
         new
@@ -114,6 +115,17 @@ fn min_isr_unused_by_brokers(node: &NodeConfig, image: &Image) -> Option<String>
     })
 }
 
+fn acls_without_authorizer(node: &NodeConfig, image: &Image) -> Option<String> {
+    let effect = match node.role() {
+        Role::Broker => "this broker allows every request",
+        Role::Controller => "this controller applies them only for brokers that have an authorizer",
+    };
+    let is_missing = node.text("authorizer.class.name").is_none() && !image.security.acls.is_empty();
+    is_missing.then(|| {
+        format!("the cluster has ACLs, but authorizer.class.name is not set on this node: {effect}; set the key on every node")
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -149,6 +161,25 @@ mod tests {
             other_role_warnings(&node("controller", keys)),
             ["log.retention.hours has no effect on a controller: only brokers use this key"]
         );
+    }
+
+    #[test]
+    fn acls_are_reported_on_a_node_without_an_authorizer() {
+        use crate::security::{Acl, Operation, PatternType, Permission, ResourceType};
+        let mut image = Image::default();
+        image.security.acls.insert(Acl {
+            resource_type: ResourceType::Topic,
+            pattern_type: PatternType::Literal,
+            name: "orders".to_owned(),
+            principal: "User:ann".to_owned(),
+            host: "*".to_owned(),
+            operation: Operation::Read,
+            permission: Permission::Allow,
+        });
+        let warnings = |keys| OverriddenKeys::default().new_warnings(&node("broker", keys), &image);
+
+        assert!(warnings("")[0].contains("this broker allows every request"));
+        assert!(warnings("authorizer.class.name=any").is_empty());
     }
 
     #[test]
