@@ -25,10 +25,7 @@ pub fn run(config: NodeConfig) -> ExitReason {
     if let Err(error) = host::raise_fd_limit() {
         tracing::warn!(%error, "cannot raise the open file limit");
     }
-    for warning in config.warnings() {
-        tracing::warn!("{warning}");
-    }
-    for warning in metadata::config::other_role_warnings(&config) {
+    for warning in metadata::config::startup_warnings(&config) {
         tracing::warn!("{warning}");
     }
     let runtime = tokio::runtime::Builder::new_multi_thread()

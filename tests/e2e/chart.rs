@@ -123,8 +123,7 @@ fn nodes_accept_the_config_of_every_variant() {
     for values in variants() {
         let voters = values["controller"]["replicas"].as_u64().unwrap_or(3);
         let known = |config: NodeConfig| {
-            assert_eq!(config.warnings(), []);
-            assert_eq!(metadata::config::other_role_warnings(&config), [] as [String; 0]);
+            assert_eq!(metadata::config::startup_warnings(&config), [] as [String; 0]);
             let voters = match config.role() {
                 Role::Broker => BrokerSettings::from_config(&config).unwrap().controllers.len(),
                 Role::Controller => ControllerSettings::from_config(&config).unwrap().voters.len(),

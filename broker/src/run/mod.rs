@@ -48,10 +48,7 @@ pub fn run(config: NodeConfig) -> ExitReason {
             "this process has a file size limit; segments roll at that size if segment.bytes is larger"
         );
     }
-    for warning in config.warnings() {
-        warn!("{warning}");
-    }
-    for warning in metadata::config::other_role_warnings(&config) {
+    for warning in metadata::config::startup_warnings(&config) {
         warn!("{warning}");
     }
     warn_if_brokers_anonymous(&settings);

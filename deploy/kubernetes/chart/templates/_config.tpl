@@ -42,7 +42,10 @@ node.id: $(ORDINAL)
 controller.quorum.bootstrap.servers: {{ include "millrace.controllers" (list $root 3) }}
 inter.broker.listener.name: BROKERS
 ssl.client.auth: required
+{{- $overrides := toJson (list $values.config $values.broker) }}
+{{- if contains "SASL_" (print $protocols (and $values.external.type $values.external.protocol) $overrides) }}
 sasl.enabled.mechanisms: SCRAM-SHA-512
+{{- end }}
 # Retry forever: a broker that exited would stay in CrashLoopBackOff for minutes after the controllers return.
 initial.broker.registration.timeout.ms: "2147483647"
 {{- if $values.external.type }}

@@ -14,6 +14,7 @@ use super::node::{NodeConfig, Role};
 use super::per_ip_limits::validate_per_ip_limits;
 use super::sasl::SaslClientSettings;
 use super::tls::TlsSettings;
+use super::unused_security::check_client_auth_listeners;
 use super::voters::{ControllerAddress, controllers};
 use crate::principal::Principal;
 use crate::security::Authorizer;
@@ -160,6 +161,7 @@ impl BrokerSettings {
         check_role(config, Role::Broker)?;
         let mut errors = Vec::new();
         let (listeners, inter_broker_listener) = broker_listeners(config, &mut errors);
+        check_client_auth_listeners(config, &mut errors);
         let inter_broker_sasl =
             inter_broker_sasl_settings(config, &listeners, &inter_broker_listener, &mut errors);
         let settings = Self {

@@ -7,13 +7,23 @@ use ids::BrokerId;
 use super::catalogue::{Key, KeyState, NodeRoles, Scope, catalogue};
 use super::describe::{ConfigLayer, ConfigSource, Synonym, describe_broker};
 use super::node::{NodeConfig, Role};
+use super::unused_security::security_warnings;
 use crate::feature::MIN_ISR_CONFIG;
 use crate::image::Image;
 use crate::min_isr;
 use crate::record::ConfigResource;
 
+/// Returns everything that a node warns about when it reads its configuration.
+pub fn startup_warnings(node: &NodeConfig) -> Vec<String> {
+    let of_keys = node.warnings().iter().map(ToString::to_string);
+    of_keys
+        .chain(other_role_warnings(node))
+        .chain(security_warnings(node))
+        .collect()
+}
+
 /// Returns one warning for each key that only the other role uses.
-pub fn other_role_warnings(node: &NodeConfig) -> Vec<String> {
+fn other_role_warnings(node: &NodeConfig) -> Vec<String> {
     let (own, other) = match node.role() {
         Role::Broker => ("broker", "controllers"),
         Role::Controller => ("controller", "brokers"),

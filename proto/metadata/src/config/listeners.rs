@@ -168,7 +168,7 @@ pub(super) fn controller_sasl_settings(
     errors: &mut Vec<ConfigError>,
 ) -> Option<SaslClientSettings> {
     let (name, protocol) = controller_protocol(config)?;
-    if !is_sasl(protocol) {
+    if !uses_sasl(protocol) {
         return None;
     }
     let sasl_client = parse_node_sasl(config, &name, CONTROLLER_MECHANISM, errors);
@@ -207,7 +207,30 @@ pub(super) fn controller_tls_settings(
     }
 }
 
-const fn is_sasl(protocol: SecurityProtocol) -> bool {
+/// Returns the protocols of the listeners that the node binds or connects to.
+pub(super) fn used_protocols(config: &NodeConfig) -> BTreeMap<String, SecurityProtocol> {
+    // Errors are reported with the listeners.
+    let bound = endpoints(config, LISTENERS, &mut Vec::new());
+    let mut names = controller_names(config);
+    names.extend(bound.into_iter().map(|endpoint| endpoint.name));
+    let mut used = protocols(config, &mut Vec::new());
+    used.retain(|name, _| names.contains(name));
+    used
+}
+
+/// Returns the entries of `listener.security.protocol.map`, or none if the key is unset.
+pub(super) fn declared_protocols(config: &NodeConfig) -> BTreeMap<String, SecurityProtocol> {
+    let declared = config
+        .raw_value(PROTOCOLS)
+        .map(|_| protocols(config, &mut Vec::new()));
+    declared.unwrap_or_default()
+}
+
+pub(super) const fn uses_tls(protocol: SecurityProtocol) -> bool {
+    matches!(protocol, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
+}
+
+pub(super) const fn uses_sasl(protocol: SecurityProtocol) -> bool {
     matches!(
         protocol,
         SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl
@@ -221,7 +244,7 @@ fn server_sasl(
     protocols: &BTreeMap<String, SecurityProtocol>,
     errors: &mut Vec<ConfigError>,
 ) -> Option<SaslServerSettings> {
-    let requires_sasl = protocols.get(name).copied().is_some_and(is_sasl);
+    let requires_sasl = protocols.get(name).copied().is_some_and(uses_sasl);
     requires_sasl.then(|| parse_server_sasl(config, name, errors))
 }
 

@@ -41,6 +41,7 @@ mod tls;
 mod topic;
 mod topic_settings;
 mod typo_hints;
+mod unused_security;
 mod validator;
 mod value;
 mod variables;
@@ -66,7 +67,7 @@ pub use group::{
     validate_subscription,
 };
 pub use host_port::{format_host_port, split_host_port};
-pub use ineffective::{OverriddenKeys, other_role_warnings};
+pub use ineffective::{OverriddenKeys, startup_warnings};
 pub use initial_credentials::{InitialCredential, InitialSecret};
 pub use listeners::{AdvertisedAddress, BrokerListener, ControllerListener, ListenerAddress};
 pub use metrics_listener::MetricsListener;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::catalogue::{Scope, catalogue};
 use super::error::{ConfigError, ConfigErrorKind};
 use super::jaas::JaasConfig;
-use super::sasl::{JAAS, JwtSettings, TokenEndpoint};
+use super::sasl::{JAAS, JwtSettings, REQUIRED_SCOPES, TokenEndpoint};
 use super::sasl_scope::{SaslScope, push_once};
 use super::tls::{Secret, TlsConfigReader, TlsSettings};
 use super::value::Value;
@@ -54,7 +54,7 @@ pub(super) fn parse_jwt_settings(
         audiences,
         issuer,
         scope_claim: claim_name(scope, "sasl.oauthbearer.scope.claim.name", errors),
-        scopes: split_scopes(scope.text(SCOPE)),
+        scopes: split_scopes(scope.text(REQUIRED_SCOPES)),
         subject_claim: claim_name(scope, "sasl.oauthbearer.sub.claim.name", errors),
         clock_skew: Duration::from_secs(number(scope, "sasl.oauthbearer.clock.skew.seconds", 0, errors)),
         refresh: millis(scope, "sasl.oauthbearer.jwks.endpoint.refresh.ms", errors),
@@ -154,10 +154,13 @@ fn claim_name(scope: &SaslScope<'_>, key: &str, errors: &mut Vec<ConfigError>) -
     name
 }
 
-/// Splits a whitespace-separated list.
+/// Splits a list that is separated by commas or whitespace.
 fn split_scopes(text: Option<String>) -> Vec<String> {
     let text = text.unwrap_or_default();
-    text.split_whitespace().map(str::to_owned).collect()
+    text.replace(',', " ")
+        .split_whitespace()
+        .map(str::to_owned)
+        .collect()
 }
 
 fn number(scope: &SaslScope<'_>, key: &str, min: u64, errors: &mut Vec<ConfigError>) -> u64 {

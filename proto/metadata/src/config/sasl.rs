@@ -10,6 +10,8 @@ use crate::security::ScramMechanism;
 pub(super) const ENABLED_MECHANISMS: &str = "sasl.enabled.mechanisms";
 /// The key with the credentials and options of one mechanism.
 pub(super) const JAAS: &str = "sasl.jaas.config";
+/// The key with the scopes that a client's token must have.
+pub(super) const REQUIRED_SCOPES: &str = "sasl.oauthbearer.required.scopes";
 /// The key that limits the lifetime of a SASL session.
 pub(super) const MAX_REAUTH_MS: &str = "connections.max.reauth.ms";
 
@@ -80,7 +82,7 @@ pub struct JwtSettings {
     pub issuer: Option<String>,
     /// `…scope.claim.name`.
     pub scope_claim: String,
-    /// `…scope`: the scopes that a token must have.
+    /// `…required.scopes`: the scopes that a token must have.
     pub scopes: Vec<String>,
     /// `…sub.claim.name`: the claim that holds the user name.
     pub subject_claim: String,

@@ -70,6 +70,7 @@ fn catalogue_contains_every_kafka_and_millrace_key() {
         "java.security.auth.login.config",
         "metrics.listener",
         "sasl.oauthbearer.header.urlencode",
+        "sasl.oauthbearer.required.scopes",
         "super.users",
         "unclean.leader.election.wait.ms",
     ];

@@ -17,6 +17,7 @@ mod secrets;
 mod tls;
 mod topics;
 mod typo_hints;
+mod unused_security;
 
 use std::path::Path;
 

@@ -332,7 +332,8 @@ fn oauthbearer_keys_configure_token_validation() {
 
     let customized = with_tokens(&[
         ("sasl.oauthbearer.jwks.endpoint.url", "file:///etc/keys.json"),
-        ("sasl.oauthbearer.scope", "read write"),
+        ("sasl.oauthbearer.scope", "api://kafka/.default"),
+        ("sasl.oauthbearer.required.scopes", "read, write"),
         ("sasl.oauthbearer.scope.claim.name", "scp"),
         ("sasl.oauthbearer.sub.claim.name", "user"),
         ("sasl.oauthbearer.clock.skew.seconds", "5"),
