@@ -63,6 +63,16 @@ impl CredentialStore {
         }
     }
 
+    /// Returns the reason why no token can be validated, while OAUTHBEARER is enabled and has had no keys.
+    pub(crate) fn missing_keys(&self) -> Option<String> {
+        let (settings, refresher) = self.oauth.as_ref()?;
+        let reason = refresher.keys().err()?;
+        Some(format!(
+            "{reason} (sasl.oauthbearer.jwks.endpoint.url={})",
+            settings.jwks_url
+        ))
+    }
+
     /// Validates a token and returns its user.
     ///
     /// # Errors

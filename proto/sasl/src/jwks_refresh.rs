@@ -76,6 +76,7 @@ async fn refresh_loop(
     let (first_backoff, backoff_max) = settings.retry_backoff;
     let mut backoff = first_backoff;
     let mut is_failing = false;
+    let mut rejected = Vec::new();
     loop {
         let fetched = fetch(target.clone()).await;
         let delay = match fetched.and_then(|json| Jwks::parse(&json)) {
@@ -83,6 +84,13 @@ async fn refresh_loop(
                 if is_failing {
                     info!(url = target.url, "fetching the JWKS succeeded again");
                 }
+                for why in keys.rejected.iter().filter(|why| !rejected.contains(*why)) {
+                    warn!(
+                        url = target.url,
+                        why, "tokens signed with this key of the JWKS will be rejected"
+                    );
+                }
+                rejected.clone_from(&keys.rejected);
                 (is_failing, backoff) = (false, first_backoff);
                 let _before = sender.send_replace(Ok(Arc::new(keys)));
                 settings.refresh

@@ -43,6 +43,11 @@ impl SaslServer {
         &self.0.settings
     }
 
+    /// Returns the reason why the server cannot authenticate clients with all of its mechanisms yet.
+    pub fn not_ready_reason(&self) -> Option<String> {
+        self.0.missing_keys()
+    }
+
     /// Starts an exchange for a mechanism. Returns `None` if the mechanism is not enabled.
     pub fn start(&self, mechanism: &str) -> Option<ServerExchange> {
         self.start_exchange(mechanism, "authentication")

@@ -58,7 +58,11 @@ fn jwks_keeps_only_signature_verification_keys() {
     let read = |keys: &str| Jwks::parse(format!(r#"{{"keys":[{keys}]}}"#).as_bytes());
     let others = r#"{"kty":"oct","k":"c2VjcmV0"},{"kty":"AKP","alg":"ML-DSA-44","pub":"x"},{"kty":"RSA"},7"#;
     assert!(read(&format!("{others},{good}")).is_ok());
-    for bad in [others, "", &good.replace("{", r#"{"use":"enc","#)] {
+    let reasons = read(others).unwrap_err();
+    assert!(reasons.starts_with(
+        "the JWKS has no key that can verify a signature; key without an ID is a shared secret"
+    ));
+    for bad in ["", &good.replace("{", r#"{"use":"enc","#)] {
         let error = read(bad).unwrap_err();
         assert_eq!(error, "the JWKS has no key that can verify a signature");
     }
