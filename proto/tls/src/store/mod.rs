@@ -4,6 +4,7 @@
 
 mod entries;
 mod jks;
+mod pbes1;
 mod pem;
 mod pkcs12;
 

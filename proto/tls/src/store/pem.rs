@@ -2,11 +2,12 @@
 //! produces.
 
 use metadata::config::Secret;
-use pkcs8::EncryptedPrivateKeyInfoRef;
+use pkcs8::{EncryptedPrivateKeyInfoRef, PrivateKeyInfoRef};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 
 use super::entries::{Contents, KeyEntry};
+use super::pbes1::Pbes1Key;
 use crate::error::{StoreConfigKey, StorePurpose, TlsError};
 
 const BEGIN: &str = "-----BEGIN ";
@@ -123,16 +124,23 @@ fn decrypt_key(
     let Some(password) = password else {
         return Err(store_key.error(format_args!("the private key is encrypted; set {key}")));
     };
-    let info = EncryptedPrivateKeyInfoRef::try_from(der).map_err(|_| {
-        store_key.error(
-            "the private key uses an unsupported encryption scheme; convert it with `openssl pkcs8 -topk8 \
-         -v2 aes256`",
-        )
-    })?;
-    let plain = info.decrypt(password.reveal());
+    let plain = match (Pbes1Key::parse(der), EncryptedPrivateKeyInfoRef::try_from(der)) {
+        (Some(encrypted), _) => encrypted.decrypt(password.reveal()),
+        (None, Ok(info)) if info.encryption_algorithm.pbes2().is_some() => info
+            .decrypt(password.reveal())
+            .ok()
+            .map(|plain| plain.as_bytes().to_vec()),
+        (None, _) => {
+            return Err(store_key.error(
+                "the private key uses an unsupported encryption scheme; convert it with `openssl pkcs8 -topk8 \
+                 -v2 aes256`",
+            ));
+        }
+    };
+    let plain = plain.filter(|plain| PrivateKeyInfoRef::try_from(&plain[..]).is_ok());
     let plain =
-        plain.map_err(|_| store_key.error(format_args!("cannot decrypt the private key with {key}")))?;
-    Ok(PrivatePkcs8KeyDer::from(plain.as_bytes().to_vec()).into())
+        plain.ok_or_else(|| store_key.error(format_args!("cannot decrypt the private key with {key}")))?;
+    Ok(PrivatePkcs8KeyDer::from(plain).into())
 }
 
 /// The PEM library needs proper lines and knows fewer labels, so the block is normalized first.

@@ -1,5 +1,6 @@
 //! Verification of leaf certificates that Java accepts but rustls does not: version 1 certificates, which `openssl x509
-//! -req` creates without extensions, and certificates with CA:TRUE. The library still verifies the signatures.
+//! -req` creates without extensions, certificates with CA:TRUE, and anyExtendedKeyUsage. The library still verifies the
+//! signatures.
 //!
 //! This module must not bypass any check. Anything that is not understood is rejected.
 
@@ -9,7 +10,7 @@ use rustls::pki_types::{CertificateDer, SignatureVerificationAlgorithm, SubjectP
 use rustls::{CertificateError, DigitallySignedStruct, Error, ExtendedKeyPurpose};
 use webpki::RawPublicKeyEntity;
 use x509_parser::certificate::X509Certificate;
-use x509_parser::extensions::{KeyUsage, ParsedExtension};
+use x509_parser::extensions::{ExtendedKeyUsage, KeyUsage, ParsedExtension};
 use x509_parser::time::ASN1Time;
 use x509_parser::x509::{SubjectPublicKeyInfo, X509Version};
 
@@ -35,7 +36,12 @@ impl TrustRoots {
             // period.
             return check_validity(&parsed, now).map(|()| true);
         }
-        if parsed.version() == X509Version::V3 && !parsed.is_ca() {
+        let presented = std::iter::once(end_entity).chain(intermediates.iter().take(INTERMEDIATES_MAX));
+        let mut presented = presented.filter_map(|der| parse_certificate(der).ok());
+        let needs_any_usage = presented.any(|it| {
+            matches!(it.extended_key_usage(), Ok(Some(uses)) if uses.value.any && !names_purpose(uses.value, purpose))
+        });
+        if parsed.version() == X509Version::V3 && !parsed.is_ca() && !needs_any_usage {
             return Ok(false);
         }
         if !has_key_usage(&parsed, KeyUsage::digital_signature) {
@@ -201,19 +207,21 @@ fn check_certificate(
     let uses = parsed
         .extended_key_usage()
         .map_err(|_| CertificateError::BadEncoding)?;
-    let is_for = |purpose: &ExtendedKeyPurpose| match (purpose, &uses) {
-        (_, None) => true,
-        (ExtendedKeyPurpose::ClientAuth, Some(uses)) => uses.value.client_auth,
-        (ExtendedKeyPurpose::ServerAuth, Some(uses)) => uses.value.server_auth,
-        _ => false,
-    };
-    match is_for(purpose) {
+    match uses.is_none_or(|uses| uses.value.any || names_purpose(uses.value, purpose)) {
         true => Ok(()),
         false => Err(CertificateError::InvalidPurposeContext {
             required: purpose.clone(),
             presented: Vec::new(),
         }
         .into()),
+    }
+}
+
+fn names_purpose(uses: &ExtendedKeyUsage<'_>, purpose: &ExtendedKeyPurpose) -> bool {
+    match purpose {
+        ExtendedKeyPurpose::ClientAuth => uses.client_auth,
+        ExtendedKeyPurpose::ServerAuth => uses.server_auth,
+        _ => false,
     }
 }
 

@@ -81,10 +81,13 @@ fn certificates_that_kafka_accepts_work_on_both_sides_in_each_tls_version() {
         certificate: read_file("ca-cert"),
         key: read_file("ca-key"),
     };
+    let mut for_any_usage = cert_params("somebody", &["localhost"]);
+    for_any_usage.extended_key_usages = vec![ExtendedKeyUsagePurpose::Any];
     for (identity, trusted) in [
         (version_1(&documented, "localhost", RSA), documented.certificate),
         (version_1(&shop.identity(), "localhost", EC), shop.pem()),
         (shop.issue(&ca_params_for(&["localhost"])), shop.pem()),
+        (shop.issue(&for_any_usage), shop.pem()),
     ] {
         for version in [TlsVersion::V1_2, TlsVersion::V1_3] {
             let end = open_with_version(version, &identity, &trusted);

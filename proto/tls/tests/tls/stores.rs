@@ -98,6 +98,40 @@ fn openssl_keys_are_read_in_every_format() {
 }
 
 #[test]
+fn encrypted_keys_are_read_in_the_schemes_of_java_and_openssl_req() {
+    let dir = openssl_work_dir();
+    let version_1 = [
+        "MD5-DES",
+        "SHA1-DES",
+        "SHA1-3DES",
+        "SHA1-2DES",
+        "SHA1-RC2-40",
+        "SHA1-RC2-128",
+        "SHA1-RC4-40",
+        "SHA1-RC4-128",
+    ];
+    let schemes = version_1.map(|name| format!("-v1 PBE-{name}"));
+    for scheme in schemes
+        .iter()
+        .map(String::as_str)
+        .chain(["-v2 des3", "-v2 aes128 -v2prf hmacWithSHA1"])
+    {
+        dir.run(&format!(
+            "openssl pkcs8 -topk8 -provider legacy -provider default {scheme} -in ec.key -passout pass:key-secret -out locked"
+        ));
+        let text = |name: &str| std::fs::read_to_string(dir.path(name)).unwrap();
+        let mut settings = stores(inline(text("locked") + &text("ec.pem")), inline(text("ca.pem")));
+        settings.key_password = Some(Secret::new("key-secret"));
+        assert!(self_connects(&settings), "{scheme}");
+        settings.key_password = Some(Secret::new("wrong"));
+        assert!(
+            open_error(&settings).contains("cannot decrypt the private key"),
+            "{scheme}"
+        );
+    }
+}
+
+#[test]
 fn openssl_pkcs12_is_read_in_current_and_legacy_format() {
     let dir = openssl_work_dir();
     for (name, how) in [
