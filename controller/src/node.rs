@@ -375,6 +375,7 @@ impl Components<'_> {
             static_min_isr: self.config.min_isr(),
             progress_interval: settings::progress_interval(self.settings),
             tls_configs: self.security.tls_configs.clone(),
+            security: self.security.health(),
             denials: self.monitoring.metrics.denials.clone(),
             inventories: Default::default(),
             observers: Mutex::default(),
@@ -401,11 +402,8 @@ impl Components<'_> {
         let addresses = listening_addresses(&acceptors);
         let (exit_tx, ended) = mpsc::unbounded_channel();
         tasks.extend(self.spawn_duplicate_id_check(&exit_tx));
-        tasks.push(spawn_critical(
-            "the driver task",
-            exit_tx.clone(),
-            self.run_driver(outputs, committed, inputs),
-        ));
+        let driver = self.run_driver(outputs, committed, inputs);
+        tasks.push(spawn_critical("the driver task", exit_tx.clone(), driver));
         let spawn_server = |acceptor| {
             let server = serve(acceptor, context.clone(), restore.clone(), stop.clone());
             spawn_critical("a listener", exit_tx.clone(), server)

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use metadata::config::{ClientAuth, ControllerListener, ControllerSettings, TlsSettings};
-use net::NodeSecurity;
+use net::{NodeSecurity, SecurityHealth};
 use sasl::{FetchFn, SaslServer};
 use tls::{Tls, TlsError};
 
@@ -37,6 +37,10 @@ impl Security {
         for listener in &settings.listeners {
             listeners.push(cache.listener(listener, settings, users, fetch)?);
         }
+        listeners
+            .iter()
+            .flatten()
+            .try_for_each(NodeSecurity::check_own_certificate)?;
         let outbound = match (&settings.controller_tls, &settings.controller_sasl) {
             (None, None) => None,
             (tls, sasl_config) => {
@@ -58,6 +62,13 @@ impl Security {
             outbound,
             tls_configs: cache.0.into_iter().map(|(_, tls)| tls).collect(),
         })
+    }
+
+    /// Returns the components that decide whether callers can authenticate.
+    pub fn health(&self) -> SecurityHealth {
+        let secured = || self.listeners.iter().flatten();
+        let sasl_servers = secured().filter_map(NodeSecurity::sasl_server).cloned();
+        SecurityHealth::new(sasl_servers.collect(), secured().next())
     }
 }
 

@@ -485,6 +485,9 @@ pub struct BrokerReport {
     /// If requested: the response from each of those addresses, and from the other controllers that the responses list.
     #[prost(message, repeated, tag = "6")]
     pub controllers: ::prost::alloc::vec::Vec<RelayedStatus>,
+    /// The reason why clients cannot authenticate at this broker, or other brokers cannot connect to it.
+    #[prost(string, optional, tag = "7")]
+    pub security_problem: ::core::option::Option<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RelayedStatus {

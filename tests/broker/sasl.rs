@@ -187,6 +187,30 @@ fn rejected_token_is_logged_even_if_the_client_ignores_the_error() {
 }
 
 #[test]
+fn broker_is_not_ready_until_it_has_keys_for_tokens() {
+    let dir = tempfile::tempdir().unwrap();
+    let keys = dir.path().join("keys.json");
+    let broker = broker(&[
+        "metrics.listener=127.0.0.1:0",
+        "listener.name.login.sasl.enabled.mechanisms=OAUTHBEARER",
+        &format!("sasl.oauthbearer.jwks.endpoint.url=file://{}", keys.display()),
+        "sasl.oauthbearer.expected.audience=kafka",
+        "sasl.oauthbearer.expected.issuer=https://issuer.example",
+    ]);
+    let readiness = || crate::metrics::http_get(broker.metrics.unwrap(), "/readyz");
+
+    let (status, reason) = readiness();
+    assert!(status == 503 && reason.contains("keys.json"), "{status} {reason}");
+
+    let key = r#"{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}"#;
+    std::fs::write(&keys, format!(r#"{{"keys":[{key}]}}"#)).unwrap();
+    let started = Instant::now();
+    while readiness().0 != 200 {
+        assert!(started.elapsed() < Duration::from_secs(60), "{:?}", readiness());
+    }
+}
+
+#[test]
 fn non_sasl_listener_rejects_sasl_requests_and_stays_open() {
     let broker = broker(&[]);
     let mut peer = broker.connect_to(PLAINTEXT_LISTENER);

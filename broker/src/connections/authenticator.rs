@@ -37,7 +37,7 @@ const DELAYED_FAILURES_MAX: usize = 1024;
 #[doc(alias = "SaslServerAuthenticator")]
 pub struct SaslAuthenticator {
     listener: Arc<str>,
-    server: Arc<SaslServer>,
+    pub server: Arc<SaslServer>,
     auth_metrics: AuthenticationMetrics,
     /// Permits for clients that wait for a delayed failure response.
     delayed_failures: Semaphore,

@@ -1,6 +1,6 @@
 //! Health probe results: whether this broker serves, whether it is safe to restart the next broker, and if not, why.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use broker_core::lifecycle::{BrokerState, Fencing};
@@ -8,6 +8,7 @@ use broker_core::readiness::OutOfSyncReplicas;
 use host::Clock;
 use ids::{BrokerId, Moment};
 use metadata::image::Image;
+use net::SecurityHealth;
 use observe::{HealthSource, Metrics, NotReady};
 use parking_lot::Mutex;
 
@@ -67,6 +68,7 @@ impl HealthStatus {
 #[derive(Debug)]
 pub struct Health {
     inner: Mutex<HealthState>,
+    security: OnceLock<SecurityHealth>,
 }
 
 #[derive(Debug)]
@@ -96,6 +98,7 @@ impl Default for Health {
                 metadata: None,
                 metadata_refusal: None,
             }),
+            security: OnceLock::new(),
         }
     }
 }
@@ -151,6 +154,23 @@ impl Health {
     /// Sets the reason a controller rejects the metadata stream, or clears it with `None`.
     pub fn set_metadata_refusal(&self, reason: Option<&str>) {
         self.inner.lock().metadata_refusal = reason.map(str::to_owned);
+    }
+
+    /// Starts to watch the broker's keys and certificates.
+    pub fn set_security(&self, security: SecurityHealth) {
+        // The broker starts only once.
+        let _ = self.security.set(security);
+    }
+
+    /// Returns the reason why clients cannot authenticate, or other brokers cannot connect.
+    pub fn security_problem(&self) -> Option<String> {
+        let has_peers = self
+            .inner
+            .lock()
+            .metadata
+            .as_ref()
+            .is_some_and(|(_, image)| 1 < image.brokers.len());
+        self.security.get()?.problem(has_peers)
     }
 
     fn out_of_sync(&self) -> Option<OutOfSyncReplicas> {
@@ -233,10 +253,11 @@ impl HealthSource for BrokerMonitor {
 
     fn ready(&self) -> Result<(), NotReady> {
         self.serving()?;
-        match self.health.out_of_sync() {
-            None => Ok(()),
-            Some(found) => Err(NotReady(found.to_string())),
-        }
+        let out_of_sync = || Some(self.health.out_of_sync()?.to_string());
+        self.health
+            .security_problem()
+            .or_else(out_of_sync)
+            .map_or(Ok(()), |reason| Err(NotReady(reason)))
     }
 
     fn serving(&self) -> Result<(), NotReady> {

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use host::{Clock, Entropy, ExitReason, OsClock, OsDisk, OsEntropy};
 use metadata::config::{BrokerSettings, NodeConfig, ReplicaSelector};
-use net::BoundSockets;
+use net::{BoundSockets, SecurityHealth};
 use observe::{HealthSource, Signals};
 use partition_log::{DirOwner, LogHost};
 use tracing::{info, warn};
@@ -200,6 +200,11 @@ fn start_node(node: Arc<Node>, security: Security) -> Result<RunningBroker, Exit
     let authenticators = credentials::build_authenticators(&node, &net::fetcher());
     let authenticators =
         authenticators.map_err(|error| ExitReason::StartupFailed(vec![error.to_string()]))?;
+    let sasl_servers = authenticators.iter().flatten().map(|it| Arc::clone(&it.server));
+    node.health.set_security(SecurityHealth::new(
+        sasl_servers.collect(),
+        security.brokers.as_ref(),
+    ));
     let running = RunningBroker::start(node, security, authenticators);
     running.map_err(|error| ExitReason::Failed(format!("cannot start threads: {error}")))
 }

@@ -72,6 +72,12 @@ impl Security {
                 security.brokers = node_security(tls, &settings.inter_broker_sasl);
             }
         }
+        errors.extend(
+            security
+                .brokers
+                .as_ref()
+                .and_then(|brokers| brokers.check_own_certificate().err()),
+        );
         let tls = security.tls(settings.controller_tls.as_ref(), &mut errors);
         security.controllers = node_security(tls, &settings.controller_sasl);
         match errors.is_empty() {

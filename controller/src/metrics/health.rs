@@ -71,6 +71,9 @@ impl ControllerHealth {
         if let Some(reason) = context.quarantine.lock().as_ref() {
             return Some(format!("the metadata log cannot be replayed further: {reason}"));
         }
+        if let Some(problem) = context.security_problem() {
+            return Some(problem);
+        }
         let status = context.quorum.status();
         let (role, term) = (status.role.as_str(), status.term);
         if status.leader.is_none() {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use host::{Clock, Entropy};
 use ids::BrokerId;
 use millrace_proto::v1;
+use net::SecurityHealth;
 use observe::DenialLog;
 use parking_lot::Mutex;
 use tls::Tls;
@@ -39,6 +40,7 @@ pub struct ServiceContext {
     pub progress_interval: Duration,
     /// The keys and certificates of this controller.
     pub tls_configs: Vec<Arc<Tls>>,
+    pub security: SecurityHealth,
     /// Denied client requests.
     pub denials: Arc<DenialLog>,
     /// Brokers that follow the metadata.
@@ -55,6 +57,11 @@ pub struct Rejection {
 }
 
 impl ServiceContext {
+    /// Returns the reason why callers cannot authenticate, or other controllers cannot connect.
+    pub fn security_problem(&self) -> Option<String> {
+        self.security.problem(!self.quorum.peers().others().is_empty())
+    }
+
     /// Returns the presumed address of the active controller. A partitioned leader is the last to learn of its
     /// successor; once it is inactive, it must not redirect brokers to itself.
     pub(super) fn active_address(&self) -> Option<v1::ControllerAddress> {

@@ -85,6 +85,9 @@ fn status(context: &ServiceContext) -> v1::StatusReply {
             .into_iter()
             .filter_map(|learner| learner_status(context, learner)),
     );
+    let security_problem = context
+        .security_problem()
+        .map(|why| format!("controller {}: {why}", peers.controller_id()));
     v1::StatusReply {
         cluster_id: peers.cluster_id().unwrap_or_default(),
         id: peers.controller_id().0,
@@ -105,7 +108,7 @@ fn status(context: &ServiceContext) -> v1::StatusReply {
         features: millrace_proto::convert::supported_features(),
         min_insync_replicas: Some(context.static_min_isr),
         quarantine: context.quarantine.lock().clone(),
-        warnings: peers.warnings(),
+        warnings: peers.warnings().into_iter().chain(security_problem).collect(),
         founding: peers.founding_id(),
         doubted: context.suspected_brokers.lock().iter().map(|id| id.0).collect(),
         certificate_end_ms: (context.tls_configs.iter())

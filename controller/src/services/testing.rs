@@ -61,6 +61,7 @@ pub async fn test_context(
         static_min_isr: 1,
         progress_interval: Duration::from_secs(1),
         tls_configs: Vec::new(),
+        security: Default::default(),
         inventories: Default::default(),
         observers: Mutex::default(),
         diverged_brokers: Mutex::default(),

@@ -16,6 +16,7 @@ mod oauth_http;
 mod pending_handshakes;
 mod resolve;
 mod sasl_frames;
+mod security_health;
 mod stream;
 
 pub use channel::{ChannelTimeouts, channel, endpoint};
@@ -29,4 +30,5 @@ pub use oauth_http::fetcher;
 pub use pending_handshakes::{PendingHandshakes, TlsAcceptError};
 pub use resolve::resolve;
 pub use sasl_frames::{SaslAuthError, try_authenticate_client};
+pub use security_health::SecurityHealth;
 pub use stream::Stream;

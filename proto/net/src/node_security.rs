@@ -81,8 +81,21 @@ impl NodeSecurity {
     }
 
     /// Returns the SASL server, if peers must authenticate with SASL.
-    pub(crate) fn sasl_server(&self) -> Option<&Arc<SaslServer>> {
+    pub fn sasl_server(&self) -> Option<&Arc<SaslServer>> {
         self.sasl_server.as_ref()
+    }
+
+    /// Checks at startup that other nodes can verify this node's certificate, and warns if they may not.
+    ///
+    /// # Errors
+    /// The certificate is signed in a way that no node supports.
+    pub fn check_own_certificate(&self) -> Result<(), String> {
+        match self.tls.as_ref().and_then(|tls| tls.own_certificate_problem()) {
+            Some(problem) if problem.is_unsupported => return Err(problem.message),
+            Some(problem) => tracing::warn!("{}", problem.message),
+            None => {}
+        }
+        Ok(())
     }
 
     /// Checks that a peer is a node: its principal is in `super.users` or equals this node's.

@@ -25,7 +25,8 @@ use crate::trust::{ClientVerifier, ServerVerifier, TrustRoots};
 pub(crate) struct TlsConfigs {
     pub server: Option<Arc<ServerConfig>>,
     /// The verifier of client certificates, if they are requested.
-    client_verifier: Option<ClientVerifier>,
+    pub client_verifier: Option<ClientVerifier>,
+    pub trust: Arc<TrustRoots>,
     pub client: Arc<ClientConfig>,
     pub identity: Option<Arc<Identity>>,
     pub principal: Option<Principal>,
@@ -66,7 +67,13 @@ impl TlsConfigs {
         Ok(TlsConfigs {
             server,
             client_verifier: verifier,
-            client: Arc::new(client_config(settings, identity.as_deref(), trust, provider)?),
+            client: Arc::new(client_config(
+                settings,
+                identity.as_deref(),
+                trust.clone(),
+                provider,
+            )?),
+            trust,
             principal: principal.map(|peer| peer.principal),
             certificates: certificates_in_use(settings, identity.as_deref(), &trusted),
             identity,

@@ -34,7 +34,7 @@ pub fn describe_error(error: &io::Error) -> String {
 
 fn describe_protocol_error(error: &Error) -> String {
     match error {
-        Error::InvalidCertificate(error) => describe_certificate_error(error),
+        Error::InvalidCertificate(error) => format!("the peer's certificate {}", certificate_defect(error)),
         Error::AlertReceived(alert) => describe_alert(*alert),
         Error::NoCertificatesPresented => {
             "the peer presented no certificate, but ssl.client.auth requires one".to_owned()
@@ -47,9 +47,10 @@ fn describe_protocol_error(error: &Error) -> String {
     }
 }
 
-fn describe_certificate_error(error: &CertificateError) -> String {
+/// Describes what is wrong with a certificate, as the rest of a sentence about it.
+pub(crate) fn certificate_defect(error: &CertificateError) -> String {
     let at = |time: &UnixTime| format_time(i64::try_from(time.as_secs()).unwrap_or(i64::MAX));
-    let what = match error {
+    match error {
         CertificateError::ExpiredContext { not_after, .. } => format!("expired at {}", at(not_after)),
         CertificateError::Expired => "has expired".to_owned(),
         CertificateError::NotValidYetContext { not_before, .. } => {
@@ -74,7 +75,7 @@ fn describe_certificate_error(error: &CertificateError) -> String {
         CertificateError::BadSignature => "has an invalid signature".to_owned(),
         CertificateError::UnsupportedSignatureAlgorithmContext { .. }
         | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
-            "is signed with an unsupported algorithm, such as SHA-1".to_owned()
+            "is signed with an unsupported algorithm, such as SHA-1 or SHA-224, or by a CA with an unsupported key, such as P-521".to_owned()
         }
         CertificateError::BadEncoding => "cannot be parsed".to_owned(),
         CertificateError::UnhandledCriticalExtension => UNKNOWN_CRITICAL_EXTENSION.to_owned(),
@@ -83,8 +84,7 @@ fn describe_certificate_error(error: &CertificateError) -> String {
             UNKNOWN_CRITICAL_EXTENSION.to_owned()
         }
         other => format!("was rejected ({other})"),
-    };
-    format!("the peer's certificate {what}")
+    }
 }
 
 /// Extracts the name from rustls's `DnsName("a.example")` notation.
@@ -107,6 +107,10 @@ fn describe_alert(alert: AlertDescription) -> String {
         | AlertDescription::CertificateUnknown
         | AlertDescription::UnsupportedCertificate => {
             "rejected the local certificate, or requires one; see the peer's log for the reason"
+        }
+        AlertDescription::DecryptError => {
+            "cannot verify the signature of the local certificate; it may trust another CA of the same name, or \
+             not support the CA's key or digest"
         }
         AlertDescription::AccessDenied => {
             "does not accept this process as a node of its cluster; if it is a node, add its principal \

@@ -50,6 +50,8 @@ pub struct BrokerView {
     pub cordoned: bool,
     /// The evidence, if it was probed and does not follow the controllers although it is unfenced.
     pub not_following: Option<String>,
+    /// The reason, if it was probed and reports that clients cannot authenticate or other brokers cannot connect.
+    pub security_problem: Option<String>,
 }
 
 /// One topic and its partitions.

@@ -48,6 +48,7 @@ async fn probe(
     if let Some(report) = broker_report::fetch(&mut client, ReportScope::Broker).await {
         broker.release = Some(report.release);
         broker.not_following = report.not_serving;
+        broker.security_problem = report.security_problem;
     }
     let committed_end = committed_end.filter(|_| broker.not_following.is_none())?;
     let is_behind = |end: &Option<i64>| end.is_some_and(|end| end < committed_end);

@@ -113,7 +113,7 @@ fn signing_key(store_key: &StoreConfigKey, entry: &KeyEntry) -> Result<Arc<dyn S
     found.ok_or_else(|| {
         store_key.error(
             "the private key is not supported; use RSA with 2048 to 4096 bits, EC P-256, EC P-384 or \
-         Ed25519",
+         Ed25519, not P-521, DSA or a key that is restricted to RSA-PSS",
         )
     })
 }

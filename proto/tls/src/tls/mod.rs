@@ -9,7 +9,7 @@ use host::{Clock, OsClock};
 use metadata::config::{ClientAuth, TlsSettings};
 use metadata::principal::Principal;
 use parking_lot::Mutex;
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::{ClientConfig, ServerConfig};
 use tracing::{info, warn};
 
@@ -19,6 +19,7 @@ use crate::expiry::CertificateInfo;
 use crate::peer::Peer;
 use crate::principal_mapping::PrincipalMapper;
 use crate::reload::{ReloadEvent, StoreReloader};
+use crate::self_check::{CertificateProblem, check_own_certificate, unusable_issuers};
 use crate::suites;
 
 /// The interval between checks for replaced files.
@@ -103,6 +104,12 @@ impl Tls {
         self.configs.load().certificates.clone()
     }
 
+    /// Returns the reason why a peer with these same settings would reject the local certificate.
+    pub fn own_certificate_problem(&self) -> Option<CertificateProblem> {
+        let now = UnixTime::since_unix_epoch(Duration::from_secs(now_seconds().unsigned_abs()));
+        check_own_certificate(&self.configs.load(), &self.settings.prefix, now)
+    }
+
     /// Returns the error in a replaced file, while the previous store is still in use.
     pub fn reload_error(&self) -> Option<String> {
         self.reload_error.load().as_deref().cloned()
@@ -181,6 +188,14 @@ fn warn_about_settings(settings: &TlsSettings, configs: &TlsConfigs) {
         warn!(
             "{prefix}ssl.truststore.location is not set: client certificates from any public CA are accepted"
         );
+    }
+    if requests_client_cert && settings.trust_store.is_some() {
+        for subject in unusable_issuers(configs) {
+            warn!(
+                "{prefix}ssl.truststore.*: certificates signed by {subject} will be rejected, because its key is \
+                 not RSA, EC P-256, EC P-384 or Ed25519"
+            );
+        }
     }
 }
 

@@ -4,5 +4,6 @@ mod handshake_errors;
 mod java;
 mod pki;
 mod reload;
+mod self_check;
 mod stores;
 mod trust;

@@ -94,7 +94,8 @@ impl StatusView {
         self.quorum.iter().flat_map(|quorum| &quorum.rejected_brokers)
     }
 
-    /// Returns one line for each broker that the controllers reject, or that does not follow them.
+    /// Returns one line for each broker that the controllers reject, that does not follow them, or that cannot use its
+    /// keys.
     pub fn following_problems(&self) -> Vec<String> {
         let accepted = self
             .brokers
@@ -109,7 +110,10 @@ impl StatusView {
             ))
         });
         let rejected = self.rejected_brokers().map(RejectedBroker::problem);
-        rejected.chain(not_following).collect()
+        let brokers = self.brokers.iter().flatten();
+        let security =
+            brokers.filter_map(|it| Some(format!("broker {}: {}", it.id, it.security_problem.as_ref()?)));
+        rejected.chain(not_following).chain(security).collect()
     }
 
     /// Returns the JSON output: all fields, and the problems that `--check` reports.
