@@ -34,7 +34,7 @@ pub fn run(cli: &Cli) -> ExitCode {
         Err(err @ (CliError::StdoutClosed | CliError::Negative)) => ExitCode::from(err.exit_code()),
         Err(err) => {
             if style == Style::Json {
-                eprint(&serde_json::json!({ "error": err.to_string() }).to_string());
+                terminal::eprint_json(&serde_json::json!({ "error": err.to_string() }));
             } else {
                 err.to_string()
                     .lines()

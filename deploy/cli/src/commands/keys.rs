@@ -21,7 +21,7 @@ struct KeyView {
 /// Prints the catalogue.
 pub fn run(style: Style) {
     match style {
-        Style::Text => print(render_reference_page().trim_end()),
+        Style::Text => render_reference_page().lines().for_each(print),
         Style::Json => {
             let keys = [Scope::Node, Scope::Topic]
                 .into_iter()

@@ -51,16 +51,30 @@ pub fn flush() {
     }
 }
 
-/// Prints a line to standard output.
+/// Prints a line to standard output, with its control characters escaped.
 pub fn print(line: &str) {
+    print_verbatim(&escape_control(line));
+}
+
+/// Prints a document that has its own way of escaping, and may have several lines.
+pub fn print_verbatim(line: &str) {
     if NON_BLOCKING.load(Ordering::Relaxed) {
         return observe::stdout().write_line(format!("{line}\n").as_bytes());
     }
     let _ = writeln!(TrackedStdout, "{line}");
 }
 
-/// Prints a progress or error line to standard error.
+/// Prints a progress or error line to standard error, with its control characters escaped.
 pub fn eprint(line: &str) {
+    eprint_verbatim(&escape_control(line));
+}
+
+/// Prints an error to standard error as one line of JSON.
+pub fn eprint_json(value: &serde_json::Value) {
+    eprint_verbatim(&escape::escape_json(&value.to_string()));
+}
+
+fn eprint_verbatim(line: &str) {
     if NON_BLOCKING.load(Ordering::Relaxed) {
         return observe::stderr().write_line(format!("{line}\n").as_bytes());
     }
@@ -71,7 +85,12 @@ pub fn eprint(line: &str) {
 pub fn print_json(value: &impl Serialize) {
     let text = serde_json::to_string_pretty(value)
         .expect("the output must serialize to JSON, because it contains only strings, numbers and lists");
-    print(&text);
+    print_verbatim(&escape::escape_json(&text));
+}
+
+/// Prints a value as one line of JSON, for commands that print a stream of them.
+pub fn print_json_line(value: &serde_json::Value) {
+    print_verbatim(&escape::escape_json(&value.to_string()));
 }
 
 /// Clears the screen on a terminal, or prints a separator line otherwise.

@@ -2,10 +2,14 @@
 
 use std::fmt::Display;
 
+use super::escape::escape_control;
+
 /// Formats a heading and rows, with two spaces between columns and no trailing spaces.
 pub fn table(heading: &[&str], rows: &[Vec<String>]) -> Vec<String> {
     let heading: Vec<String> = heading.iter().map(|cell| (*cell).to_owned()).collect();
-    let all: Vec<&Vec<String>> = std::iter::once(&heading).chain(rows).collect();
+    // Escaping changes the width of a cell.
+    let escape = |row: &Vec<String>| row.iter().map(|cell| escape_control(cell)).collect();
+    let all: Vec<Vec<String>> = std::iter::once(&heading).chain(rows).map(escape).collect();
     let width = |column: usize| {
         all.iter()
             .map(|row| row[column].chars().count())
@@ -20,7 +24,7 @@ pub fn table(heading: &[&str], rows: &[Vec<String>]) -> Vec<String> {
             .map(|(cell, width)| format!("{cell:<width$}"));
         cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
     };
-    all.into_iter().map(line).collect()
+    all.iter().map(line).collect()
 }
 
 /// Joins ids with commas, or returns a dash for an empty list.

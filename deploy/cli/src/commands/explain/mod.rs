@@ -25,7 +25,7 @@ use crate::cluster::{Cluster, coordinator, following};
 use crate::error::CliError;
 use crate::terminal::origin::OriginView;
 use crate::terminal::table::pluralize;
-use crate::terminal::{Style, escape_control, print, print_json, shell_quote};
+use crate::terminal::{Style, print, print_json, shell_quote};
 
 /// Timeout for describing a group.
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(5);
@@ -92,10 +92,7 @@ impl ExplanationView {
 
     /// Returns the state, one line per cause, and the next step.
     pub fn lines(&self) -> Vec<String> {
-        let next = self
-            .next
-            .iter()
-            .map(|next| format!("next: {}", escape_control(next)));
+        let next = self.next.iter().map(|next| format!("next: {next}"));
         std::iter::once(self.state.line())
             .chain(self.cause_lines())
             .chain(next)
@@ -110,7 +107,7 @@ impl ExplanationView {
 
 impl FindingView {
     fn line(&self) -> String {
-        let text = escape_control(&self.text);
+        let text = self.text.clone();
         match &self.since {
             None => text,
             Some(it) if it.client_id.is_none() && it.host.is_none() => {

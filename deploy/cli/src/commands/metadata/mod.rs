@@ -19,7 +19,7 @@ use crate::error::CliError;
 use crate::terminal::interrupt::Interrupt;
 use crate::terminal::origin::OriginView;
 use crate::terminal::table::table;
-use crate::terminal::{self, Style, eprint, escape_control, print, print_json};
+use crate::terminal::{self, Style, eprint, print, print_json};
 use clock_jumps::ClockJumps;
 use point::{HistoryPoint, HistorySeek};
 
@@ -226,9 +226,9 @@ fn show_step(step: &Step, path: &Path, style: Style) -> Result<(), CliError> {
     let (changes, origin) = (step.changes(path), step.origin.as_deref().map(OriginView::from));
     match (style, &origin) {
         _ if changes.is_empty() => return Ok(()),
-        (Style::Json, _) => {
-            print(&json!({ "offset": last, "origin": origin, "changes": to_json(&changes) }).to_string())
-        }
+        (Style::Json, _) => terminal::print_json_line(
+            &json!({ "offset": last, "origin": origin, "changes": to_json(&changes) }),
+        ),
         (Style::Text, Some(origin)) => {
             print(&format!("{last}  {}  {}", origin.time, origin.actor_and_reason()))
         }
@@ -238,9 +238,7 @@ fn show_step(step: &Step, path: &Path, style: Style) -> Result<(), CliError> {
         )),
     }
     if style == Style::Text {
-        changes
-            .iter()
-            .for_each(|change| print(&format!("  {}", escape_control(&change.to_string()))));
+        changes.iter().for_each(|change| print(&format!("  {change}")));
     }
     terminal::check_stdout()
 }
@@ -271,7 +269,7 @@ async fn show(history: MetadataHistory, path: &Path, at: HistoryPoint, style: St
         ),
         Style::Text => values
             .iter()
-            .for_each(|(path, value)| print(&format!("{path} = {}", escape_control(value)))),
+            .for_each(|(path, value)| print(&format!("{path} = {value}"))),
     }
     Ok(())
 }
@@ -288,9 +286,7 @@ async fn diff(
     match style {
         Style::Json => print_json(&to_json(&changes)),
         Style::Text if changes.is_empty() => eprint(&format!("no differences at {path}")),
-        Style::Text => changes
-            .iter()
-            .for_each(|change| print(&escape_control(&change.to_string()))),
+        Style::Text => changes.iter().for_each(|change| print(&change.to_string())),
     }
     Ok(())
 }
@@ -304,7 +300,7 @@ async fn blame(history: MetadataHistory, path: &Path, style: Style) -> Result<()
         .iter()
         .map(|(path, (value, origin))| (path.to_string(), value, view(origin.as_deref())));
     let row = |(path, value, origin): (String, &Option<String>, Option<OriginView>)| {
-        let value = value.as_deref().map_or("(removed)".to_owned(), escape_control);
+        let value = value.as_deref().unwrap_or("(removed)").to_owned();
         match origin {
             Some(it) => vec![
                 path,

@@ -52,7 +52,7 @@ async fn watch(
             () = interrupt.recv() => return Ok(()),
         };
         match (&displayed, style) {
-            (Ok(view), Style::Json) => print(&serde_json::json!(view.to_json()).to_string()),
+            (Ok(view), Style::Json) => crate::terminal::print_json_line(&serde_json::json!(view.to_json())),
             (Ok(view), Style::Text) => {
                 clear_screen();
                 lines(view).iter().for_each(|line| print(line));

@@ -13,7 +13,6 @@ use crate::cluster::fan_out::BrokerFanOut;
 use crate::cluster::transactions::hanging::{self, HangingStatus};
 use crate::cluster::transactions::open::{self, OpenTransaction, OpenTransactions, TopicPartition};
 use crate::commands::transaction::outcome::{TransactionOutcome, abort_command};
-use crate::terminal::escape_control;
 use crate::terminal::table::table;
 use crate::terminal::times::format_duration;
 
@@ -178,7 +177,7 @@ impl BlockingTransactionsView {
                 item.hold.start_offset.to_string(),
                 item.hold.waiting.to_string(),
                 item.hold.producer_id.to_string(),
-                dash(item.transactional_id.as_deref().map(escape_control)),
+                dash(item.transactional_id.clone()),
                 dash(item.since_ms.map(|since| format_duration(self.seen_ms - since))),
                 item.ends.describe(self.seen_ms),
             ]

@@ -23,7 +23,7 @@ use crate::error::CliError;
 use crate::parse::parse_duration;
 use crate::terminal::table::table;
 use crate::terminal::times::format_duration;
-use crate::terminal::{Style, eprint, escape_control, print, print_json};
+use crate::terminal::{Style, eprint, print, print_json};
 
 /// The maximum number of partitions per line.
 const LISTED_MAX: usize = 3;
@@ -275,7 +275,7 @@ fn lines(listed: &[TransactionListing]) -> Vec<String> {
     let dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
     let row = |item: &TransactionListing| {
         vec![
-            dash(item.transactional_id.as_deref().map(escape_control)),
+            dash(item.transactional_id.clone()),
             item.state.clone(),
             item.producer_id.to_string(),
             dash(item.coordinator.map(|broker| broker.to_string())),

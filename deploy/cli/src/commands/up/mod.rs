@@ -134,7 +134,7 @@ fn report_exit(exited: &NodeExit) {
 
 async fn announce(plan: &ClusterPlan, conn_config: &ConnectionConfig, nodes: &Supervisor, style: Style) {
     match style {
-        Style::Json => print(&serving_json(plan, nodes).to_string()),
+        Style::Json => crate::terminal::print_json_line(&serving_json(plan, nodes)),
         Style::Text => {
             // Use the program name as typed, so that the commands can be pasted.
             let program = std::env::args_os().next().unwrap_or_else(|| "millrace".into());

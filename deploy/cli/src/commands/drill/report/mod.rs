@@ -57,7 +57,7 @@ impl Report {
     pub fn print(&self, style: Style, page: Option<HtmlOutput>) -> Result<(), CliError> {
         match (style, &page) {
             (Style::Json, _) => print_json(self),
-            (Style::Text, Some(HtmlOutput::Stdout)) => print(&html::page(self)),
+            (Style::Text, Some(HtmlOutput::Stdout)) => crate::terminal::print_verbatim(&html::page(self)),
             (Style::Text, _) => text::lines(self).iter().for_each(|line| print(line)),
         }
         if let Some(HtmlOutput::File(path)) = page {
