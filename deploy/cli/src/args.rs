@@ -74,7 +74,7 @@ pub enum Command {
     Produce(ProduceArgs),
     /// Consume records to standard output, with or without a consumer group.
     Consume(ConsumeArgs),
-    /// Show and change topic and broker configuration.
+    /// Show and change topic and broker configuration, and import and check the files of nodes.
     Config {
         /// The subcommand to run.
         #[command(subcommand)]

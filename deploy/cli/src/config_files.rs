@@ -1,8 +1,10 @@
-//! Gives the configuration layer access to the files that a configuration names.
+//! Reads configuration files, and the files that they name.
 
 use std::path::Path;
 
 use metadata::config::ConfigSources;
+
+use crate::error::CliError;
 
 /// Returns the sources for config providers and JAAS files: this machine's files, and the variables in `env`.
 pub fn local_sources(env: &[(String, String)]) -> ConfigSources<'_> {
@@ -10,6 +12,14 @@ pub fn local_sources(env: &[(String, String)]) -> ConfigSources<'_> {
         env,
         read_file: &read_file,
     }
+}
+
+/// Reads a text file that the command line names.
+///
+/// # Errors
+/// Returns a usage error (exit code 2) that names the file.
+pub fn read_argument(path: &Path) -> Result<String, CliError> {
+    read_file(path).map_err(|error| CliError::Usage(vec![format!("{}: {error}", path.display())]))
 }
 
 fn read_file(path: &Path) -> Result<String, String> {

@@ -423,7 +423,7 @@ pub(super) fn authorizer(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> 
     })
 }
 
-const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+pub(super) const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 /// Parses `cluster.id`, which must be valid both for Kafka and for the nodes' file systems.
 pub(super) fn cluster_id(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Option<String> {

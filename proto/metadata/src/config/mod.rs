@@ -19,6 +19,7 @@ mod dynamic;
 mod error;
 mod group;
 mod host_port;
+mod import;
 mod ineffective;
 mod initial_credentials;
 mod jaas;
@@ -67,6 +68,7 @@ pub use group::{
     validate_subscription,
 };
 pub use host_port::{format_host_port, split_host_port};
+pub use import::{ImportStatus, ImportedConfig, ImportedKey, import_kafka_config};
 pub use ineffective::{OverriddenKeys, startup_warnings};
 pub use initial_credentials::{InitialCredential, InitialSecret};
 pub use listeners::{AdvertisedAddress, BrokerListener, ControllerListener, ListenerAddress};

@@ -27,6 +27,16 @@ pub enum Role {
     Controller,
 }
 
+impl Role {
+    /// Returns the value of `process.roles`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Broker => "broker",
+            Self::Controller => "controller",
+        }
+    }
+}
+
 /// The `node.id` of a broker or a controller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub i32);

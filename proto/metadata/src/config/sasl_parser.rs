@@ -341,11 +341,22 @@ const CLASSES: [(&str, &[&str]); 6] = [
 
 const PACKAGE: &str = "org.apache.kafka.common.security.";
 
+/// Returns true if the key names a Java class whose behaviour is not built in.
+pub(super) fn is_custom_class(key: &str, class: &str) -> bool {
+    let is_builtin = |names: &[&str]| {
+        class
+            .strip_prefix(PACKAGE)
+            .is_some_and(|name| names.contains(&name))
+    };
+    CLASSES
+        .iter()
+        .any(|(known, names)| *known == key && !is_builtin(names))
+}
+
 fn check_builtin_classes(scope: &SaslScope<'_>, errors: &mut Vec<ConfigError>) {
     for (key, names) in CLASSES {
         let Some(class) = scope.text(key) else { continue };
-        let name = class.strip_prefix(PACKAGE);
-        if name.is_some_and(|name| names.contains(&name)) {
+        if !is_custom_class(key, &class) {
             continue;
         }
         let allowed = match class.contains("Unsecured") {

@@ -1,12 +1,16 @@
-//! `millrace config`: shows and changes the configuration of topics and brokers.
+//! `millrace config`: shows and changes the configuration of topics and brokers, and works on the files of nodes.
 
 mod change;
+mod check;
 mod dry_run;
 mod get;
+mod import;
 mod set;
 pub mod suggest;
 pub mod target;
 pub mod warnings;
+
+use std::path::PathBuf;
 
 use clap::Subcommand;
 
@@ -53,6 +57,14 @@ pub enum ConfigCommand {
         #[arg(long)]
         dry_run: bool,
     },
+    /// Convert an Apache Kafka configuration into the files of a controller and a broker, and report on each key. Exit
+    /// with code 3 if a key is unsupported.
+    Import(import::ImportArgs),
+    /// Validate the configuration file of a node without starting the node.
+    Check {
+        /// The file, in server.properties format.
+        file: PathBuf,
+    },
 }
 
 /// Runs a `config` subcommand.
@@ -61,6 +73,8 @@ pub enum ConfigCommand {
 /// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(command: &ConfigCommand, style: Style) -> Result<(), CliError> {
     match command {
+        ConfigCommand::Import(args) => import::run(args, style),
+        ConfigCommand::Check { file } => check::run(file, style),
         ConfigCommand::Get {
             at,
             target,

@@ -1,0 +1,135 @@
+//! Classifies the keys of a Kafka configuration.
+
+use crate::config::broker::STANDARD_AUTHORIZER;
+use crate::config::catalogue::{Scope, catalogue};
+use crate::config::error::ConfigErrorKind;
+use crate::config::listener_keys::find_node_key;
+use crate::config::node::{NodeConfig, NodeId, Role};
+use crate::config::properties::{Properties, ValueOrigin};
+use crate::config::providers::{PROVIDER_PREFIX, ProviderKind, split_at_placeholder};
+use crate::config::sasl_parser::is_custom_class;
+
+/// What becomes of a key in Millrace.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ImportStatus {
+    Served,
+    WithoutEffect,
+    /// Removed in Kafka 4.0.
+    Removed,
+    /// Apache Kafka does not have the key.
+    VendorSpecific,
+    /// The node does not start until the operator changes or removes the key.
+    Unsupported,
+}
+
+/// One key or variable of the input.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ImportedKey {
+    pub key: String,
+    pub status: ImportStatus,
+    /// The reason or the next step; may be empty.
+    pub note: String,
+}
+
+const AUTHORIZER: &str = "authorizer.class.name";
+const CUSTOM_CLASS: &str = "custom Java classes are not supported";
+
+/// The keys, and prefixes of keys, that Kafka 4.0 and earlier versions removed.
+const REMOVED: [&str; 21] = [
+    "zookeeper.",
+    "password.encoder.",
+    "log.message.format.version",
+    "log.message.downconversion.enable",
+    "log.message.timestamp.difference.max.ms",
+    "inter.broker.protocol.version",
+    "broker.id.generation.enable",
+    "reserved.broker.max.id",
+    "control.plane.listener.name",
+    "controlled.shutdown.max.retries",
+    "controlled.shutdown.retry.backoff.ms",
+    "leader.imbalance.per.broker.percentage",
+    "offsets.commit.required.acks",
+    "auto.include.jmx.reporter",
+    "metrics.jmx.blacklist",
+    "metrics.jmx.whitelist",
+    "advertised.host.name",
+    "advertised.port",
+    "host.name",
+    "port",
+    "quota.producer.default",
+];
+
+pub(super) fn classify(key: &str, text: &str) -> ImportedKey {
+    let (status, note) = status(key, text.trim());
+    ImportedKey {
+        key: key.to_owned(),
+        status,
+        note,
+    }
+}
+
+fn status(name: &str, text: &str) -> (ImportStatus, String) {
+    if let Some(reason) = unsupported_value(name, text) {
+        return (ImportStatus::Unsupported, reason.to_owned());
+    }
+    if name.starts_with(PROVIDER_PREFIX) || name == "process.roles" {
+        return (ImportStatus::Served, String::new());
+    }
+    let mut node = NodeConfig::with_defaults(Role::Broker, NodeId(0));
+    let has_placeholder = split_at_placeholder(text).is_some();
+    match node.set(name, text.to_owned(), ValueOrigin::File) {
+        Ok(()) if node.warnings().iter().any(|warning| warning.hint.is_none()) => {
+            (ImportStatus::WithoutEffect, String::new())
+        }
+        Ok(()) => (ImportStatus::Served, String::new()),
+        Err(error) if error.kind == ConfigErrorKind::UnknownKey => unknown_status(name),
+        Err(error) if has_placeholder && error.kind != ConfigErrorKind::Unsupported => {
+            (ImportStatus::Served, String::new())
+        }
+        Err(error) => (ImportStatus::Unsupported, error.allowed),
+    }
+}
+
+fn unsupported_value(name: &str, text: &str) -> Option<&'static str> {
+    let key = find_node_key(name).map_or(name, |key| key.name);
+    let is_custom = match key {
+        _ if text.is_empty() => false,
+        AUTHORIZER => text != STANDARD_AUTHORIZER,
+        _ if key.starts_with(PROVIDER_PREFIX) => {
+            key.ends_with(".class") && ProviderKind::from_class(text).is_none()
+        }
+        _ => is_custom_class(key, text),
+    };
+    let uses_kerberos = key.starts_with("sasl.") && key.contains("mechanism") && text.contains("GSSAPI");
+    is_custom
+        .then_some(CUSTOM_CLASS)
+        .or(uses_kerberos.then_some("GSSAPI (Kerberos) is not supported"))
+}
+
+fn unknown_status(name: &str) -> (ImportStatus, String) {
+    let is_removed = |removed: &&str| name == *removed || removed.ends_with('.') && name.starts_with(removed);
+    if REMOVED.iter().any(is_removed) {
+        return (ImportStatus::Removed, String::new());
+    }
+    match catalogue().nearest(Scope::Node, name) {
+        Some(similar) => (
+            ImportStatus::Unsupported,
+            format!("Kafka ignores this key; did you mean {similar}?"),
+        ),
+        None if name.starts_with("listener.name.") && name.contains(".ssl.") => (
+            ImportStatus::Unsupported,
+            "Kafka ignores this key; check its spelling".to_owned(),
+        ),
+        None => (ImportStatus::VendorSpecific, String::new()),
+    }
+}
+
+/// The authorizer of ZooKeeper clusters evaluates ACLs in the same way as its successor.
+pub(super) fn replace_zookeeper_authorizer(properties: &mut Properties, notes: &mut Vec<String>) {
+    if properties.get(AUTHORIZER) == Some("kafka.security.authorizer.AclAuthorizer") {
+        properties.insert(AUTHORIZER, STANDARD_AUTHORIZER, ValueOrigin::File);
+        notes.push(format!(
+            "{AUTHORIZER} is now {STANDARD_AUTHORIZER}, the successor of AclAuthorizer"
+        ));
+    }
+}
