@@ -18,10 +18,12 @@ use crate::commands::kubernetes::KubernetesCommand;
 use crate::commands::metadata::MetadataCommand;
 use crate::commands::partition::PartitionCommand;
 use crate::commands::produce::args::ProduceArgs;
+use crate::commands::quota::QuotaCommand;
 use crate::commands::status::args::StatusArgs;
 use crate::commands::topic::TopicCommand;
 use crate::commands::transaction::TransactionCommand;
 use crate::commands::up::args::UpArgs;
+use crate::commands::user::UserCommand;
 
 pub use crate::commands::log_dump::LogCommand;
 
@@ -85,6 +87,18 @@ pub enum Command {
         /// The subcommand to run.
         #[command(subcommand)]
         command: AclCommand,
+    },
+    /// Create, list and delete SCRAM users, and change their passwords.
+    User {
+        /// The subcommand to run.
+        #[command(subcommand)]
+        command: UserCommand,
+    },
+    /// Set, list and delete the quotas of users, client IDs and IP addresses.
+    Quota {
+        /// The subcommand to run.
+        #[command(subcommand)]
+        command: QuotaCommand,
     },
     /// List, describe and delete consumer groups, and reset their offsets.
     Group {

@@ -49,6 +49,8 @@ const fn write_hint(api: ApiKey) -> &'static str {
         | ApiKey::RemoveRaftVoter
         | ApiKey::CreateAcls
         | ApiKey::DeleteAcls
+        | ApiKey::AlterClientQuotas
+        | ApiKey::AlterUserScramCredentials
         | ApiKey::DeleteGroups
         | ApiKey::OffsetCommit
         | ApiKey::OffsetDelete

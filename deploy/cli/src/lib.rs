@@ -6,7 +6,7 @@
 //!
 //! From the top layer down: [`run`] executes a command line; [`args`] parses it; [`commands`] has one module per
 //! command; [`reassignment`] moves replicas; [`cluster`] talks to the cluster; [`terminal`] writes the output;
-//! [`error`], [`parse`], [`address`] and [`config_files`] are shared by all. [`node`] is the entry point of the node
+//! [`error`], [`parse`], [`quantity`], [`address`] and [`config_files`] are shared by all. [`node`] is the entry point of the node
 //! binaries, which are installed with this one.
 #![deny(clippy::unwrap_used)]
 
@@ -18,6 +18,7 @@ pub mod config_files;
 pub mod error;
 pub mod node;
 pub mod parse;
+pub mod quantity;
 pub mod reassignment;
 pub mod run;
 pub mod terminal;

@@ -24,7 +24,7 @@ pub use client::{ClientExchange, SaslClient};
 pub use credential_store::CredentialProvider;
 pub use fetch::{FetchFn, FetchResult, FetchTarget};
 pub use outcome::{AuthenticatedUser, Refusal, SaslStep};
-pub use scram_keys::{derive_credential, generate_salt, scram_keys};
+pub use scram_keys::{derive_credential, generate_salt, salted_password, scram_keys};
 pub use server::SaslServer;
 pub use server_exchange::ServerExchange;
 

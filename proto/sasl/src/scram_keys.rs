@@ -50,12 +50,7 @@ pub(crate) fn client_key(mechanism: ScramMechanism, salted_password: &[u8]) -> V
 }
 
 /// Computes the salted password with PBKDF2.
-pub(crate) fn salted_password(
-    mechanism: ScramMechanism,
-    password: &str,
-    salt: &[u8],
-    iterations: i32,
-) -> Vec<u8> {
+pub fn salted_password(mechanism: ScramMechanism, password: &str, salt: &[u8], iterations: i32) -> Vec<u8> {
     let rounds = u32::try_from(iterations).unwrap_or_default().max(1);
     let mut salted = vec![0; digest_len(mechanism)];
     match mechanism {

@@ -3,7 +3,7 @@
 //! Each layer imports only from those before it:
 //!
 //! 1. `connection_config`, `sasl_client`, `client` (one connection), `errors` and `retry`.
-//! 2. `describe`, `acls`, `connections` (one per broker) and `fan_out` (several brokers at once).
+//! 2. `describe`, `acls`, `users`, `quotas`, `connections` (one per broker) and `fan_out` (several brokers at once).
 //! 3. Requests that need a specific broker: `temp_topic`, `unavailable`, `sizes`, `offsets`, `producer_id`,
 //!    `coordinator`, `group_offsets`, `following` and `transactions`.
 //!
@@ -28,12 +28,14 @@ pub mod offsets;
 pub mod producer_id;
 pub mod quorum;
 pub mod quorum_status;
+pub mod quotas;
 pub mod retry;
 pub mod sasl_client;
 pub mod sizes;
 pub mod temp_topic;
 pub mod transactions;
 pub mod unavailable;
+pub mod users;
 pub mod voters;
 
 pub use connections::{Cluster, TopicLeaders};

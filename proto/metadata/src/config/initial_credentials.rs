@@ -69,7 +69,7 @@ fn parse_credentials(text: &str) -> Result<Vec<InitialCredential>, String> {
     if TEXT_BYTES_MAX < text.len() {
         return Err(format!(
             "the value is longer than {TEXT_BYTES_MAX} bytes: list only the administrators here, and \
-             create the other users with kafka-configs"
+             create the other users with `millrace user set`"
         ));
     }
     let mut found: Vec<InitialCredential> = Vec::new();

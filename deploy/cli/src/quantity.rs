@@ -1,0 +1,144 @@
+//! Parses numbers as people write them in files and arguments: with units, `_` between digits, or an exponent.
+
+/// The kind of unit that a number may have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unit {
+    None,
+    Bytes,
+    Millis,
+}
+
+const BYTE_UNITS: [(&[&str], u64); 9] = [
+    (&["b"], 1),
+    (&["kb"], 1_000),
+    (&["mb"], 1_000_000),
+    (&["gb"], 1_000_000_000),
+    (&["tb"], 1_000_000_000_000),
+    (&["kib", "ki"], 1 << 10),
+    (&["mib", "mi"], 1 << 20),
+    (&["gib", "gi"], 1 << 30),
+    (&["tib", "ti"], 1 << 40),
+];
+
+const TIME_UNITS: [(&[&str], u64); 6] = [
+    (&["ms"], 1),
+    (&["s", "sec", "second", "seconds"], 1_000),
+    (&["m", "min", "minute", "minutes"], 60_000),
+    (&["h", "hour", "hours"], 3_600_000),
+    (&["d", "day", "days"], 86_400_000),
+    (&["w", "week", "weeks"], 604_800_000),
+];
+
+/// Larger numbers lose digits as floating-point numbers.
+const EXACT_MAX: f64 = (1_u64 << 53) as f64;
+
+/// Parses a number, and converts it to bytes or milliseconds if it has a unit.
+///
+/// # Errors
+/// Returns a message with the accepted forms.
+pub fn parse_number(text: &str, unit: Unit) -> Result<f64, String> {
+    let (units, examples): (&[(&[&str], u64)], _) = match unit {
+        Unit::None => (&[], "a number"),
+        Unit::Bytes => (
+            &BYTE_UNITS,
+            "bytes, or a size such as 10MB (10,000,000) or 10MiB (10,485,760)",
+        ),
+        Unit::Millis => (&TIME_UNITS, "milliseconds, or a duration such as 30s, 12h or 7d"),
+    };
+    let plain = text.trim().replace('_', "");
+    let plain = plain
+        .strip_suffix("/s")
+        .filter(|_| unit == Unit::Bytes)
+        .unwrap_or(&plain);
+    let (digits, suffix) = plain.split_at(plain.trim_end_matches(char::is_alphabetic).len());
+    // `1M` could be a month, and `1Mb` could be megabits.
+    let is_ambiguous = suffix == "M" || matches!(suffix.as_bytes(), [b'K' | b'M' | b'G' | b'T', b'b']);
+    let named = units
+        .iter()
+        .find(|(names, _)| names.iter().any(|name| name.eq_ignore_ascii_case(suffix)));
+    let factor = named
+        .map(|(_, factor)| *factor as f64)
+        .or(suffix.is_empty().then_some(1.0));
+    let number = digits
+        .trim()
+        .parse::<f64>()
+        .ok()
+        .zip(factor)
+        .map(|(count, factor)| count * factor);
+    number
+        .filter(|number| number.is_finite() && !is_ambiguous)
+        .ok_or_else(|| {
+            let hint = if text.contains(',') {
+                "; a comma is ambiguous, so write 1000 or 1.5"
+            } else {
+                ""
+            };
+            format!("{text:?} is not valid; expected {examples}{hint}")
+        })
+}
+
+/// Like [`parse_number`], for a whole number.
+///
+/// # Errors
+/// Returns a message with the accepted forms.
+pub fn parse_integer(text: &str, unit: Unit) -> Result<i64, String> {
+    if let Ok(exact) = text.trim().replace('_', "").parse() {
+        return Ok(exact);
+    }
+    if text
+        .trim()
+        .split_once('.')
+        .is_some_and(|(_, rest)| rest.len() == 3 && rest.parse::<u16>().is_ok())
+    {
+        return Err(format!(
+            "{text:?} is ambiguous; write a whole number without separators"
+        ));
+    }
+    let number = parse_number(text, unit)?;
+    match (number - number.round()).abs() < 1e-3 && number.abs() <= EXACT_MAX {
+        true => Ok(number.round() as i64),
+        false => Err(format!("{text:?} is not a whole number, or is too large")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn equivalent_spellings_give_the_same_number() {
+        for text in [
+            "604800000",
+            "604_800_000",
+            "6.048e8",
+            "7d",
+            "7 Days",
+            "1w",
+            "168h",
+            "604800000.0",
+        ] {
+            assert_eq!(parse_integer(text, Unit::Millis), Ok(604_800_000), "{text}");
+        }
+        for text in ["1610612736", "1.5GiB", "1536 Mi", "1.5 gib/s"] {
+            assert_eq!(parse_integer(text, Unit::Bytes), Ok(1_610_612_736), "{text}");
+        }
+    }
+
+    #[test]
+    fn ambiguous_numbers_are_rejected() {
+        for text in ["1,000", "1.000", "1G", "1Mb", "1.5", "7d", "", "inf", "1e30"] {
+            assert!(parse_integer(text, Unit::Bytes).is_err(), "{text}");
+        }
+        assert!(parse_integer("1M", Unit::Millis).is_err());
+    }
+
+    proptest! {
+        #[test]
+        fn integers_keep_every_digit(number in any::<i64>(), junk in "[0-9a-zé._/ -]{0,8}") {
+            prop_assert_eq!(parse_integer(&number.to_string(), Unit::Bytes), Ok(number));
+            prop_assert!(parse_number(&junk, Unit::Bytes).ok().is_none_or(f64::is_finite));
+        }
+    }
+}
