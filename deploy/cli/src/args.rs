@@ -7,6 +7,7 @@ use crate::commands::acl::AclCommand;
 use crate::commands::bench::args::BenchArgs;
 use crate::commands::broker::BrokerCommand;
 use crate::commands::certificates::args::CertificatesCommand;
+use crate::commands::cluster_file::ApplyArgs;
 use crate::commands::config::ConfigCommand;
 use crate::commands::consume::args::ConsumeArgs;
 use crate::commands::controller::ControllerCommand;
@@ -16,6 +17,7 @@ use crate::commands::features::FeaturesCommand;
 use crate::commands::group::GroupCommand;
 use crate::commands::kubernetes::KubernetesCommand;
 use crate::commands::metadata::MetadataCommand;
+use crate::commands::options::BootstrapArgs;
 use crate::commands::partition::PartitionCommand;
 use crate::commands::produce::args::ProduceArgs;
 use crate::commands::quota::QuotaCommand;
@@ -100,6 +102,10 @@ pub enum Command {
         #[command(subcommand)]
         command: QuotaCommand,
     },
+    /// Make the topics, users, ACLs and quotas match a YAML file. The difference is shown first.
+    Apply(ApplyArgs),
+    /// Print the topics, users, ACLs and quotas as a file for `millrace apply`.
+    Export(BootstrapArgs),
     /// List, describe and delete consumer groups, and reset their offsets.
     Group {
         /// The subcommand to run.

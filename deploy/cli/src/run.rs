@@ -7,8 +7,9 @@ use clap::CommandFactory as _;
 
 use crate::args::{Cli, Command, LogCommand};
 use crate::commands::{
-    acl, bench, broker, certificates, config, consume, controller, drill, explain, features, group, keys,
-    kubernetes, log_dump, metadata, partition, produce, quota, ready, status, topic, transaction, up, user,
+    acl, bench, broker, certificates, cluster_file, config, consume, controller, drill, explain, features,
+    group, keys, kubernetes, log_dump, metadata, partition, produce, quota, ready, status, topic,
+    transaction, up, user,
 };
 use crate::error::CliError;
 use crate::terminal::{self, Style, TrackedStdout, eprint};
@@ -67,6 +68,8 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Acl { command } => acl::run(command, style).await,
         Command::User { command } => user::run(command, style).await,
         Command::Quota { command } => quota::run(command, style).await,
+        Command::Apply(args) => cluster_file::apply(args, style).await,
+        Command::Export(at) => cluster_file::export(at, style).await,
         Command::Group { command } => group::run(command, style).await,
         Command::Transaction { command } => transaction::run(command, style).await,
         Command::Certificates { command } => certificates::run(command, style),

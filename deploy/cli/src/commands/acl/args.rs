@@ -287,7 +287,7 @@ pub fn parse_principal(text: &str) -> Result<Principal, String> {
 }
 
 /// Returns an error message if no client could have this principal.
-fn principal_error(principal: &Principal) -> Option<String> {
+pub fn principal_error(principal: &Principal) -> Option<String> {
     if principal.kind != USER_TYPE {
         return Some(format!(
             "{principal}: the only principal type is {USER_TYPE}; use {USER_TYPE}:{}",
@@ -301,7 +301,7 @@ fn principal_error(principal: &Principal) -> Option<String> {
 }
 
 /// Returns an error message if no client could have this address.
-fn host_error(text: &str) -> Option<String> {
+pub fn host_error(text: &str) -> Option<String> {
     let is_range = || {
         let (base, bits) = text.split_once('/')?;
         let width = match base.parse().ok()? {

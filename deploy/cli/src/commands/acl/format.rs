@@ -43,10 +43,10 @@ pub fn view(acl: &Acl) -> AclView {
 /// The fields shared by ACLs that differ only in their operation.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AclGroupKey {
-    resource: ResourcePattern,
-    principal: String,
-    permission: Permission,
-    host: String,
+    pub resource: ResourcePattern,
+    pub principal: String,
+    pub permission: Permission,
+    pub host: String,
 }
 
 /// Groups ACLs that differ only in their operation.
@@ -108,7 +108,8 @@ pub fn cli_args(acl: &Acl) -> String {
     )
 }
 
-const fn permission_name(permission: Permission) -> &'static str {
+/// Returns `allow` or `deny`.
+pub const fn permission_name(permission: Permission) -> &'static str {
     match permission {
         Permission::Allow => "allow",
         Permission::Deny => "deny",

@@ -4,12 +4,12 @@
 //! renders ACLs; `args` parses ACLs from the command line; `pattern` parses their resources.
 
 mod add;
-mod args;
+pub mod args;
 mod authorizer_config;
 mod explain;
-mod format;
+pub mod format;
 mod list;
-mod pattern;
+pub mod pattern;
 mod remove;
 
 use clap::Subcommand;

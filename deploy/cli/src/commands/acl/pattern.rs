@@ -63,7 +63,8 @@ pub struct ResourcePattern {
 }
 
 impl ResourcePattern {
-    fn parse(resource_type: ResourceType, text: &str, is_literal: bool) -> Self {
+    /// Parses a name, in which a trailing `*` makes a prefix unless `is_literal` is set.
+    pub fn parse(resource_type: ResourceType, text: &str, is_literal: bool) -> Self {
         let prefix = text.strip_suffix(WILDCARD).filter(|prefix| !prefix.is_empty());
         let (pattern_type, name) = match prefix {
             Some(prefix) if !is_literal => (PatternType::Prefixed, prefix),
@@ -76,7 +77,8 @@ impl ResourcePattern {
         }
     }
 
-    fn cluster() -> Self {
+    /// Returns the cluster resource.
+    pub fn cluster() -> Self {
         Self {
             resource_type: ResourceType::Cluster,
             pattern_type: PatternType::Literal,
@@ -102,7 +104,10 @@ impl ResourcePattern {
     pub fn validation_error(&self) -> Option<String> {
         let name = &self.name;
         if name.is_empty() {
-            return Some(format!("--{} \"\": the name must not be empty", self.flag_name()));
+            return Some(format!(
+                "--{} \"\": the name must not be empty",
+                type_name(self.resource_type)
+            ));
         }
         let is_plain = |ch: char| ch.is_ascii_alphanumeric() || "._-".contains(ch);
         let is_all = self.pattern_type == PatternType::Literal && name == WILDCARD;
@@ -132,14 +137,15 @@ impl ResourcePattern {
         } else {
             ""
         };
-        format!("--{} {}{literal}", self.flag_name(), shell_quote(&self.text()))
+        format!(
+            "--{} {}{literal}",
+            type_name(self.resource_type),
+            shell_quote(&self.text())
+        )
     }
 
-    fn flag_name(&self) -> String {
-        self.resource_type.name().to_lowercase().replace('_', "-")
-    }
-
-    fn text(&self) -> String {
+    /// Returns the name, followed by `*` if it is a prefix.
+    pub fn text(&self) -> String {
         match self.pattern_type {
             PatternType::Literal => self.name.clone(),
             PatternType::Prefixed => format!("{}{WILDCARD}", self.name),
@@ -147,9 +153,14 @@ impl ResourcePattern {
     }
 
     /// Returns true if the literal name would be mistaken for a prefix pattern.
-    fn ends_like_a_prefix(&self) -> bool {
+    pub fn ends_like_a_prefix(&self) -> bool {
         self.pattern_type == PatternType::Literal && self.name != WILDCARD && self.name.ends_with(WILDCARD)
     }
+}
+
+/// Returns the name of a resource type in options and files, such as `transactional-id`.
+pub fn type_name(resource_type: ResourceType) -> String {
+    resource_type.name().to_lowercase().replace('_', "-")
 }
 
 impl fmt::Display for ResourcePattern {

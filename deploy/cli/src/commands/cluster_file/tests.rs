@@ -1,0 +1,145 @@
+//! Tests for reading, writing and comparing cluster files.
+
+use super::model::ClusterSpec;
+use super::plan::{Change, Plan};
+use super::read::read;
+use super::write::write;
+
+const CLEAN: &str = r#"topics:
+  - name: "no"
+    partitions: 3
+    replication-factor: 1
+    configs:
+      cleanup.policy: "compact,delete"
+      preallocate: "true"
+      retention.ms: 604800000
+      segment.bytes: 1073741824
+users:
+  - name: ann
+    mechanisms: {SCRAM-SHA-512: 8192}
+acls:
+  - allow: User:ann
+    operations: [read, describe-configs]
+    topic: n*
+  - deny: User:*
+    operations: [read]
+    group: a*
+    literal: true
+    from: "10.0.0.0/8"
+quotas:
+  - default-user: true
+    client-id: till
+    producer_byte_rate: 10000000
+    request_percentage: 12.5
+"#;
+
+const TYPED: &str = "---\r\nx-shared: &shared {replicationFactor: '1', partitions: 9}\r\ntopics:\r\n\
+    - <<: *shared\r\n  name: no  # a comment\r\n  partitions: \"3\"\r\n  configs:\r\n    cleanup.policy: [compact, delete]\r\n\
+    \x20   preallocate: yes\r\n    retention.ms: 7 days\r\n    segment.bytes: 1GiB\r\n\
+    users: [{name: ann, mechanisms: {scram-sha-512: 8_192}}]\r\n---\r\n\
+    acls:\r\n- {allow: [User:ann], operations: 'Read, DescribeConfigs', topic: 'n*'}\r\n\
+    - {deny: 'User:*', operations: read, group: a*, literal: on, from: [10.0.0.0/8]}\r\n\
+    quotas:\r\n- {default_user: True, client-id: till, producer-byte-rate: 10 MB/s, request_percentage: 12.5%}";
+
+fn spec(text: &str) -> ClusterSpec {
+    read(text).unwrap().0
+}
+
+#[test]
+fn a_file_as_people_type_it_equals_the_exported_one() {
+    assert_eq!(write(&spec(CLEAN)), CLEAN);
+    assert_eq!(write(&spec(TYPED)), CLEAN);
+}
+
+#[test]
+fn a_mistake_is_reported_with_its_line() {
+    for (right, wrong, line, reason) in [
+        ("partitions: 3", "partitions: 0", 3, "0 is not between 1 and"),
+        ("partitions: 3", "partition: 3", 3, "unknown key \"partition\""),
+        ("    partitions: 3", "\tpartitions: 3", 3, "tab"),
+        (
+            "replication-factor: 1",
+            "partitions: 4",
+            4,
+            "already set in line 3",
+        ),
+        ("retention.ms", "retention.mss", 8, "did you mean retention.ms?"),
+        ("604800000", "1,000", 8, "a comma is ambiguous"),
+        ("604800000", "", 8, "the value is missing"),
+        ("1073741824", "5GiB", 9, "segment.bytes=5368709120: not allowed"),
+        (
+            "mechanisms: {SCRAM-SHA-512: 8192}",
+            "password: hunter2",
+            12,
+            "unknown key \"password\"",
+        ),
+        ("allow: User:ann", "allow: ann", 14, "did you mean User:ann?"),
+        ("topic: n*", "topic: *", 16, "needs quotes"),
+        (
+            "producer_byte_rate",
+            "connection_creation_rate",
+            25,
+            "applies only to an ip",
+        ),
+    ] {
+        let mistakes = read(&CLEAN.replacen(right, wrong, 1)).unwrap_err();
+        let message = &mistakes[0].message;
+        assert!(
+            mistakes[0].line == line && message.contains(reason),
+            "{wrong}: {mistakes:?}"
+        );
+        assert!(!message.contains("hunter2"));
+    }
+}
+
+#[test]
+fn an_empty_or_truncated_file_is_not_an_empty_cluster() {
+    for text in ["", "# nothing\n", "topics:\n"] {
+        assert!(read(text).is_err(), "{text:?}");
+    }
+}
+
+fn lines(changes: &[Change]) -> Vec<String> {
+    changes.iter().flat_map(Change::lines).collect()
+}
+
+#[test]
+fn deletions_are_separate_and_limited_to_the_sections_of_the_file() {
+    let wanted = spec(
+        "topics: [{name: 'no', partitions: 4, configs: {retention.ms: 1h, preallocate: TRUE}}]\nusers: []",
+    );
+    let plan = Plan::new(&spec(CLEAN), &wanted, false);
+    assert_eq!(
+        lines(&plan.changes),
+        [
+            "~ topic no: partitions 3 -> 4; keys may map to other partitions",
+            "~ topic no: retention.ms 604800000 -> 3600000"
+        ]
+    );
+    assert_eq!(
+        lines(&plan.deletions),
+        [
+            "- topic no: cleanup.policy",
+            "- topic no: segment.bytes",
+            "- user ann: SCRAM-SHA-512"
+        ]
+    );
+}
+
+#[test]
+fn differences_that_no_change_can_remove_are_conflicts() {
+    let wanted = spec(
+        "topics: [{name: 'no', partitions: 2, replication-factor: 2}]\nusers: [{name: ann, mechanisms: SCRAM-SHA-512}]",
+    );
+    assert_eq!(Plan::new(&spec(CLEAN), &wanted, false).conflicts.len(), 3);
+}
+
+#[test]
+fn a_password_is_set_again_only_on_request() {
+    let wanted = spec("users: [{name: ann, password-env: ANN}]");
+    let changes = |reset| lines(&Plan::new(&spec(CLEAN), &wanted, reset).changes);
+    assert_eq!(
+        (changes(false), changes(true)),
+        (vec![], vec!["+ user ann: SCRAM-SHA-512".to_owned()])
+    );
+}
