@@ -16,7 +16,7 @@ fn startup_failure(command: &mut Command) -> String {
 fn invalid_config_prints_one_line_and_creates_nothing() {
     let controllers = Controllers::configured(1);
     let cases = [
-        ("no.such.key=1", "no.such.key=1: "),
+        ("no.such.key=1", "no.such.key: "),
         ("num.partitions=0", "num.partitions=0: "),
         (
             "broker.session.timeout.ms=soon",
