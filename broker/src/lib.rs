@@ -14,7 +14,6 @@ mod coordinator;
 mod critical_task;
 mod errors;
 mod handlers;
-pub mod log_level;
 mod log_mover;
 mod metrics;
 mod net;

@@ -29,6 +29,7 @@ const OUTSIDE_HOST: &[&str] = &[
     "proto/ids/src",
     "proto/metadata/src",
     "proto/observe/src",
+    "proto/server/src",
     "controller/src",
     "controller/core/src",
     "broker/src",

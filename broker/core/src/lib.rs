@@ -1,5 +1,5 @@
 //! The broker's decision logic: replicas, ISRs, high watermarks, produce waiters, fetching, metadata loading, groups,
-//! transactions, the broker lifecycle, SASL and response ordering on a connection.
+//! transactions, the broker lifecycle and response ordering on a connection.
 //!
 //! Every module is a state machine or a pure function that turns events into effects. The shell executes the effects
 //! and reports the results. This crate must never contain I/O, clocks, entropy, threads, async code, hash ordering,
@@ -29,7 +29,6 @@ pub mod replica_changes;
 pub mod replica_fetcher;
 pub mod replication_quota;
 pub mod rollback;
-pub mod sasl;
 pub mod shard;
 #[cfg(test)]
 mod testing;

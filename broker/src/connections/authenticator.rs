@@ -14,10 +14,11 @@ use std::time::Duration;
 
 use net::PendingHandshakes;
 use sasl::SaslServer;
+use server::sasl::{AuthFailure, AuthFailureReason};
 use tokio::sync::Semaphore;
+use wire::Encoded;
 
-use super::auth_failure::{AuthFailure, AuthFailureReason};
-use super::sasl_exchange::{Request, SaslExchange, UnauthenticatedPeer, anonymous_client};
+use super::sasl_transport::{Request, UnauthenticatedPeer, anonymous_client};
 use crate::handlers::session::ClientSession;
 use crate::metrics::{AuthCounters, AuthenticationMetrics, BrokerMetrics};
 use crate::net::reader::FrameReader;
@@ -97,8 +98,9 @@ impl SaslAuthenticator {
             node,
             client: &client,
         };
-        let exchange = SaslExchange::new(&self.server, &client, node.now());
-        let result = pending_handshakes.run(exchange.run(&mut peer, None)).await;
+        let result = pending_handshakes
+            .run(peer.run_exchange(&self.server, None))
+            .await;
         match result.and_then(|result| result) {
             Ok(Ok(session)) => {
                 self.auth_metrics.authentication.successful.inc();
@@ -139,8 +141,11 @@ impl SaslAuthenticator {
         peer: &mut UnauthenticatedPeer<'_>,
         request: Request,
     ) -> io::Result<Option<ClientSession>> {
-        let exchange = SaslExchange::new(&self.server, peer.client, peer.node.now());
-        let result = tokio::time::timeout(REAUTHENTICATION_TIMEOUT, exchange.run(peer, Some(request))).await;
+        let result = tokio::time::timeout(
+            REAUTHENTICATION_TIMEOUT,
+            peer.run_exchange(&self.server, Some(request)),
+        )
+        .await;
         match result.map_err(|_| io::ErrorKind::TimedOut)?? {
             Ok(session) => {
                 self.auth_metrics.reauthentication.successful.inc();
@@ -179,14 +184,20 @@ impl SaslAuthenticator {
 
     /// Sends the failure response after a delay, to slow down password guessing (S-3). The delay uses a timer, not a
     /// thread.
-    async fn send_delayed_failure(&self, socket: &mut Socket, response: Option<Response>) {
+    async fn send_delayed_failure(&self, socket: &mut Socket, response: Option<Box<Encoded>>) {
         let Ok(_permit) = self.delayed_failures.try_acquire() else {
             return;
         };
         tokio::time::sleep(self.server.settings().failure_delay).await;
         if let Some(response) = response {
             // The client may have disconnected.
-            let _ = writer::send(socket, &response, Some(FAILURE_RESPONSE_TIMEOUT), None).await;
+            let _ = writer::send(
+                socket,
+                &Response::new(*response),
+                Some(FAILURE_RESPONSE_TIMEOUT),
+                None,
+            )
+            .await;
         }
     }
 }

@@ -13,11 +13,11 @@ use std::time::Duration;
 use broker_core::pipeline::{
     Effect, Event, Pipeline, PipelineLimits, Pipelining, RequestId, RequestKind, RequestOutcome,
 };
-use broker_core::sasl::SessionDecision;
 use bytes::Bytes;
 use futures::FutureExt;
 use ids::Moment;
 use net::NodeSecurity;
+use server::sasl::SessionDecision;
 use smallvec::{SmallVec, smallvec};
 use socket2::SockRef;
 use tokio::sync::watch;
@@ -27,7 +27,7 @@ use wire::{ApiKey, Reader, RequestHeader};
 use super::authenticator::SaslAuthenticator;
 use super::idle_timeout::IdleTimer;
 use super::request_timer::{StepReport, TimedStep, charge_cpu_time};
-use super::sasl_exchange::UnauthenticatedPeer;
+use super::sasl_transport::UnauthenticatedPeer;
 use crate::handlers;
 use crate::handlers::context::ConnectionContext;
 use crate::handlers::response::{HandlerResult, HandlerState, HandlerStep};

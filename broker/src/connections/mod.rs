@@ -8,7 +8,6 @@
 //! This module must not know an API beyond whether it is Produce or part of SASL authentication.
 
 pub mod accept;
-mod auth_failure;
 pub mod authenticator;
 mod connection;
 pub mod credentials;
@@ -17,4 +16,4 @@ pub mod listener;
 mod plaintext_on_tls;
 mod request_timer;
 mod reserved_connections;
-mod sasl_exchange;
+mod sasl_transport;

@@ -5,24 +5,13 @@
 //!
 //! This module must not validate a command. The controller validates commands.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use millrace_proto::Message;
 use millrace_proto::v1::admin_client::AdminClient;
-use millrace_proto::v1::{
-    AllocateProducerIdsReply, AllocateProducerIdsRequest, AlterClientQuotasReply, AlterClientQuotasRequest,
-    AlterConfigsReply, AlterConfigsRequest, AlterPartitionReply, AlterPartitionRequest,
-    AlterUserScramCredentialsReply, AlterUserScramCredentialsRequest, AssignDirectoriesReply,
-    AssignDirectoriesRequest, ChangeVoterReply, ChangeVoterRequest, CreateAclsReply, CreateAclsRequest,
-    CreatePartitionsReply, CreatePartitionsRequest, CreateTopicsReply, CreateTopicsRequest, DeleteAclsReply,
-    DeleteAclsRequest, DeleteTopicsReply, DeleteTopicsRequest, ElectLeadersReply, ElectLeadersRequest,
-    ReassignReply, ReassignRequest, Refusal, RefusalKind, UnregisterBrokerReply, UnregisterBrokerRequest,
-    UpdateFeaturesReply, UpdateFeaturesRequest,
-};
-use tonic::transport::Channel;
-use tonic::{Request, Response, Status};
+use millrace_proto::v1::{Refusal, RefusalKind};
+use server::forwarding::{ControllerRequest, ControllerTimeout, ForwardError};
+use tonic::{Response, Status};
 use tracing::debug;
 
 use super::{ControllerClient, MESSAGE_BYTES_MAX, REPLY_BYTES_MAX};
@@ -39,94 +28,6 @@ const BACKOFF: Duration = Duration::from_millis(30);
 /// The number of `Unavailable` rejections to retry, about one second's worth, in case another controller takes over.
 /// After that the caller gets the rejection instead of a bare timeout.
 const UNAVAILABLE_RETRIES_MAX: usize = 30;
-
-/// No active controller responded in time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("timed out waiting for the active controller")]
-pub struct ControllerTimeout;
-
-/// The reason a command has no reply.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ForwardError {
-    /// The command may still have been applied.
-    #[error(transparent)]
-    TimedOut(#[from] ControllerTimeout),
-    /// The command exceeds the controller's message limit and was not sent.
-    #[error(
-        "the request has {given} bytes, but the controller accepts at most {MESSAGE_BYTES_MAX} in one request"
-    )]
-    TooLarge {
-        /// The command's size in bytes.
-        given: usize,
-    },
-}
-
-/// A controller command and its reply type.
-pub trait ControllerRequest: Message + Clone + Send + 'static {
-    /// The controller's reply.
-    type Reply: Send;
-
-    /// Sends the command once.
-    fn send(
-        request: Request<Self>,
-        client: AdminClient<Channel>,
-    ) -> impl Future<Output = Result<Response<Self::Reply>, Status>> + Send;
-
-    /// Returns the rejection of the whole command, if any.
-    fn refusal(reply: &Self::Reply) -> Option<&Refusal>;
-}
-
-macro_rules! command {
-    ($request:ident, $reply:ident, $method:ident) => {
-        impl ControllerRequest for $request {
-            type Reply = $reply;
-
-            async fn send(
-                request: Request<Self>,
-                mut client: AdminClient<Channel>,
-            ) -> Result<Response<$reply>, Status> {
-                client.$method(request).await
-            }
-
-            fn refusal(reply: &$reply) -> Option<&Refusal> {
-                reply.refusal.as_ref()
-            }
-        }
-    };
-}
-
-command!(CreateTopicsRequest, CreateTopicsReply, create_topics);
-command!(DeleteTopicsRequest, DeleteTopicsReply, delete_topics);
-command!(CreatePartitionsRequest, CreatePartitionsReply, create_partitions);
-command!(AlterConfigsRequest, AlterConfigsReply, alter_configs);
-command!(ElectLeadersRequest, ElectLeadersReply, elect_leaders);
-command!(CreateAclsRequest, CreateAclsReply, create_acls);
-command!(DeleteAclsRequest, DeleteAclsReply, delete_acls);
-command!(
-    AlterClientQuotasRequest,
-    AlterClientQuotasReply,
-    alter_client_quotas
-);
-command!(
-    AlterUserScramCredentialsRequest,
-    AlterUserScramCredentialsReply,
-    alter_user_scram_credentials
-);
-command!(ReassignRequest, ReassignReply, reassign);
-command!(UnregisterBrokerRequest, UnregisterBrokerReply, unregister_broker);
-command!(UpdateFeaturesRequest, UpdateFeaturesReply, update_features);
-command!(ChangeVoterRequest, ChangeVoterReply, change_voter);
-command!(
-    AssignDirectoriesRequest,
-    AssignDirectoriesReply,
-    assign_directories
-);
-command!(AlterPartitionRequest, AlterPartitionReply, alter_partition);
-command!(
-    AllocateProducerIdsRequest,
-    AllocateProducerIdsReply,
-    allocate_producer_ids
-);
 
 /// Sends a command, retrying until an active controller responds.
 ///

@@ -30,6 +30,7 @@ use millrace_proto::v1;
 use millrace_proto::v1::metadata_client::MetadataClient;
 use net::{ChannelTimeouts, NodeSecurity};
 use parking_lot::Mutex;
+use server::forwarding::MESSAGE_BYTES_MAX;
 use tokio::sync::watch;
 use tonic::transport::Channel;
 use tracing::{info, warn};
@@ -42,8 +43,6 @@ const CHANNEL_TIMEOUTS: ChannelTimeouts = ChannelTimeouts {
     connect: Duration::from_secs(1),
     keep_alive: Some(Duration::from_secs(2)),
 };
-/// The largest accepted message: twice the metadata batch limit, as in the quorum.
-pub const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// The largest accepted command reply, matching the controllers' limit. A reply has a result for every item in the
 /// command.
 const REPLY_BYTES_MAX: usize = 32 * MESSAGE_BYTES_MAX;

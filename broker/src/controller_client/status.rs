@@ -5,10 +5,10 @@
 use std::time::Duration;
 
 use millrace_proto::v1::StatusReply;
+use server::forwarding::ControllerTimeout;
 use tracing::debug;
 
 use super::ControllerClient;
-use super::forwarding::ControllerTimeout;
 
 /// The total time to look for the active controller.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(30);

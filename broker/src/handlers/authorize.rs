@@ -4,22 +4,36 @@
 
 use ids::BrokerId;
 use metadata::config::{NodeId, Role};
+use metadata::image::Image;
 use metadata::security::{AuthContext, Authorizer, CLUSTER_NAME, Operation, ResourceType};
-use observe::Denial;
+use observe::DenialLog;
+use server::Authorize;
 
 use super::context::RequestContext;
 use crate::node::identity::verify_broker;
 
-impl RequestContext {
-    /// Returns true if the client may perform `operation` on the resource. A denial is counted and logged.
-    pub fn authorize(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
-        let is_allowed = self.authorize_quietly(operation, resource_type, name);
-        if !is_allowed {
-            self.record_denial(operation, resource_type, name);
-        }
-        is_allowed
+impl Authorize for RequestContext {
+    fn image(&self) -> &Image {
+        &self.image
     }
 
+    fn authorizer(&self) -> Option<&Authorizer> {
+        self.node.settings.authorizer.as_ref()
+    }
+
+    fn client(&self) -> AuthContext<'_> {
+        AuthContext {
+            principal: &self.peer.principal,
+            host: self.client_host,
+        }
+    }
+
+    fn denials(&self) -> &DenialLog {
+        &self.node.metrics.denials
+    }
+}
+
+impl RequestContext {
     /// Like [`Self::authorize`], but cached, because most requests use the same few topics.
     pub fn authorize_topic(&self, operation: Operation, topic: &str) -> bool {
         if self.node.settings.authorizer.is_none() {
@@ -36,32 +50,17 @@ impl RequestContext {
         is_allowed
     }
 
-    /// Like [`Self::authorize`], but a denial is not logged or counted. Use it to filter a response, or when another
-    /// ACL may still allow the request.
-    pub fn authorize_quietly(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
-        self.with_authorizer(|authorizer, auth| {
-            let acls = &self.image.security.acls;
-            let result = authorizer.authorize(acls, auth, operation, resource_type, name);
-            result.is_allowed()
-        })
-    }
-
-    /// Like [`Self::authorize`], for the cluster.
-    pub fn authorize_cluster(&self, operation: Operation) -> bool {
-        self.authorize(operation, ResourceType::Cluster, CLUSTER_NAME)
-    }
-
-    /// Like [`Self::authorize_quietly`], for the cluster.
-    pub fn authorize_cluster_quietly(&self, operation: Operation) -> bool {
-        self.authorize_quietly(operation, ResourceType::Cluster, CLUSTER_NAME)
-    }
-
     /// Returns true if the client may write idempotently. Write permission on any topic is sufficient.
     pub fn authorize_idempotent_write(&self) -> bool {
         let can_write_any_topic = || {
-            self.with_authorizer(|authorizer, auth| {
+            self.authorizer().is_none_or(|authorizer| {
                 let acls = &self.image.security.acls;
-                authorizer.authorize_by_resource_type(acls, auth, Operation::Write, ResourceType::Topic)
+                authorizer.authorize_by_resource_type(
+                    acls,
+                    self.client(),
+                    Operation::Write,
+                    ResourceType::Topic,
+                )
             })
         };
         let is_allowed = self.authorize_cluster_quietly(Operation::IdempotentWrite) || can_write_any_topic();
@@ -97,27 +96,5 @@ impl RequestContext {
             .as_ref()
             .is_some_and(|node_security| node_security.authorize_peer(&self.peer).is_ok());
         is_node || self.authorize_cluster(Operation::ClusterAction)
-    }
-
-    /// Runs `decide`, or allows everything at no cost if there is no authorizer.
-    fn with_authorizer(&self, decide: impl FnOnce(&Authorizer, AuthContext<'_>) -> bool) -> bool {
-        let authorizer = self.node.settings.authorizer.as_ref();
-        authorizer.is_none_or(|authorizer| {
-            let auth = AuthContext {
-                principal: &self.peer.principal,
-                host: self.client_host,
-            };
-            decide(authorizer, auth)
-        })
-    }
-
-    fn record_denial(&self, operation: Operation, resource_type: ResourceType, name: &str) {
-        self.node.metrics.denials.record(Denial {
-            principal: &self.peer.principal.to_string(),
-            from: self.client_host,
-            operation: operation.name(),
-            resource_type: resource_type.name(),
-            name,
-        });
     }
 }

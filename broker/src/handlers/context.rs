@@ -4,16 +4,21 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
-use ids::BrokerId;
+use ids::{BrokerId, MetadataOffset};
 use metadata::image::{Broker, Image};
 use millrace_proto::v1;
+use server::forwarding::{ControllerRequest, ForwardError};
+use server::{AdminContext, LocalNode, NodeRole};
 use tls::Peer;
-use wire::{ApiVersion, ErrorCode, Request, RequestHeader};
+use tokio::sync::watch;
+use wire::{ApiVersion, RequestHeader};
 
 use super::authorization_cache::{AuthorizationCache, CacheVersion};
 use super::pipelined_errors::PipelinedErrors;
 use super::session::ClientSession;
+use crate::controller_client::{forwarding, status};
 use crate::node::{Node, PublishedMetadata};
 use crate::quotas::QuotaMeter;
 
@@ -96,30 +101,6 @@ impl RequestContext {
         }
     }
 
-    /// Returns the cluster ID.
-    pub fn cluster_id(&self) -> &str {
-        &self.published.cluster_id
-    }
-
-    /// Returns the caller identity that the controller records with its decision.
-    pub fn caller(&self) -> v1::Caller {
-        v1::Caller {
-            principal: self.peer.principal.to_string(),
-            client_id: self.client_id.as_deref().unwrap_or_default().to_owned(),
-            client_host: self.client_host.to_string(),
-            request_id: self.node.request_id(),
-            authorizer: self
-                .node
-                .settings
-                .authorizer
-                .as_ref()
-                .map(|authorizer| v1::BrokerAuthorizer {
-                    is_super_user: authorizer.is_super_user(&self.peer.principal),
-                    allow_if_no_acl_found: authorizer.allow_if_no_acl_found,
-                }),
-        }
-    }
-
     /// Returns true if no unfenced broker has the client's listener.
     pub fn has_no_live_brokers<R>(&self, _request: &R) -> bool {
         let reached = |broker: &Arc<Broker>| !broker.fenced && broker.endpoint(&self.listener).is_some();
@@ -138,8 +119,50 @@ impl RequestContext {
     }
 }
 
-/// Builds an API's response for a request that failed as a whole.
-pub trait ErrorResponse: Request {
-    /// Returns a response with `code` in every error field, or `None` if the request expects no response.
-    fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<Self::Response>;
+impl AdminContext for RequestContext {
+    fn node(&self) -> LocalNode<'_> {
+        let node = &self.node;
+        LocalNode {
+            id: node.id,
+            role: NodeRole::Broker {
+                log_dirs: &node.settings.log_dirs,
+            },
+            config: &node.config,
+            controller_listener: &node.settings.controller_listener,
+            clock: node.clock.as_ref(),
+            entropy: node.entropy.as_ref(),
+        }
+    }
+
+    fn version(&self) -> ApiVersion {
+        self.version
+    }
+
+    fn client_id(&self) -> &str {
+        self.client_id.as_deref().unwrap_or_default()
+    }
+
+    fn cluster_id(&self) -> &str {
+        &self.published.cluster_id
+    }
+
+    fn latest_image(&self) -> Arc<Image> {
+        Arc::clone(&self.node.published.load().image)
+    }
+
+    fn applied_offset(&self) -> watch::Receiver<MetadataOffset> {
+        self.node.applied_offset()
+    }
+
+    async fn active_controller_status(&self) -> Result<v1::StatusReply, ForwardError> {
+        Ok(status::query_active(&self.node.controllers).await?)
+    }
+
+    async fn send_command<C: ControllerRequest>(
+        &self,
+        command: C,
+        timeout: Duration,
+    ) -> Result<C::Reply, ForwardError> {
+        forwarding::forward(&self.node.controllers, command, timeout).await
+    }
 }

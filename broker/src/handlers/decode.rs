@@ -6,10 +6,11 @@ use std::future::Future;
 use std::panic::AssertUnwindSafe;
 
 use futures::FutureExt;
+use server::ErrorResponse;
 use tracing::{debug, error};
 use wire::{Reader, RequestHeader};
 
-use super::context::{ErrorResponse, RequestContext};
+use super::context::RequestContext;
 use super::response::{HandlerResult, HandlerState, HandlerStep, PendingStep, in_flight, respond_throttled};
 use crate::errors;
 
@@ -22,7 +23,7 @@ pub struct RawRequest {
 
 impl RawRequest {
     /// Runs a handler that responds immediately.
-    pub fn run_sync<R: ErrorResponse + 'static>(
+    pub fn run_sync<R: ErrorResponse<RequestContext> + 'static>(
         self,
         handler: fn(&RequestContext, &R) -> R::Response,
     ) -> HandlerState {
@@ -35,7 +36,7 @@ impl RawRequest {
     /// Runs a handler that responds immediately, unless `should_close` says to close the connection. This is for
     /// responses that would list no brokers, as on the last broker to shut down. Clients take an empty list as the
     /// cluster's state and forget every address, whereas after a disconnect they try their other addresses.
-    pub fn run_sync_or_close<R: ErrorResponse + 'static>(
+    pub fn run_sync_or_close<R: ErrorResponse<RequestContext> + 'static>(
         self,
         should_close: fn(&RequestContext, &R) -> bool,
         handler: fn(&RequestContext, &R) -> R::Response,
@@ -51,7 +52,7 @@ impl RawRequest {
     /// Runs an asynchronous handler.
     pub fn run_async<R, F>(self, handler: fn(RequestContext, R) -> F) -> HandlerState
     where
-        R: ErrorResponse + Send + 'static,
+        R: ErrorResponse<RequestContext> + Send + 'static,
         R::Response: Send,
         F: Future<Output = R::Response> + Send + 'static,
     {
@@ -70,7 +71,7 @@ impl RawRequest {
         handler: fn(RequestContext, R) -> F,
     ) -> HandlerState
     where
-        R: ErrorResponse + Send + 'static,
+        R: ErrorResponse<RequestContext> + Send + 'static,
         R::Response: Send,
         F: Future<Output = R::Response> + Send + 'static,
     {
@@ -84,7 +85,7 @@ impl RawRequest {
     }
 
     /// Runs a handler that reports its own progress.
-    pub fn dispatch<R: ErrorResponse + 'static>(
+    pub fn dispatch<R: ErrorResponse<RequestContext> + 'static>(
         self,
         start: impl FnOnce(RequestContext, RequestHeader, R) -> HandlerState,
     ) -> HandlerState {
@@ -129,7 +130,7 @@ impl RawRequest {
 }
 
 /// Builds the response for a handler that panicked.
-fn panic_response<R: ErrorResponse>(
+fn panic_response<R: ErrorResponse<RequestContext>>(
     ctx: &RequestContext,
     header: &RequestHeader,
     mut body: Reader,

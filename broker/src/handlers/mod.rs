@@ -8,19 +8,18 @@
 //! | `topics` | topics, partitions and leaders |
 //! | `groups` | all group types: coordinators, members, offsets |
 //! | `transactions` | producer IDs and transactions |
-//! | `configs` | config resources |
-//! | `cluster` | API versions, brokers, controllers, log directories |
-//! | `sasl` | SASL requests outside an exchange; authentication itself precedes the handlers |
-//! | `security` | ACLs, quotas, credentials |
+//! | `configs` | config resources and quotas |
+//! | `cluster` | brokers and log directories |
 //!
-//! Helpers for all modules are next to this file: `context`, `response`, `authorize`, `partitions`, `topic_names` and
-//! `authorized_operations`. Helpers for one module are in that module.
+//! The admin APIs that controllers serve too are in the crate [`server`].
+//!
+//! Helpers for all modules are next to this file: `context`, `response`, `authorize` and `partitions`. Helpers for one
+//! module are in that module.
 //!
 //! This module must not decide what an API returns.
 
 mod authorization_cache;
 mod authorize;
-mod authorized_operations;
 mod cluster;
 mod configs;
 pub mod context;
@@ -30,26 +29,31 @@ mod partitions;
 mod pipelined_errors;
 mod records;
 pub mod response;
-pub mod sasl;
-mod security;
 pub mod session;
-mod topic_names;
 mod topics;
 mod transactions;
 
 use std::sync::Arc;
 
+use server::cluster::{api_versions, unregister_broker, update_features, voters};
+use server::configs::{alter_configs, describe_configs, incremental_alter_configs};
+use server::sasl::{sasl_authenticate, sasl_handshake};
+use server::security::{
+    alter_client_quotas, alter_user_scram_credentials, create_acls, delegation_tokens, delete_acls,
+    describe_acls, describe_user_scram_credentials,
+};
+use server::topics::{
+    alter_partition_reassignments, create_partitions, create_topics, delete_topics, elect_leaders,
+    list_partition_reassignments,
+};
 use wire::messages::{
     CreateDelegationTokenRequest, DescribeDelegationTokenRequest, ExpireDelegationTokenRequest,
     RenewDelegationTokenRequest,
 };
 use wire::{ApiKey, ApiVersion, Reader, RequestHeader};
 
-use self::cluster::{
-    alter_replica_log_dirs, api_versions, describe_cluster, describe_log_dirs, describe_quorum,
-    unregister_broker, update_features, voters,
-};
-use self::configs::{alter_configs, describe_configs, incremental_alter_configs, list_config_resources};
+use self::cluster::{alter_replica_log_dirs, broker_report, describe_cluster, describe_log_dirs};
+use self::configs::{describe_client_quotas, list_config_resources};
 use self::context::{ConnectionContext, RequestContext};
 use self::decode::RawRequest;
 use self::groups::{
@@ -58,15 +62,7 @@ use self::groups::{
 };
 use self::records::{delete_records, fetch, list_offsets, offset_for_leader_epoch, produce};
 use self::response::{HandlerResult, HandlerState, respond};
-use self::sasl::{sasl_authenticate, sasl_handshake};
-use self::security::{
-    alter_client_quotas, alter_user_scram_credentials, create_acls, delegation_tokens, delete_acls,
-    describe_acls, describe_client_quotas, describe_user_scram_credentials,
-};
-use self::topics::{
-    alter_partition_reassignments, create_partitions, create_topics, delete_topics,
-    describe_topic_partitions, elect_leaders, list_partition_reassignments, metadata,
-};
+use self::topics::{describe_topic_partitions, metadata};
 use self::transactions::{
     add_offsets_to_txn, add_partitions_to_txn, describe_producers, describe_transactions, end_txn,
     init_producer_id, list_transactions, write_txn_markers,
@@ -114,10 +110,10 @@ const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::DescribeLogDirs, |asked| asked.run_async(describe_log_dirs::handle)),
     (ApiKey::SaslAuthenticate, |asked| asked.run_sync(sasl_authenticate::handle)),
     (ApiKey::CreatePartitions, |asked| asked.run_async(create_partitions::handle)),
-    (ApiKey::CreateDelegationToken, |asked| asked.run_sync(delegation_tokens::handle::<CreateDelegationTokenRequest>)),
-    (ApiKey::RenewDelegationToken, |asked| asked.run_sync(delegation_tokens::handle::<RenewDelegationTokenRequest>)),
-    (ApiKey::ExpireDelegationToken, |asked| asked.run_sync(delegation_tokens::handle::<ExpireDelegationTokenRequest>)),
-    (ApiKey::DescribeDelegationToken, |asked| asked.run_sync(delegation_tokens::handle::<DescribeDelegationTokenRequest>)),
+    (ApiKey::CreateDelegationToken, |asked| asked.run_sync(delegation_tokens::handle::<_, CreateDelegationTokenRequest>)),
+    (ApiKey::RenewDelegationToken, |asked| asked.run_sync(delegation_tokens::handle::<_, RenewDelegationTokenRequest>)),
+    (ApiKey::ExpireDelegationToken, |asked| asked.run_sync(delegation_tokens::handle::<_, ExpireDelegationTokenRequest>)),
+    (ApiKey::DescribeDelegationToken, |asked| asked.run_sync(delegation_tokens::handle::<_, DescribeDelegationTokenRequest>)),
     (ApiKey::DeleteGroups, |asked| asked.run_async(delete_groups::handle)),
     (ApiKey::ElectLeaders, |asked| asked.run_async(elect_leaders::handle)),
     (ApiKey::IncrementalAlterConfigs, |asked| asked.run_async(incremental_alter_configs::handle)),
@@ -128,7 +124,7 @@ const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::AlterClientQuotas, |asked| asked.run_async(alter_client_quotas::handle)),
     (ApiKey::DescribeUserScramCredentials, |asked| asked.run_sync(describe_user_scram_credentials::handle)),
     (ApiKey::AlterUserScramCredentials, |asked| asked.run_async(alter_user_scram_credentials::handle)),
-    (ApiKey::DescribeQuorum, |asked| asked.run_async(describe_quorum::handle)),
+    (ApiKey::DescribeQuorum, |asked| asked.run_async(broker_report::handle)),
     (ApiKey::UpdateFeatures, |asked| asked.run_async(update_features::handle)),
     (ApiKey::DescribeCluster, |asked| asked.run_sync_or_close(describe_cluster::has_no_live_brokers, describe_cluster::handle)),
     (ApiKey::DescribeProducers, |asked| asked.run_async(describe_producers::handle)),
@@ -143,7 +139,7 @@ const HANDLERS: &[(ApiKey, HandlerFn)] = &[
 ];
 
 /// Returns the keys of the supported APIs in order.
-fn supported_apis() -> impl Iterator<Item = ApiKey> {
+pub fn supported_apis() -> impl Iterator<Item = ApiKey> {
     HANDLERS.iter().map(|(api, _)| *api)
 }
 

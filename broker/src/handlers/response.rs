@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use smallvec::{SmallVec, smallvec};
-use tracing::error;
-use wire::{ApiVersion, Message, RequestHeader, frame};
+use wire::{ApiVersion, Message, RequestHeader};
 
 use crate::net::response::Response;
 use crate::quotas::QuotaMeter;
@@ -75,11 +74,8 @@ pub fn throttle_time_ms(throttle: Duration) -> i32 {
 
 /// Encodes a response without records.
 pub fn respond<M: Message>(header: &RequestHeader, version: ApiVersion, response: &M) -> HandlerResult {
-    match frame::response(header.api_key, version, header.correlation_id, response) {
-        Ok(encoded) => HandlerResult::Send(Response::new(encoded)),
-        Err(error) => {
-            error!(api = %header.api_key, %version, %error, "cannot encode a response; closing the connection");
-            HandlerResult::Close
-        }
-    }
+    let encoded = server::response::encode(header, version, response);
+    encoded.map_or(HandlerResult::Close, |encoded| {
+        HandlerResult::Send(Response::new(encoded))
+    })
 }

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use broker_core::sasl::SaslSession;
+use server::sasl::SaslSession;
 use tls::Peer;
 
 /// The identity of a connection until its next authentication.

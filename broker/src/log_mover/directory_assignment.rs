@@ -6,10 +6,11 @@ use std::time::Duration;
 use millrace_proto::v1;
 use tracing::debug;
 
+use crate::controller_client::forwarding;
 use crate::node::Node;
 
 const REPLICAS_PER_REQUEST: usize = 2_000;
-const TIMEOUT_MS: i32 = 5_000;
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// The retry backoff. A controller of an earlier release never accepts the request.
 const RETRY_BACKOFF: Duration = Duration::from_secs(5);
 
@@ -35,9 +36,9 @@ pub async fn run(node: Arc<Node>) {
             lineage: Some(node.lineage()),
             replicas: replicas.collect(),
         };
-        match node.forward(command, TIMEOUT_MS).await {
+        match forwarding::forward(&node.controllers, command, TIMEOUT).await {
             Ok(reply) if reply.refusal.is_none() => {
-                node.wait_until_visible(reply.visible_at, TIMEOUT_MS).await
+                server::wait_until_applied(node.applied_offset(), reply.visible_at, TIMEOUT).await
             }
             response => {
                 debug!(answer = ?response, "cannot report log directory assignments to the controller; retrying");

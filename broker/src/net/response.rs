@@ -69,19 +69,6 @@ impl Response {
         Response::with_slices(encoded, &[])
     }
 
-    /// Wraps a raw SASL token with a length prefix, as old clients expect.
-    pub fn raw_token(bytes: &[u8]) -> Response {
-        let size = u32::try_from(bytes.len()).expect("a token must not be longer than a frame");
-        let framed = [&size.to_be_bytes(), bytes].concat();
-        Response {
-            parts: vec![ResponsePart::Bytes(framed.into())],
-            requester: Requester::Client,
-            throttle: Duration::ZERO,
-            append_timings: None,
-            errors: ErrorCounts::default(),
-        }
-    }
-
     /// Wraps an encoded message whose slot `n` refers to `slices[n]`.
     ///
     /// # Panics

@@ -12,7 +12,6 @@ pub mod stop;
 
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use broker_core::quota::QuotaWindows;
@@ -27,14 +26,13 @@ use metadata::record::Endpoint;
 use net::NodeSecurity;
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use tracing::{debug, error, warn};
+use tracing::{error, warn};
 
 use self::auto_create::AutoTopicCreations;
 use self::fetch_sessions::FetchSessions;
 use self::producer_ids::ProducerIdPool;
 use self::stop::StopSignal;
 use crate::controller_client::ControllerClient;
-use crate::controller_client::forwarding::{self, ControllerRequest, ForwardError};
 use crate::coordinator::Coordinators;
 use crate::metrics::{BrokerMetrics, Health};
 use crate::net::connection_limits::ConnectionCounts;
@@ -57,9 +55,6 @@ pub struct PublishedMetadata {
     /// The offset after the last batch that changed the ACLs. Authorization results are valid while it is unchanged.
     pub acls_offset: MetadataOffset,
 }
-
-/// The forwarding timeout for requests that have none (R5.42).
-const FORWARD_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The shared state of this broker.
 pub struct Node {
@@ -264,19 +259,6 @@ impl Node {
         let _ = newest.wait_for(|offset| after < *offset).await;
     }
 
-    /// Waits until this broker has applied the metadata up to `visible_at`, or the timeout expires. The request
-    /// succeeds either way.
-    pub async fn wait_until_visible(&self, visible_at: i64, timeout_ms: i32) {
-        let mut visible = self.applied_offset.subscribe();
-        let shown = visible.wait_for(|offset| visible_at <= offset.0);
-        if tokio::time::timeout(millis(timeout_ms), shown).await.is_err() {
-            debug!(
-                visible_at,
-                "timed out waiting for this broker's metadata to show the change; responding anyway"
-            );
-        }
-    }
-
     /// Waits until the published metadata image satisfies `condition`.
     pub async fn wait_for_image(&self, condition: impl Fn(&Image) -> bool) {
         let mut applied = self.applied_offset();
@@ -284,39 +266,6 @@ impl Node {
             // The sender lives in the node.
             let _ = applied.changed().await;
         }
-    }
-
-    /// Forwards a command to the active controller within the client's timeout.
-    ///
-    /// # Errors
-    /// [`ForwardError`].
-    pub async fn forward<C: ControllerRequest>(
-        &self,
-        command: C,
-        timeout_ms: i32,
-    ) -> Result<C::Reply, ForwardError> {
-        forwarding::forward(&self.controllers, command, millis(timeout_ms)).await
-    }
-
-    /// Like [`Self::forward`], for requests without a timeout (R5.42).
-    ///
-    /// # Errors
-    /// [`ForwardError`].
-    pub async fn forward_with_default_timeout<C: ControllerRequest>(
-        &self,
-        command: C,
-    ) -> Result<C::Reply, ForwardError> {
-        forwarding::forward(&self.controllers, command, FORWARD_TIMEOUT).await
-    }
-
-    /// Returns a unique request ID.
-    pub fn request_id(&self) -> String {
-        format!(
-            "{}-{:016x}{:016x}",
-            self.id,
-            self.entropy.next_u64(),
-            self.entropy.next_u64()
-        )
     }
 
     /// Renames and keeps the logs that are not assigned to this broker (L-22).
@@ -338,12 +287,4 @@ impl Node {
             }
         }
     }
-}
-
-fn millis(timeout_ms: i32) -> Duration {
-    // The controller rejects an expired timeout (R0.4), so the command must still reach it.
-    let min = Duration::from_secs(1);
-    u64::try_from(timeout_ms)
-        .map_or(min, Duration::from_millis)
-        .max(min)
 }

@@ -15,6 +15,7 @@ mod collector;
 mod denials;
 mod endpoint;
 mod histogram;
+pub mod log_level;
 pub mod log_limiter;
 mod log_writer;
 mod logging;

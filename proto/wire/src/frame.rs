@@ -73,6 +73,16 @@ pub fn response<M: Message>(
     })
 }
 
+/// Encodes a SASL token with only a length prefix, as clients expect after SaslHandshake version 0.
+///
+/// # Errors
+/// The token is longer than a frame.
+pub fn raw_token(token: &Bytes) -> Result<Encoded, EncodeError> {
+    let mut writer = Writer::new();
+    writer.bytes("token", false, token);
+    writer.finish()
+}
+
 /// Decodes the response to an `R` of this version from a frame without its prefix.
 ///
 /// # Errors

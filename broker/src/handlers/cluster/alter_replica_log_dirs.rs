@@ -10,13 +10,14 @@ use ids::{PartitionId, PartitionIndex};
 use metadata::image::Image;
 use metadata::security::Operation;
 use partition_log::LogDir;
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::alter_replica_log_dirs::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest,
     AlterReplicaLogDirsResponse,
 };
 
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::node::Node;
 use crate::storage::partition_handle::PartitionUnavailable;
 use crate::{errors, log_mover};
@@ -107,7 +108,7 @@ fn build_response(
     }
 }
 
-impl ErrorResponse for AlterReplicaLogDirsRequest {
+impl ErrorResponse<RequestContext> for AlterReplicaLogDirsRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<AlterReplicaLogDirsResponse> {
         Some(build_response(self, |_, _, _| code))
     }

@@ -5,13 +5,13 @@
 use std::sync::Arc;
 
 use metadata::image::Broker;
+use server::{AdminContext as _, ErrorResponse, authorized_operations};
 use wire::ErrorCode;
 use wire::messages::describe_cluster::{
     DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
 };
 
-use crate::handlers::authorized_operations;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
@@ -83,7 +83,7 @@ fn error_response(
     }
 }
 
-impl ErrorResponse for DescribeClusterRequest {
+impl ErrorResponse<RequestContext> for DescribeClusterRequest {
     fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<DescribeClusterResponse> {
         Some(error_response(self, ctx, code))
     }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::security::Operation;
 use partition_log::RetentionLimits;
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,
@@ -13,7 +14,7 @@ use wire::messages::describe_log_dirs::{
 };
 
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::storage::cleaning::UncleanableLogs;
 use crate::storage::dirs::{DirIndex, LogDirStatus};
 use crate::storage::moves::LogMove;
@@ -153,7 +154,7 @@ fn error_response(code: ErrorCode) -> DescribeLogDirsResponse {
     }
 }
 
-impl ErrorResponse for DescribeLogDirsRequest {
+impl ErrorResponse<RequestContext> for DescribeLogDirsRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeLogDirsResponse> {
         Some(error_response(code))
     }

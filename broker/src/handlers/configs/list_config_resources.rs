@@ -4,13 +4,14 @@
 
 use metadata::record::ConfigResource as ImageResource;
 use metadata::security::Operation;
+use server::configs::resources::{BROKER, CLIENT_METRICS, GROUP, LOGGER, RESOURCE_TYPES, TOPIC};
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::list_config_resources::{
     ConfigResource, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
 
-use super::resources::{BROKER, CLIENT_METRICS, GROUP, LOGGER, RESOURCE_TYPES, TOPIC};
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 
 /// First version with resource types. Earlier versions list client metrics subscriptions.
 const RESOURCE_TYPES_MIN_VERSION: i16 = 1;
@@ -68,7 +69,7 @@ fn error_response(code: ErrorCode) -> ListConfigResourcesResponse {
     }
 }
 
-impl ErrorResponse for ListConfigResourcesRequest {
+impl ErrorResponse<RequestContext> for ListConfigResourcesRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ListConfigResourcesResponse> {
         Some(error_response(code))
     }

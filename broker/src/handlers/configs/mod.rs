@@ -1,8 +1,4 @@
-//! Config APIs for topics, brokers and other resources.
+//! The queries for configs and quotas that only brokers serve.
 
-pub mod alter_configs;
-pub mod describe_configs;
-pub mod incremental_alter_configs;
+pub mod describe_client_quotas;
 pub mod list_config_resources;
-mod resources;
-mod threads;

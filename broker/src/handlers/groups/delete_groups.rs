@@ -4,12 +4,13 @@
 
 use broker_core::group::{Refusal, Reply, Request};
 use metadata::security::Operation;
+use server::ErrorResponse;
 use wire::ErrorCode;
 use wire::messages::delete_groups::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
 
 use super::group;
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 
 /// Handles the request.
 pub async fn handle(ctx: RequestContext, request: DeleteGroupsRequest) -> DeleteGroupsResponse {
@@ -45,7 +46,7 @@ fn to_result(group: &str, error_code: ErrorCode) -> DeletableGroupResult {
     }
 }
 
-impl ErrorResponse for DeleteGroupsRequest {
+impl ErrorResponse<RequestContext> for DeleteGroupsRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DeleteGroupsResponse> {
         Some(DeleteGroupsResponse {
             results: self

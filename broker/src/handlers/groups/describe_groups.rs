@@ -4,14 +4,14 @@
 
 use broker_core::group::{DescribedMember, GroupDescription, Reply, Request};
 use metadata::security::{Operation, ResourceType};
+use server::{ErrorResponse, authorized_operations};
 use wire::ErrorCode;
 use wire::messages::describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedGroupMember,
 };
 
 use super::group;
-use crate::handlers::authorized_operations;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 
 /// First version that returns GROUP_ID_NOT_FOUND.
 const GROUP_NOT_FOUND_MIN_VERSION: i16 = 6;
@@ -84,7 +84,7 @@ fn error_result(group: &str, error_code: ErrorCode) -> DescribedGroup {
     }
 }
 
-impl ErrorResponse for DescribeGroupsRequest {
+impl ErrorResponse<RequestContext> for DescribeGroupsRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeGroupsResponse> {
         Some(DescribeGroupsResponse {
             groups: self

@@ -5,11 +5,12 @@
 
 use broker_core::coordinator::{self, CoordinatorType};
 use metadata::security::{Operation, ResourceType};
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 
 use super::group;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::handlers::partitions::{self, LeaderStatus};
 use crate::handlers::topics::auto_create;
 
@@ -170,7 +171,7 @@ fn error_response(
     }
 }
 
-impl ErrorResponse for FindCoordinatorRequest {
+impl ErrorResponse<RequestContext> for FindCoordinatorRequest {
     fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<FindCoordinatorResponse> {
         Some(error_response(self, ctx, code))
     }

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use ids::Uuid;
 use metadata::image::Topic;
 use metadata::security::{Operation, ResourceType};
+use server::Authorize as _;
 use wire::ErrorCode;
 
 use crate::errors;

@@ -4,11 +4,12 @@
 
 use broker_core::group::{Generation, GroupHeartbeat, Reply, Request};
 use metadata::security::Operation;
+use server::ErrorResponse;
 use wire::ErrorCode;
 use wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 
 use super::group;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 
 /// Handles the request.
 pub async fn handle(ctx: RequestContext, request: HeartbeatRequest) -> HeartbeatResponse {
@@ -38,7 +39,7 @@ fn error_response(error_code: ErrorCode) -> HeartbeatResponse {
     }
 }
 
-impl ErrorResponse for HeartbeatRequest {
+impl ErrorResponse<RequestContext> for HeartbeatRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<HeartbeatResponse> {
         Some(error_response(code))
     }

@@ -7,12 +7,13 @@ use broker_core::group::{
 };
 use ids::Uuid;
 use metadata::security::Operation;
+use server::ErrorResponse;
 use wire::ErrorCode;
 use wire::messages::join_group::{JoinGroupRequest, JoinGroupResponse, JoinGroupResponseMember};
 
 use super::group;
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 
 /// First version in which a new member receives its ID before it joins.
 const MEMBER_ID_REQUIRED_MIN_VERSION: i16 = 4;
@@ -111,7 +112,7 @@ fn error_response(ctx: &RequestContext, error_code: ErrorCode, member: &MemberId
     }
 }
 
-impl ErrorResponse for JoinGroupRequest {
+impl ErrorResponse<RequestContext> for JoinGroupRequest {
     fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<JoinGroupResponse> {
         Some(error_response(ctx, code, &self.member_id.as_str().into()))
     }

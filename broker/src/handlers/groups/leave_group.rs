@@ -4,12 +4,13 @@
 
 use broker_core::group::{InstanceId, LeaveGroup, MemberId, Reply, Request};
 use metadata::security::Operation;
+use server::ErrorResponse;
 use wire::ErrorCode;
 use wire::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse, MemberResponse};
 
 use super::group;
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 
 /// First version with a list of members.
 const BATCHED_MIN_VERSION: i16 = 3;
@@ -66,7 +67,7 @@ fn error_response(error_code: ErrorCode) -> LeaveGroupResponse {
     }
 }
 
-impl ErrorResponse for LeaveGroupRequest {
+impl ErrorResponse<RequestContext> for LeaveGroupRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<LeaveGroupResponse> {
         Some(error_response(code))
     }

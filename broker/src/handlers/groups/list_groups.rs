@@ -5,11 +5,12 @@
 use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply};
 use broker_core::group::{self, GroupListing};
 use metadata::security::{Operation, ResourceType};
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 
 /// The type of all groups on this broker.
 const CLASSIC: &str = "classic";
@@ -64,7 +65,7 @@ fn listed_groups(reply: Reply) -> Vec<GroupListing> {
     }
 }
 
-impl ErrorResponse for ListGroupsRequest {
+impl ErrorResponse<RequestContext> for ListGroupsRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ListGroupsResponse> {
         Some(ListGroupsResponse {
             error_code: code,

@@ -8,6 +8,7 @@ use std::time::Duration;
 use broker_core::group::{CommittedOffset, Generation, OffsetCommit, Refusal, Reply, Request};
 use ids::Uuid;
 use metadata::security::{Operation, ResourceType};
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,
@@ -16,7 +17,7 @@ use wire::messages::offset_commit::{
 
 use super::group;
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::handlers::partitions;
 
 /// First version that names topics by id.
@@ -194,7 +195,7 @@ pub(super) fn error_response(request: &OffsetCommitRequest, code: ErrorCode) -> 
     }
 }
 
-impl ErrorResponse for OffsetCommitRequest {
+impl ErrorResponse<RequestContext> for OffsetCommitRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<OffsetCommitResponse> {
         Some(error_response(self, code))
     }

@@ -6,6 +6,7 @@ use std::collections::HashMap;
 
 use broker_core::group::{Refusal, Reply, Request, TopicName};
 use metadata::security::{Operation, ResourceType};
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::offset_delete::{
     OffsetDeleteRequest, OffsetDeleteRequestTopic, OffsetDeleteResponse, OffsetDeleteResponsePartition,
@@ -14,7 +15,7 @@ use wire::messages::offset_delete::{
 
 use super::group;
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::handlers::partitions;
 
 /// Handles the request.
@@ -111,7 +112,7 @@ fn error_response(error_code: ErrorCode) -> OffsetDeleteResponse {
     }
 }
 
-impl ErrorResponse for OffsetDeleteRequest {
+impl ErrorResponse<RequestContext> for OffsetDeleteRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<OffsetDeleteResponse> {
         Some(error_response(code))
     }

@@ -9,6 +9,7 @@ use broker_core::group::{
 };
 use ids::Uuid;
 use metadata::security::{Operation, ResourceType};
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics, OffsetFetchResponse,
@@ -17,7 +18,7 @@ use wire::messages::offset_fetch::{
 };
 
 use super::group;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 
 /// First version with several groups.
 const BATCHED_MIN_VERSION: i16 = 8;
@@ -262,7 +263,7 @@ fn partition_errors(request: &OffsetFetchRequest, error_code: ErrorCode) -> Vec<
     topics.into_values().collect()
 }
 
-impl ErrorResponse for OffsetFetchRequest {
+impl ErrorResponse<RequestContext> for OffsetFetchRequest {
     fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<OffsetFetchResponse> {
         if BATCHED_MIN_VERSION <= ctx.version.0 {
             return Some(OffsetFetchResponse {

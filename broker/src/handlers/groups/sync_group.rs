@@ -4,12 +4,13 @@
 
 use broker_core::group::{Generation, Refusal, Reply, Request, SyncGroup};
 use metadata::security::Operation;
+use server::ErrorResponse;
 use wire::ErrorCode;
 use wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 
 use super::group;
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 
 /// First version that must name the protocol.
 const PROTOCOL_NAME_MIN_VERSION: i16 = 5;
@@ -60,7 +61,7 @@ fn error_response(error_code: ErrorCode) -> SyncGroupResponse {
     }
 }
 
-impl ErrorResponse for SyncGroupRequest {
+impl ErrorResponse<RequestContext> for SyncGroupRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<SyncGroupResponse> {
         Some(error_response(code))
     }

@@ -7,6 +7,7 @@ use broker_core::group::{CommittedOffset, OffsetCommit, Refusal, Request, TxnCom
 use broker_core::transaction::{ProducerIdAndEpoch, TransactionVersion, VerificationToken};
 use ids::ProducerId;
 use metadata::security::{Operation, ResourceType};
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,
@@ -19,7 +20,7 @@ use wire::messages::txn_offset_commit::{
 
 use super::offset_commit;
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::transactions::verify::{self, TxnWriter};
 
 /// First version whose clients retry on COORDINATOR_LOAD_IN_PROGRESS.
@@ -170,7 +171,7 @@ fn to_response(ctx: &RequestContext, base: OffsetCommitResponse) -> TxnOffsetCom
     }
 }
 
-impl ErrorResponse for TxnOffsetCommitRequest {
+impl ErrorResponse<RequestContext> for TxnOffsetCommitRequest {
     fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<TxnOffsetCommitResponse> {
         Some(to_response(
             ctx,

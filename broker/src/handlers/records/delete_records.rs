@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use ids::{Moment, PartitionId, PartitionIndex};
 use metadata::security::{Operation, ResourceType};
+use server::{Authorize as _, ErrorResponse, topic_names};
 use tokio::sync::oneshot;
 use wire::ErrorCode;
 use wire::messages::delete_records::{
@@ -14,9 +15,8 @@ use wire::messages::delete_records::{
 };
 
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::handlers::partitions;
-use crate::handlers::topic_names;
 use crate::storage::event::{DelayedDeleteRecords, Event};
 
 /// The low watermark in a response when it is unknown or nothing was deleted.
@@ -153,7 +153,7 @@ fn error_result(partition: i32, code: ErrorCode) -> DeleteRecordsPartitionResult
     }
 }
 
-impl ErrorResponse for DeleteRecordsRequest {
+impl ErrorResponse<RequestContext> for DeleteRecordsRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DeleteRecordsResponse> {
         let topics = requested_offsets(self)
             .into_iter()

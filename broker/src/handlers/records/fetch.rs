@@ -16,6 +16,7 @@ use broker_core::fetch_session::{
 };
 use broker_core::offsets::LogStart;
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex};
+use server::ErrorResponse;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use wire::{ErrorCode, RequestHeader};
 
@@ -24,7 +25,7 @@ use super::fetch_read::{self, FetchParams, PartitionFetchError};
 use super::{fetch_response, fetch_wait};
 use crate::errors;
 use crate::handlers::authorization_cache::CacheVersion;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::handlers::response::{
     HandlerResult, HandlerState, in_flight, respond_throttled, throttle_time_ms,
 };
@@ -261,7 +262,7 @@ fn forgotten_partitions(version: i16, request: &FetchRequest) -> Vec<PartitionKe
         .collect()
 }
 
-impl ErrorResponse for FetchRequest {
+impl ErrorResponse<RequestContext> for FetchRequest {
     fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<FetchResponse> {
         let version = ctx.version.0;
         let failed: Vec<_> = requested_partitions(version, &self.topics);

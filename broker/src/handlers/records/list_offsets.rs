@@ -9,6 +9,7 @@ use broker_core::replica::ServingState;
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
 use metadata::security::{Operation, ResourceType};
 use partition_log::TimestampedOffset;
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
@@ -16,7 +17,7 @@ use wire::messages::list_offsets::{
 };
 
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::handlers::partitions;
 use crate::storage::partition_handle::{PartitionHandle, ReplicaSnapshot};
 
@@ -304,7 +305,7 @@ fn error_response(_: &RequestContext, request: &ListOffsetsRequest, code: ErrorC
     }
 }
 
-impl ErrorResponse for ListOffsetsRequest {
+impl ErrorResponse<RequestContext> for ListOffsetsRequest {
     fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<ListOffsetsResponse> {
         Some(error_response(ctx, self, code))
     }

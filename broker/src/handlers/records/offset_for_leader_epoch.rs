@@ -6,6 +6,7 @@ use broker_core::fetch::{self, LeaderHint};
 use broker_core::replica::ServingState;
 use ids::{LeaderEpoch, PartitionId, PartitionIndex};
 use metadata::security::{Operation, ResourceType};
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::offset_for_leader_epoch::{
     EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderPartition,
@@ -14,7 +15,7 @@ use wire::messages::offset_for_leader_epoch::{
 
 use super::fetch_read::epoch_end;
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::handlers::partitions;
 
 /// Handles the request. A partition listed twice gets two results.
@@ -108,7 +109,7 @@ fn error_result(partition: i32, error_code: ErrorCode) -> EpochEndOffset {
     }
 }
 
-impl ErrorResponse for OffsetForLeaderEpochRequest {
+impl ErrorResponse<RequestContext> for OffsetForLeaderEpochRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<OffsetForLeaderEpochResponse> {
         Some(OffsetForLeaderEpochResponse {
             topics: self.topics.iter().map(|topic| topic_error(topic, code)).collect(),

@@ -14,6 +14,7 @@ use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId, PartitionIndex};
 use metadata::image::Topic;
 use metadata::security::{Operation, ResourceType};
 use partition_log::{AppendOrigin, ProduceVersionLimits, TxnAppend, VerificationGuard, check_payload};
+use server::{Authorize as _, ErrorResponse, topic_names};
 use smallvec::{SmallVec, smallvec};
 use tokio::sync::oneshot;
 use wire::batch::{Batch, BatchHeader};
@@ -25,10 +26,9 @@ use wire::{ErrorCode, Records, RequestHeader};
 
 use super::produce_verification;
 use crate::errors::{self, LogStartVisibility, ProduceError};
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::handlers::partitions;
 use crate::handlers::response::{HandlerResult, HandlerState, HandlerStep, PendingStep, respond_throttled};
-use crate::handlers::topic_names;
 use crate::metrics::AppendTimings;
 use crate::storage::delayed_produce::{AppendState, DelayedProduce};
 use crate::storage::event::{AppendOptions, Event};
@@ -603,7 +603,7 @@ fn reject_all(
     })
 }
 
-impl ErrorResponse for ProduceRequest {
+impl ErrorResponse<RequestContext> for ProduceRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ProduceResponse> {
         if self.acks == 0 {
             return None;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use broker_core::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
 use millrace_proto::v1;
+use server::AdminContext as _;
 use tracing::{debug, warn};
 
 use crate::controller_client::forwarding;

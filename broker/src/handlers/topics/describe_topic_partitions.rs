@@ -6,16 +6,15 @@ use std::collections::BTreeSet;
 
 use metadata::image::{Partition, Topic};
 use metadata::security::{Operation, ResourceType};
+use server::{Authorize as _, ErrorResponse, authorized_operations, topic_names};
 use wire::ErrorCode;
 use wire::messages::describe_topic_partitions::{
     Cursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
     DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
 
-use crate::handlers::authorized_operations;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::handlers::partitions::{self, LeaderStatus, SupportsListenerNotFound};
-use crate::handlers::topic_names;
 
 /// Handles the request.
 pub fn handle(
@@ -197,7 +196,7 @@ fn error_response(
     }
 }
 
-impl ErrorResponse for DescribeTopicPartitionsRequest {
+impl ErrorResponse<RequestContext> for DescribeTopicPartitionsRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeTopicPartitionsResponse> {
         Some(error_response(self, code))
     }

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use ids::{TopicId, Uuid};
 use metadata::image::{Partition, Topic};
 use metadata::security::{Operation, ResourceType};
+use server::{AdminContext as _, Authorize as _, ErrorResponse, authorized_operations, topic_names};
 use wire::ErrorCode;
 use wire::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
@@ -15,10 +16,8 @@ use wire::messages::metadata::{
 };
 
 use super::auto_create;
-use crate::handlers::authorized_operations;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::handlers::partitions::{self, LeaderStatus, SupportsListenerNotFound};
-use crate::handlers::topic_names;
 
 /// Handles the request.
 pub fn handle(ctx: &RequestContext, request: &MetadataRequest) -> MetadataResponse {
@@ -282,7 +281,7 @@ fn error_response(request: &MetadataRequest, ctx: &RequestContext, code: ErrorCo
     }
 }
 
-impl ErrorResponse for MetadataRequest {
+impl ErrorResponse<RequestContext> for MetadataRequest {
     fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<MetadataResponse> {
         Some(error_response(self, ctx, code))
     }

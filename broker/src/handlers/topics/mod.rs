@@ -1,11 +1,5 @@
 //! APIs for topics, partitions and leaders.
 
-pub mod alter_partition_reassignments;
 pub mod auto_create;
-pub mod create_partitions;
-pub mod create_topics;
-pub mod delete_topics;
 pub mod describe_topic_partitions;
-pub mod elect_leaders;
-pub mod list_partition_reassignments;
 pub mod metadata;

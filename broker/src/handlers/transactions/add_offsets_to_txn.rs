@@ -3,11 +3,12 @@
 use broker_core::coordinator::{self, CoordinatorType, GROUP_METADATA_TOPIC};
 use broker_core::transaction::{AddMode, AddPartitions, Request, TransactionVersion};
 use metadata::security::{Operation, ResourceType};
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 
 use super::transaction;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::transactions::verify;
 
 /// First version that knows PRODUCER_FENCED.
@@ -60,7 +61,7 @@ fn response(error_code: ErrorCode) -> AddOffsetsToTxnResponse {
     }
 }
 
-impl ErrorResponse for AddOffsetsToTxnRequest {
+impl ErrorResponse<RequestContext> for AddOffsetsToTxnRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<AddOffsetsToTxnResponse> {
         Some(response(code))
     }

@@ -6,6 +6,7 @@
 use broker_core::transaction::{AddMode, AddPartitions, TransactionVersion};
 use futures::future::join_all;
 use metadata::security::Operation;
+use server::{ErrorResponse, topic_names};
 use wire::ErrorCode;
 use wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
@@ -14,8 +15,8 @@ use wire::messages::add_partitions_to_txn::{
 };
 
 use super::transaction;
-use crate::handlers::context::{ErrorResponse, RequestContext};
-use crate::handlers::{partitions, topic_names};
+use crate::handlers::context::RequestContext;
+use crate::handlers::partitions;
 use crate::transactions::verify;
 
 /// First version that knows PRODUCER_FENCED.
@@ -144,7 +145,7 @@ fn error_response(request: &AddPartitionsToTxnRequest, error_code: ErrorCode) ->
     }
 }
 
-impl ErrorResponse for AddPartitionsToTxnRequest {
+impl ErrorResponse<RequestContext> for AddPartitionsToTxnRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<AddPartitionsToTxnResponse> {
         Some(error_response(self, code))
     }

@@ -4,6 +4,7 @@ use ids::{PartitionId, PartitionIndex};
 use metadata::image::Topic;
 use metadata::security::Operation;
 use partition_log::ActiveProducer;
+use server::{ErrorResponse, topic_names};
 use tokio::sync::oneshot;
 use wire::ErrorCode;
 use wire::messages::describe_producers::{
@@ -12,8 +13,8 @@ use wire::messages::describe_producers::{
 };
 
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
-use crate::handlers::{partitions, topic_names};
+use crate::handlers::context::RequestContext;
+use crate::handlers::partitions;
 use crate::storage::event::Event;
 
 /// Handles the request. Repeated partitions are omitted because each result can be large.
@@ -109,7 +110,7 @@ fn topic_error(requested: &TopicRequest, error_code: ErrorCode, reason: Option<&
     }
 }
 
-impl ErrorResponse for DescribeProducersRequest {
+impl ErrorResponse<RequestContext> for DescribeProducersRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeProducersResponse> {
         Some(DescribeProducersResponse {
             topics: self

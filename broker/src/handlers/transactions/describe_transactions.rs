@@ -4,6 +4,7 @@
 
 use broker_core::transaction::{Request, TxnResponse};
 use metadata::security::{Operation, ResourceType};
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::describe_transactions::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, TopicData, TransactionState,
@@ -11,7 +12,7 @@ use wire::messages::describe_transactions::{
 
 use super::transaction;
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 
 /// Handles the request.
 pub async fn handle(
@@ -63,7 +64,7 @@ fn error_result(id: &str, error_code: ErrorCode) -> TransactionState {
     }
 }
 
-impl ErrorResponse for DescribeTransactionsRequest {
+impl ErrorResponse<RequestContext> for DescribeTransactionsRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeTransactionsResponse> {
         Some(DescribeTransactionsResponse {
             transaction_states: self

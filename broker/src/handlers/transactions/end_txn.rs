@@ -2,11 +2,12 @@
 
 use broker_core::transaction::{EndTxn, Request, TransactionVersion, TxnResult};
 use metadata::security::Operation;
+use server::ErrorResponse;
 use wire::ErrorCode;
 use wire::messages::end_txn::{EndTxnRequest, EndTxnResponse};
 
 use super::transaction;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 
 /// First version that knows PRODUCER_FENCED.
 const PRODUCER_FENCED_MIN_VERSION: i16 = 2;
@@ -48,7 +49,7 @@ fn error_response(error_code: ErrorCode) -> EndTxnResponse {
     }
 }
 
-impl ErrorResponse for EndTxnRequest {
+impl ErrorResponse<RequestContext> for EndTxnRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<EndTxnResponse> {
         Some(error_response(code))
     }

@@ -5,11 +5,12 @@
 
 use broker_core::transaction::{InitProducerId, ProducerIdAndEpoch, Request, TxnTimeout};
 use metadata::security::Operation;
+use server::ErrorResponse;
 use wire::ErrorCode;
 use wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 
 use super::transaction;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::transactions::verify;
 
 /// First version that knows PRODUCER_FENCED.
@@ -92,7 +93,7 @@ fn error_response(error_code: ErrorCode) -> InitProducerIdResponse {
     }
 }
 
-impl ErrorResponse for InitProducerIdRequest {
+impl ErrorResponse<RequestContext> for InitProducerIdRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<InitProducerIdResponse> {
         Some(error_response(code))
     }

@@ -8,13 +8,14 @@ use broker_core::coordinator::{CoordinatorType, Reply};
 use broker_core::transaction::{TransactionListing, TxnResponse, TxnState};
 use metadata::security::{Operation, ResourceType};
 use regex::Regex;
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::list_transactions::{
     ListTransactionsRequest, ListTransactionsResponse, TransactionState,
 };
 
 use crate::errors;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 
 /// States that Kafka defines but that no transactional ID is ever listed in.
 const TRANSIENT_STATES: [&str; 2] = ["Dead", "PrepareEpochFence"];
@@ -101,7 +102,7 @@ fn error_response(error_code: ErrorCode) -> ListTransactionsResponse {
     }
 }
 
-impl ErrorResponse for ListTransactionsRequest {
+impl ErrorResponse<RequestContext> for ListTransactionsRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ListTransactionsResponse> {
         Some(error_response(code))
     }

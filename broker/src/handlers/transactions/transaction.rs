@@ -5,6 +5,7 @@
 use broker_core::transaction::{ProducerIdAndEpoch, Request, TransactionalId, TxnResponse};
 use ids::ProducerId;
 use metadata::security::{Operation, ResourceType};
+use server::Authorize as _;
 use wire::ErrorCode;
 
 use crate::errors;

@@ -4,6 +4,7 @@ use broker_core::transaction::{TransactionVersion, TxnMarker, TxnResult};
 use futures::future::join_all;
 use ids::LeaderEpoch;
 use metadata::security::Operation;
+use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopic,
@@ -11,7 +12,7 @@ use wire::messages::write_txn_markers::{
 };
 
 use super::transaction;
-use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::context::RequestContext;
 use crate::transactions::markers;
 
 /// Handles the request.
@@ -78,7 +79,7 @@ fn error_response(request: &WriteTxnMarkersRequest, code: ErrorCode) -> WriteTxn
     }
 }
 
-impl ErrorResponse for WriteTxnMarkersRequest {
+impl ErrorResponse<RequestContext> for WriteTxnMarkersRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<WriteTxnMarkersResponse> {
         Some(error_response(self, code))
     }

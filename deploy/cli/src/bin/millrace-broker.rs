@@ -24,12 +24,11 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     // With huge pages, thousands of idle replicas would use several times as much memory.
     let small_pages = host::disable_huge_pages();
-    let (levels, reload) = tracing_subscriber::reload::Layer::new(observe::log_filter("info"));
+    let levels = observe::log_level::reloadable_filter("info");
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(observe::stderr)
         .with_ansi(host::stderr_supports_color());
     tracing_subscriber::registry().with(levels).with(lines).init();
-    broker::log_level::install(reload);
     if let Err(error) = small_pages {
         tracing::debug!(%error, "cannot disable huge pages; memory use may be higher than necessary");
     }

@@ -31,7 +31,7 @@ fn main() -> ExitCode {
         .with_ansi(host::stderr_supports_color())
         .with_target(false);
     tracing_subscriber::registry()
-        .with(observe::log_filter(LOG_LEVELS))
+        .with(observe::log_level::reloadable_filter(LOG_LEVELS))
         .with(lines)
         .init();
     arguments.node.run("millrace-controller", run)

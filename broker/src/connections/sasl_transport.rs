@@ -1,0 +1,113 @@
+//! Runs a SASL exchange over a client connection of the broker.
+
+use std::io;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sasl::SaslServer;
+use server::cluster::api_versions;
+use server::sasl::{
+    AuthFailure, AuthFailureReason, Authenticated, SaslExchange, SaslTransport, not_authenticated,
+};
+use tls::Peer;
+use wire::{Encoded, Reader, RequestHeader};
+
+use crate::handlers;
+use crate::handlers::context::{ConnectionContext, RequestContext};
+use crate::handlers::session::ClientSession;
+use crate::net::reader::{FrameReader, ReadOutcome};
+use crate::net::response::Response;
+use crate::net::socket::Socket;
+use crate::net::writer;
+use crate::node::Node;
+use crate::quotas::QuotaMeter;
+
+/// A client that is authenticating or re-authenticating.
+pub struct UnauthenticatedPeer<'a> {
+    pub socket: &'a mut Socket,
+    pub frame_reader: &'a mut FrameReader,
+    pub node: &'a Arc<Node>,
+    /// The client's identity before this exchange.
+    pub client: &'a ConnectionContext,
+}
+
+/// A request header and its undecoded body.
+pub type Request = (RequestHeader, Reader);
+
+impl UnauthenticatedPeer<'_> {
+    /// Runs until the client is authenticated or rejected. `first` is a request that was already read.
+    ///
+    /// # Errors
+    /// Socket errors.
+    pub async fn run_exchange(
+        &mut self,
+        server: &Arc<SaslServer>,
+        first: Option<Request>,
+    ) -> io::Result<Result<ClientSession, AuthFailure>> {
+        let current = &self.client.session;
+        let previous = current.sasl_session().map(|session| Authenticated {
+            principal: current.peer().principal.clone(),
+            session: *session,
+        });
+        let exchange = SaslExchange::new(server, self.node.clock.as_ref(), previous);
+        let result = exchange.run(self, first).await?;
+        Ok(result.map(|Authenticated { principal, session }| {
+            ClientSession::authenticated(
+                Peer {
+                    principal,
+                    node: None,
+                },
+                session,
+            )
+        }))
+    }
+}
+
+impl SaslTransport for UnauthenticatedPeer<'_> {
+    async fn read_frame(&mut self) -> io::Result<Result<Bytes, AuthFailureReason>> {
+        loop {
+            match self.frame_reader.take_frame() {
+                Ok(Some(frame)) => return Ok(Ok(frame)),
+                Ok(None) => {}
+                Err(_) if self.frame_reader.begins_with_tls() => {
+                    return Ok(Err(AuthFailureReason::UnexpectedTls));
+                }
+                Err(error) => {
+                    return Ok(Err(not_authenticated(format!(
+                        "the client sent an invalid frame: {error}"
+                    ))));
+                }
+            }
+            if self.frame_reader.fill(self.socket).await? == ReadOutcome::Eof {
+                return Ok(Err(AuthFailureReason::Disconnected));
+            }
+        }
+    }
+
+    async fn send(&mut self, response: Encoded) -> io::Result<()> {
+        let idle = self.node.settings.limits.idle_timeout;
+        writer::send(self.socket, &Response::new(response), idle, None).await?;
+        Ok(())
+    }
+
+    fn api_versions(&self, header: &RequestHeader, body: Reader) -> Option<Encoded> {
+        let ctx = RequestContext::new(self.node, self.client, header, QuotaMeter::default());
+        api_versions::respond(&ctx, header, body, handlers::supported_apis())
+    }
+
+    fn is_tls(&self) -> bool {
+        matches!(self.socket, Socket::Tls(_))
+    }
+}
+
+/// Returns the connection context of a client that has not authenticated yet.
+pub fn anonymous_client(listener: &Arc<str>, host: IpAddr) -> ConnectionContext {
+    ConnectionContext {
+        listener: Arc::clone(listener),
+        host,
+        session: Arc::new(ClientSession::new(Peer::anonymous())),
+        authorization_cache: Arc::default(),
+        pipelined_errors: Arc::default(),
+    }
+}

@@ -1,0 +1,37 @@
+//! The broker's report for `millrace status`, which is requested through a tagged field of DescribeQuorum.
+
+use metadata::security::Operation;
+use millrace_proto::{Message as _, v1};
+use server::cluster::describe_quorum;
+use server::{AdminContext as _, Authorize as _};
+use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
+
+use crate::handlers::context::RequestContext;
+
+/// Handles DescribeQuorum, with the report in place of the quorum if the client requests it.
+pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> DescribeQuorumResponse {
+    if !request.include_broker_report || !ctx.authorize_cluster_quietly(Operation::Describe) {
+        return describe_quorum::handle(ctx, request).await;
+    }
+    DescribeQuorumResponse {
+        broker_report: broker_report(&ctx, &request).await.encode_to_vec().into(),
+        ..Default::default()
+    }
+}
+
+/// Builds the report for `millrace status`. It does not wait for an active controller.
+async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) -> v1::BrokerReport {
+    let controllers = &ctx.node.controllers;
+    v1::BrokerReport {
+        cluster_id: ctx.cluster_id().to_owned(),
+        founding: controllers.followed_founding_id(),
+        release: millrace_proto::RELEASE.to_owned(),
+        not_serving: ctx.node.health.not_serving_reason(ctx.node.now()),
+        security_problem: ctx.node.health.security_problem(),
+        controller_addresses: controllers.known_addresses(),
+        controllers: match request.include_controller_statuses {
+            true => controllers.relay_statuses(ctx.cluster_id()).await,
+            false => Vec::new(),
+        },
+    }
+}

@@ -1,0 +1,64 @@
+//! Authorizes requests against the ACLs in the request's metadata image.
+//!
+//! This module must not know an API or the shape of its error response.
+
+use metadata::image::Image;
+use metadata::security::{AuthContext, Authorizer, CLUSTER_NAME, Operation, ResourceType};
+use observe::{Denial, DenialLog};
+
+/// The authorization of one request.
+#[doc(alias = "AuthHelper")]
+pub trait Authorize {
+    /// Returns the metadata image for the whole response (R5.53).
+    fn image(&self) -> &Image;
+
+    /// Returns the node's authorizer. `None` allows every request.
+    fn authorizer(&self) -> Option<&Authorizer>;
+
+    /// Returns the client's principal and address.
+    fn client(&self) -> AuthContext<'_>;
+
+    /// Returns the log of denied requests.
+    fn denials(&self) -> &DenialLog;
+
+    /// Returns true if the client may perform `operation` on the resource. A denial is counted and logged.
+    fn authorize(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+        let is_allowed = self.authorize_quietly(operation, resource_type, name);
+        if !is_allowed {
+            self.record_denial(operation, resource_type, name);
+        }
+        is_allowed
+    }
+
+    /// Like [`Self::authorize`], but a denial is not logged or counted. Use it to filter a response, or when another
+    /// ACL may still allow the request.
+    fn authorize_quietly(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+        self.authorizer().is_none_or(|authorizer| {
+            let acls = &self.image().security.acls;
+            let result = authorizer.authorize(acls, self.client(), operation, resource_type, name);
+            result.is_allowed()
+        })
+    }
+
+    /// Like [`Self::authorize`], for the cluster.
+    fn authorize_cluster(&self, operation: Operation) -> bool {
+        self.authorize(operation, ResourceType::Cluster, CLUSTER_NAME)
+    }
+
+    /// Like [`Self::authorize_quietly`], for the cluster.
+    fn authorize_cluster_quietly(&self, operation: Operation) -> bool {
+        self.authorize_quietly(operation, ResourceType::Cluster, CLUSTER_NAME)
+    }
+
+    /// Counts and logs a denial.
+    fn record_denial(&self, operation: Operation, resource_type: ResourceType, name: &str) {
+        let client = self.client();
+        self.denials().record(Denial {
+            principal: &client.principal.to_string(),
+            from: client.host,
+            operation: operation.name(),
+            resource_type: resource_type.name(),
+            name,
+        });
+    }
+}
