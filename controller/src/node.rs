@@ -39,7 +39,7 @@ use crate::published::PublishedMetadata;
 use crate::quorum::{self, Committed, RaftNode, SnapshotContents, StoreOpenError};
 use crate::restore::{self, RestoreTarget};
 use crate::security::Security;
-use crate::services::{self, ControllerAcceptor, ServiceContext};
+use crate::services::{self, ControllerAcceptor, KafkaSettings, ServiceContext};
 use crate::settings;
 use crate::startup_recovery::{DirectoryContents, LOG_DIR, RecoveryError, StartupRecovery};
 
@@ -430,6 +430,7 @@ impl Components<'_> {
 
     /// Pairs each listener with its security settings.
     fn acceptors(&self, listeners: Vec<Listener>) -> Vec<ControllerAcceptor> {
+        let kafka = Arc::new(KafkaSettings::new(self.settings, self.config.clone()));
         let configured = self.settings.listeners.iter().zip(&self.security.listeners);
         let acceptor =
             |(listener, (configured, nodes)): (Listener, (&ControllerListener, &Option<NodeSecurity>))| {
@@ -437,6 +438,7 @@ impl Components<'_> {
                     listener,
                     name: configured.bind.name.clone(),
                     node_security: nodes.clone(),
+                    kafka: kafka.clone(),
                     rejected_connections: self.monitoring.metrics.rejected_connections.clone(),
                 }
             };
@@ -530,7 +532,7 @@ async fn serve(
     restore: Arc<RestoreTarget>,
     mut stop: watch::Receiver<bool>,
 ) {
-    let incoming = services::accept_connections(acceptor, stop.clone());
+    let incoming = services::accept_connections(acceptor, context.clone(), stop.clone());
     let stopped = async move {
         // A closed channel means that the node was dropped, so stop too.
         let _ = stop.wait_for(|stop| *stop).await;

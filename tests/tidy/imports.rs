@@ -25,6 +25,8 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "net",
             "observe",
             "millrace-proto",
+            "wire",
+            "server",
             "controller-core",
         ],
     ),

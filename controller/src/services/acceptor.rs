@@ -1,4 +1,4 @@
-//! Accepts connections from brokers and other controllers.
+//! Accepts connections from brokers, other controllers and tools.
 //!
 //! Nodes send data as soon as they connect, and idle connections must not lock them out. This module must not decide
 //! which principals are nodes. [`net::NodeAuthenticator`] decides that.
@@ -9,12 +9,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::FdHeadroom;
-use net::{InboundConnection, Listener, NodeAuthError, NodeAuthenticator, NodeSecurity};
+use net::{InboundConnection, Listener, NodeAuthError, NodeAuthenticator, NodeSecurity, Protocol};
 use observe::Acceptor;
 use tokio::net::TcpStream;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
+
+use super::context::ServiceContext;
+use super::kafka::{self, KafkaSettings, Rejection};
 
 /// The maximum number of accepted connections that wait to be served.
 const QUEUE_CAPACITY: usize = 16;
@@ -28,13 +31,15 @@ pub struct ControllerAcceptor {
     pub name: String,
     /// The way nodes authenticate; `None` is plaintext.
     pub node_security: Option<NodeSecurity>,
+    pub kafka: Arc<KafkaSettings>,
     pub rejected_connections: Arc<observe::RejectedConnections>,
 }
 
-/// Returns the stream of authenticated connections. The listener closes as soon as this node stops, which shows brokers
-/// that are also stopping that no controller is left to approve their shutdown.
+/// Serves Kafka clients, and returns the stream of authenticated gRPC connections. The listener closes as soon as this
+/// node stops, which shows brokers that are also stopping that no controller is left to approve their shutdown.
 pub fn accept_connections(
     listener_config: ControllerAcceptor,
+    services: Arc<ServiceContext>,
     mut stop: watch::Receiver<bool>,
 ) -> ReceiverStream<io::Result<InboundConnection>> {
     let (sender, accepted) = mpsc::channel(QUEUE_CAPACITY);
@@ -42,17 +47,26 @@ pub fn accept_connections(
         listener,
         name,
         node_security,
+        kafka,
         rejected_connections,
     } = listener_config;
+    let authenticator = NodeAuthenticator::new(node_security);
     let handshaker = Arc::new(Handshaker {
-        authenticator: NodeAuthenticator::new(node_security),
+        // Without an authorizer, any client with a password or a certificate could change the cluster.
+        authenticator: match kafka.authorizer {
+            Some(_) => authenticator.admitting_clients(),
+            None => authenticator,
+        },
+        services,
+        kafka,
+        kafka_permits: Semaphore::new(kafka::CONNECTIONS_MAX),
         name,
         rejected_connections,
         accepted: sender,
     });
     tokio::spawn(async move {
         let mut acceptor = Acceptor::new("controller", listener);
-        // Unfinished handshakes are aborted when this task exits.
+        // Unfinished handshakes and Kafka connections are aborted when this task exits.
         let mut handshakes = JoinSet::new();
         loop {
             let (stream, address, headroom) = tokio::select! {
@@ -83,6 +97,9 @@ pub fn accept_connections(
 /// Authenticates new connections.
 struct Handshaker {
     authenticator: NodeAuthenticator,
+    services: Arc<ServiceContext>,
+    kafka: Arc<KafkaSettings>,
+    kafka_permits: Semaphore,
     name: String,
     rejected_connections: Arc<observe::RejectedConnections>,
     accepted: mpsc::Sender<io::Result<InboundConnection>>,
@@ -91,6 +108,19 @@ struct Handshaker {
 impl Handshaker {
     async fn handshake(self: Arc<Self>, stream: TcpStream, address: SocketAddr) {
         match self.authenticator.authenticate(stream, address).await {
+            Ok(connection) if connection.protocol == Protocol::Kafka => {
+                let served = kafka::serve(
+                    connection,
+                    &self.authenticator,
+                    &self.kafka_permits,
+                    &self.services,
+                    &self.kafka,
+                );
+                if let Some(Rejection { kind, detail }) = served.await {
+                    self.rejected_connections
+                        .record(&self.name, address.ip(), kind, &detail);
+                }
+            }
             // The server lives until this node stops.
             Ok(connection) => drop(self.accepted.send(Ok(connection)).await),
             Err(NodeAuthError::Disconnected) => {

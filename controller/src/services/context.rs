@@ -62,6 +62,13 @@ impl ServiceContext {
         self.security.problem(!self.quorum.peers().others().is_empty())
     }
 
+    /// Returns true once this controller has applied a batch of the current term, and so all earlier terms.
+    pub(super) fn has_current_metadata(&self) -> bool {
+        let image = self.published.image();
+        self.inbox.active().is_some()
+            || (0 < image.next_offset.0 && image.last_term == self.quorum.status().term)
+    }
+
     /// Returns the presumed address of the active controller. A partitioned leader is the last to learn of its
     /// successor; once it is inactive, it must not redirect brokers to itself.
     pub(super) fn active_address(&self) -> Option<v1::ControllerAddress> {

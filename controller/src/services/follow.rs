@@ -60,7 +60,8 @@ impl v1::metadata_server::Metadata for MetadataService {
     }
 }
 
-fn status(context: &ServiceContext) -> v1::StatusReply {
+/// Returns this controller's view of the quorum.
+pub(super) fn status(context: &ServiceContext) -> v1::StatusReply {
     let status = context.quorum.status();
     let peers = context.quorum.peers();
     let end = context.published.image().next_offset.0;

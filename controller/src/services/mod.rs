@@ -1,4 +1,4 @@
-//! The gRPC services for brokers, tools and the CLI.
+//! The gRPC services for brokers, tools and the CLI, and Kafka's admin APIs on top of them.
 //!
 //! Protobuf types end here: requests become commands, and replies become messages. This module must not decide.
 
@@ -11,6 +11,7 @@ mod denials;
 mod features;
 mod follow;
 mod inventories;
+mod kafka;
 mod lineage;
 mod membership;
 mod observers;
@@ -29,16 +30,16 @@ use millrace_proto::v1::admin_server::AdminServer;
 use millrace_proto::v1::metadata_server::MetadataServer;
 use millrace_proto::v1::rollback_server::RollbackServer;
 use millrace_proto::v1::session_server::SessionServer;
+use server::forwarding::MESSAGE_BYTES_MAX;
 use tonic::Request;
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
 
 pub use acceptor::{ControllerAcceptor, accept_connections};
 pub use context::ServiceContext;
+pub use kafka::KafkaSettings;
 pub use observers::Observers;
 
-/// The maximum message size. A batch is at most 4 MiB.
-const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// The maximum size of a reply to a command. It has a result for every item, and an applied command must not appear to
 /// have gone unanswered.
 const REPLY_BYTES_MAX: usize = 32 * MESSAGE_BYTES_MAX;

@@ -22,7 +22,7 @@ mod stream;
 pub use channel::{ChannelTimeouts, channel, endpoint};
 pub use dial::dial;
 pub use hostname::{canonical_hostname, format_like_java};
-pub use inbound::{Caller, InboundConnection};
+pub use inbound::{Caller, InboundConnection, Protocol};
 pub use listen::{BoundSockets, Listener, bind};
 pub use node_auth::{NodeAuthError, NodeAuthenticator, reject_tls};
 pub use node_security::NodeSecurity;

@@ -1,5 +1,5 @@
-//! Authentication on listeners that only nodes may use. A peer authenticates with TLS or SASL, and one that is not a
-//! node is rejected before any request is read.
+//! Authentication on controller listeners. A gRPC peer authenticates with TLS or SASL, and one that is not a node is
+//! rejected before any request is read. A Kafka client is passed on after the TLS handshake.
 //!
 //! A plaintext listener accepts every connection.
 
@@ -14,10 +14,10 @@ use tls::{Peer, Tls};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
-use crate::inbound::{Caller, InboundConnection};
+use crate::inbound::{Caller, InboundConnection, Protocol};
 use crate::node_security::NodeSecurity;
 use crate::pending_handshakes::{PendingHandshakes, TLS_HANDSHAKE_BYTE, TlsAcceptError, peek_first_byte};
-use crate::sasl_frames::{AuthenticatedPeer, SaslAuthError, authenticate_server};
+use crate::sasl_frames::{SaslAuthError, authenticate_server};
 use crate::stream::{Stream, close_gracefully};
 
 /// A fatal `protocol_version` alert for a TLS client on a plaintext listener. Without it, the client would retry
@@ -74,11 +74,13 @@ impl fmt::Display for NodeAuthError {
     }
 }
 
-/// The authenticator for one listener that only nodes may use.
+/// The authenticator for one controller listener.
 #[derive(Debug)]
 pub struct NodeAuthenticator {
     security: Option<NodeSecurity>,
     handshakes: PendingHandshakes,
+    /// True if principals that are not nodes may use the Kafka protocol.
+    admits_clients: bool,
 }
 
 impl NodeAuthenticator {
@@ -87,10 +89,36 @@ impl NodeAuthenticator {
         NodeAuthenticator {
             security,
             handshakes: PendingHandshakes::default(),
+            admits_clients: false,
         }
     }
 
-    /// Authenticates a connection from `address`.
+    /// Lets principals that are not nodes use the Kafka protocol. The caller must authorize each of their requests.
+    #[must_use]
+    pub fn admitting_clients(self) -> NodeAuthenticator {
+        NodeAuthenticator {
+            admits_clients: true,
+            ..self
+        }
+    }
+
+    /// Returns the SASL server, if peers must authenticate with SASL.
+    pub fn sasl_server(&self) -> Option<&Arc<SaslServer>> {
+        self.security.as_ref()?.sasl_server()
+    }
+
+    /// Returns the limits for connections that have not authenticated yet.
+    pub fn pending_handshakes(&self) -> &PendingHandshakes {
+        &self.handshakes
+    }
+
+    /// Returns true if an authenticated principal may use the Kafka protocol.
+    pub fn admits_kafka_client(&self, principal: &Principal) -> bool {
+        let is_node = |security: &NodeSecurity| security.authorize_principal(principal).is_ok();
+        self.admits_clients || self.security.as_ref().is_none_or(is_node)
+    }
+
+    /// Authenticates a connection from `address`. For a Kafka client, the caller must still run the SASL exchange.
     ///
     /// # Errors
     /// [`NodeAuthError`].
@@ -99,37 +127,26 @@ impl NodeAuthenticator {
         stream: TcpStream,
         address: SocketAddr,
     ) -> Result<InboundConnection, NodeAuthError> {
-        let Some(security) = &self.security else {
-            let stream = Stream::Plain(self.expect_plaintext(stream).await?);
-            return Ok(InboundConnection::new(
-                stream,
-                Caller { address, peer: None },
-                None,
-            ));
+        let security = self.security.as_ref();
+        let (stream, peer) = match security.and_then(|security| Some((security, security.tls()?))) {
+            Some((security, tls)) => {
+                let (stream, peer) = self.tls_handshake(stream, security, tls).await?;
+                (stream, Some(peer))
+            }
+            None => (Stream::Plain(self.expect_plaintext(stream).await?), None),
         };
-        let (mut stream, mut peer) = match security.tls() {
-            Some(tls) => self.tls_handshake(stream, security, tls).await?,
-            None => (
-                Stream::Plain(self.expect_plaintext(stream).await?),
-                Peer::anonymous(),
-            ),
+        let detected = self
+            .handshakes
+            .run(InboundConnection::detect(stream, Caller { address, peer }))
+            .await;
+        let connection = detected.map_err(NodeAuthError::Handshake)?;
+        let (Some(security), Protocol::Grpc) = (security, connection.protocol) else {
+            return Ok(connection);
         };
-        let mut session_lifetime = None;
-        if let Some(server) = security.sasl_server() {
-            let authenticated;
-            (stream, authenticated) = self.sasl_handshake(stream, security, server).await?;
-            session_lifetime = authenticated.session_lifetime;
-            // The SASL principal replaces the certificate's identity.
-            peer = Peer {
-                principal: authenticated.principal,
-                node: None,
-            };
+        match security.sasl_server() {
+            Some(server) => self.sasl_handshake(connection, security, server).await,
+            None => require_node(connection, security).await,
         }
-        let caller = Caller {
-            address,
-            peer: Some(peer),
-        };
-        Ok(InboundConnection::new(stream, caller, session_lifetime))
     }
 
     /// Runs the TLS handshake. It also authenticates the peer, unless SASL follows.
@@ -140,7 +157,12 @@ impl NodeAuthenticator {
         tls: &Arc<Tls>,
     ) -> Result<(Stream, Peer), NodeAuthError> {
         let refusal = Arc::new(OnceLock::new());
-        let accept = |stream| security.accept(stream, tls, refusal.clone());
+        let accept = |stream| async {
+            match self.admits_clients {
+                true => Stream::accept(stream, tls).await,
+                false => security.accept(stream, tls, refusal.clone()).await,
+            }
+        };
         match self.handshakes.accept_tls_with(stream, accept).await {
             Ok(handshake) => Ok(handshake),
             Err(TlsAcceptError::PlainText(_)) => Err(NodeAuthError::UnexpectedPlaintext),
@@ -153,20 +175,28 @@ impl NodeAuthenticator {
 
     async fn sasl_handshake(
         &self,
-        mut stream: Stream,
+        mut connection: InboundConnection,
         security: &NodeSecurity,
         server: &Arc<SaslServer>,
-    ) -> Result<(Stream, AuthenticatedPeer), NodeAuthError> {
+    ) -> Result<InboundConnection, NodeAuthError> {
         let authorize = |principal: &Principal| security.authorize_principal(principal);
         let result = self
             .handshakes
-            .run(authenticate_server(&mut stream, server, authorize))
+            .run(authenticate_server(&mut connection, server, authorize))
             .await;
         match result.map_err(NodeAuthError::Handshake)? {
-            Ok(authenticated) => Ok((stream, authenticated)),
+            Ok(authenticated) => {
+                connection.expire_after(authenticated.session_lifetime);
+                // The SASL principal replaces the certificate's identity.
+                connection.caller.peer = Some(Peer {
+                    principal: authenticated.principal,
+                    node: None,
+                });
+                Ok(connection)
+            }
             Err(SaslAuthError::Io(error)) => Err(handshake_error(error)),
             Err(reason) => {
-                close_gracefully(stream).await;
+                close_gracefully(connection).await;
                 Err(NodeAuthError::Sasl(reason))
             }
         }
@@ -184,6 +214,42 @@ impl NodeAuthenticator {
             Ok(Some(_)) => Ok(stream),
         }
     }
+}
+
+/// Rejects a gRPC peer whose certificate is not a node's. It is too late for a TLS alert, so HTTP/2 carries the reason.
+async fn require_node(
+    mut connection: InboundConnection,
+    security: &NodeSecurity,
+) -> Result<InboundConnection, NodeAuthError> {
+    let peer = connection.caller.peer.clone().unwrap_or_else(Peer::anonymous);
+    let Err(reason) = security.authorize_peer(&peer) else {
+        return Ok(connection);
+    };
+    // The peer may have disconnected.
+    let _ = connection.write_all(&http2_rejection(&reason)).await;
+    close_gracefully(connection).await;
+    Err(NodeAuthError::UnknownNode(reason))
+}
+
+/// Returns the empty SETTINGS frame that a server starts with, and a GOAWAY frame with `reason` (RFC 9113).
+fn http2_rejection(reason: &str) -> Vec<u8> {
+    const SETTINGS: u8 = 4;
+    const GOAWAY: u8 = 7;
+    const LAST_STREAM: u32 = 0;
+    const INADEQUATE_SECURITY: u32 = 12;
+    const REASON_BYTES_MAX: usize = 1024;
+    let frame = |kind: u8, payload: &[u8]| {
+        let [.., high, low] = payload.len().to_be_bytes();
+        [&[0, high, low, kind, 0, 0, 0, 0, 0], payload].concat()
+    };
+    let reason = &reason.as_bytes()[..reason.len().min(REASON_BYTES_MAX)];
+    let payload = [
+        &LAST_STREAM.to_be_bytes(),
+        &INADEQUATE_SECURITY.to_be_bytes(),
+        reason,
+    ]
+    .concat();
+    [frame(SETTINGS, &[]), frame(GOAWAY, &payload)].concat()
 }
 
 /// Sends a TLS alert to a TLS client on a plaintext listener, and closes the connection.

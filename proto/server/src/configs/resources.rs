@@ -266,9 +266,10 @@ fn validate_locally(
         (ConfigResource::Broker(id), NodeRole::Controller)
             if key == CORDONED_LOG_DIRS && !value.is_empty() =>
         {
-            Err(ResourceError::invalid(format!(
-                "only broker {id} can validate {key}; send the request to that broker"
-            )))
+            Err(ResourceError::new(
+                ErrorCode::INVALID_CONFIG,
+                format!("only broker {id} can validate {key}; send the request to that broker"),
+            ))
         }
         (ConfigResource::Broker(_), NodeRole::Broker { log_dirs }) if key == CORDONED_LOG_DIRS => {
             let indexes = cordoned_indexes(value, log_dirs);

@@ -36,6 +36,14 @@ pub trait SaslTransport {
 
     /// Returns true if the connection uses TLS.
     fn is_tls(&self) -> bool;
+
+    /// Checks that an authenticated principal may use the listener.
+    ///
+    /// # Errors
+    /// The reason, which is sent to the client.
+    fn admit(&self, _principal: &Principal) -> Result<(), String> {
+        Ok(())
+    }
 }
 
 /// The result of a successful exchange.
@@ -146,7 +154,7 @@ impl<'a> SaslExchange<'a> {
                 Err(AuthFailure::rejected(response, "mechanism", reason))
             }
             (SaslAction::EvaluateToken, header, FramePayload::Token(token)) => {
-                self.evaluate_token(header.as_ref(), &token)
+                self.evaluate_token(peer, header.as_ref(), &token)
             }
             (SaslAction::MechanismMismatch { previous: before }, header, _) => {
                 let reason = format!(
@@ -189,6 +197,7 @@ impl<'a> SaslExchange<'a> {
 
     fn evaluate_token(
         &mut self,
+        peer: &impl SaslTransport,
         header: Option<&RequestHeader>,
         token: &[u8],
     ) -> Result<(Encoded, Option<Authenticated>), AuthFailure> {
@@ -207,6 +216,8 @@ impl<'a> SaslExchange<'a> {
                 },
             ) => {
                 self.check_same_principal(header, &principal)?;
+                peer.admit(&principal)
+                    .map_err(|reason| authentication_failed(header, reason.clone(), reason))?;
                 let token = expires_at.map(|expires_at| time_until(expires_at.0, clock.wall().0));
                 let configured = self.server.settings().session_lifetimes.get(&mechanism);
                 let lasts = session_lifetime(token, configured.copied());

@@ -18,6 +18,7 @@ pub struct SaslFrame {
     pub payload: FramePayload,
 }
 
+/// The part of a frame that the exchange reads.
 pub enum FramePayload {
     Mechanism(String),
     Token(Bytes),

@@ -1,0 +1,127 @@
+//! Passes a request to the handler of its API.
+
+use std::future::ready;
+use std::panic::AssertUnwindSafe;
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use server::cluster::{api_versions, describe_quorum, unregister_broker, update_features, voters};
+use server::configs::{alter_configs, describe_configs, incremental_alter_configs};
+use server::response::encode;
+use server::sasl::{sasl_authenticate, sasl_handshake};
+use server::security::{
+    alter_client_quotas, alter_user_scram_credentials, create_acls, delegation_tokens, delete_acls,
+    describe_acls, describe_user_scram_credentials,
+};
+use server::topics::{
+    alter_partition_reassignments, create_partitions, create_topics, delete_topics, elect_leaders,
+    list_partition_reassignments,
+};
+use server::{ErrorResponse, errors};
+use wire::messages::{
+    CreateDelegationTokenRequest, DescribeDelegationTokenRequest, ExpireDelegationTokenRequest,
+    RenewDelegationTokenRequest,
+};
+use wire::{ApiKey, Encoded, Reader};
+
+use super::context::RequestContext;
+use super::describe_cluster;
+
+/// The response frame, or `None` to close the connection.
+type PendingResponse = BoxFuture<'static, Option<Encoded>>;
+type HandlerFn = fn(RawRequest) -> PendingResponse;
+
+/// The APIs with a handler, in key order. ApiVersions advertises these.
+#[rustfmt::skip] // One line each.
+const HANDLERS: &[(ApiKey, HandlerFn)] = &[
+    (ApiKey::SaslHandshake, |raw| raw.run_sync(sasl_handshake::handle)),
+    (ApiKey::ApiVersions, |raw| ready(api_versions(&raw.ctx, raw.body)).boxed()),
+    (ApiKey::CreateTopics, |raw| raw.run_async(create_topics::handle)),
+    (ApiKey::DeleteTopics, |raw| raw.run_async(delete_topics::handle)),
+    (ApiKey::DescribeAcls, |raw| raw.run_async_or_close(describe_acls::has_unknown_enum, describe_acls::handle)),
+    (ApiKey::CreateAcls, |raw| raw.run_async_or_close(create_acls::has_unknown_enum, create_acls::handle)),
+    (ApiKey::DeleteAcls, |raw| raw.run_async_or_close(delete_acls::has_unknown_enum, delete_acls::handle)),
+    (ApiKey::DescribeConfigs, |raw| raw.run_async(describe_configs::handle)),
+    (ApiKey::AlterConfigs, |raw| raw.run_async(alter_configs::handle)),
+    (ApiKey::SaslAuthenticate, |raw| raw.run_sync(sasl_authenticate::handle)),
+    (ApiKey::CreatePartitions, |raw| raw.run_async(create_partitions::handle)),
+    (ApiKey::CreateDelegationToken, |raw| raw.run_sync(delegation_tokens::handle::<_, CreateDelegationTokenRequest>)),
+    (ApiKey::RenewDelegationToken, |raw| raw.run_sync(delegation_tokens::handle::<_, RenewDelegationTokenRequest>)),
+    (ApiKey::ExpireDelegationToken, |raw| raw.run_sync(delegation_tokens::handle::<_, ExpireDelegationTokenRequest>)),
+    (ApiKey::DescribeDelegationToken, |raw| raw.run_sync(delegation_tokens::handle::<_, DescribeDelegationTokenRequest>)),
+    (ApiKey::ElectLeaders, |raw| raw.run_async(elect_leaders::handle)),
+    (ApiKey::IncrementalAlterConfigs, |raw| raw.run_async(incremental_alter_configs::handle)),
+    (ApiKey::AlterPartitionReassignments, |raw| raw.run_async(alter_partition_reassignments::handle)),
+    (ApiKey::ListPartitionReassignments, |raw| raw.run_async(list_partition_reassignments::handle)),
+    (ApiKey::AlterClientQuotas, |raw| raw.run_async(alter_client_quotas::handle)),
+    (ApiKey::DescribeUserScramCredentials, |raw| raw.run_sync(describe_user_scram_credentials::handle)),
+    (ApiKey::AlterUserScramCredentials, |raw| raw.run_async(alter_user_scram_credentials::handle)),
+    (ApiKey::DescribeQuorum, |raw| raw.run_async(describe_quorum::handle)),
+    (ApiKey::UpdateFeatures, |raw| raw.run_async(update_features::handle)),
+    (ApiKey::DescribeCluster, |raw| raw.run_sync(describe_cluster::handle)),
+    (ApiKey::UnregisterBroker, |raw| raw.run_async(unregister_broker::handle)),
+    (ApiKey::AddRaftVoter, |raw| raw.run_async(voters::add)),
+    (ApiKey::RemoveRaftVoter, |raw| raw.run_async(voters::remove)),
+    (ApiKey::UnregisterController, |raw| raw.run_async(voters::unregister)),
+];
+
+/// Starts the handler of a request. Returns `None` if controllers do not serve its API in that version.
+pub fn start(ctx: RequestContext, body: Reader) -> Option<PendingResponse> {
+    let api = ctx.header.api_key;
+    let (_, handler) = HANDLERS.iter().find(|(served, _)| *served == api)?;
+    let has_version = api == ApiKey::ApiVersions || api.stable_versions().contains(&ctx.header.api_version);
+    has_version.then(|| handler(RawRequest { ctx, body }))
+}
+
+/// Responds to ApiVersions, which a client may send before it authenticates.
+pub fn api_versions(ctx: &RequestContext, body: Reader) -> Option<Encoded> {
+    api_versions::respond(ctx, &ctx.header, body, HANDLERS.iter().map(|(api, _)| *api))
+}
+
+/// A request whose body is not decoded yet.
+struct RawRequest {
+    ctx: RequestContext,
+    body: Reader,
+}
+
+impl RawRequest {
+    fn run_sync<R>(self, handler: fn(&RequestContext, &R) -> R::Response) -> PendingResponse
+    where
+        R: ErrorResponse<RequestContext> + Send + 'static,
+    {
+        self.run_async(move |ctx, request: R| async move { handler(&ctx, &request) })
+    }
+
+    fn run_async<R, F>(self, handler: impl FnOnce(RequestContext, R) -> F + Send + 'static) -> PendingResponse
+    where
+        R: ErrorResponse<RequestContext> + Send + 'static,
+        F: Future<Output = R::Response> + Send,
+    {
+        self.run_async_or_close(|_| false, handler)
+    }
+
+    fn run_async_or_close<R, F>(
+        self,
+        should_close: fn(&R) -> bool,
+        handler: impl FnOnce(RequestContext, R) -> F + Send + 'static,
+    ) -> PendingResponse
+    where
+        R: ErrorResponse<RequestContext> + Send + 'static,
+        F: Future<Output = R::Response> + Send,
+    {
+        let RawRequest { ctx, body } = self;
+        Box::pin(async move {
+            let version = ctx.header.api_version;
+            let decode = || R::decode(version, &mut body.clone()).ok();
+            let request = decode().filter(|request| !should_close(request))?;
+            let response = match AssertUnwindSafe(handler(ctx.clone(), request))
+                .catch_unwind()
+                .await
+            {
+                Ok(response) => response,
+                Err(_) => decode()?.error_response(&ctx, errors::HANDLER_PANICKED)?,
+            };
+            encode(&ctx.header, version, &response)
+        })
+    }
+}
