@@ -28,6 +28,9 @@ pub enum ClientError {
     /// The request cannot be encoded, for example because a name is too long.
     #[error("cannot encode the request: {0}")]
     Encode(String),
+    /// The command needs a broker, but the address is a controller's.
+    #[error("{0} is a controller; pass a broker's address to --bootstrap")]
+    NotABroker(Address),
     /// The broker supports no version of the API that this command can use.
     #[error("{address} does not support any version of {api} that this command can use")]
     UnsupportedApi { address: Address, api: ApiKey },

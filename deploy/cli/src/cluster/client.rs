@@ -160,6 +160,10 @@ impl Client {
                 &sasl_client::handshake_request(&sasl),
             )
             .await?;
+        // Brokers often require SASL while controllers do not, and one configuration serves both.
+        if response.error_code == wire::ErrorCode::ILLEGAL_SASL_STATE && self.is_controller() {
+            return Ok(());
+        }
         let mut auth = sasl_client::start(&sasl, &response)
             .await
             .map_err(ConnectError::AuthFailed)?;
@@ -266,11 +270,18 @@ impl Client {
     }
 
     fn negotiate_version<R: Request>(&self, max_version: i16) -> Result<ApiVersion, ClientError> {
-        self.usable_version(R::KEY, max_version)
-            .ok_or_else(|| ClientError::UnsupportedApi {
-                address: self.address.clone(),
-                api: R::KEY,
-            })
+        self.usable_version(R::KEY, max_version).ok_or_else(|| {
+            let address = self.address.clone();
+            match self.is_controller() {
+                true => ClientError::NotABroker(address),
+                false => ClientError::UnsupportedApi { address, api: R::KEY },
+            }
+        })
+    }
+
+    fn is_controller(&self) -> bool {
+        let serves = |api: ApiKey| self.api_versions.contains_key(&api.code());
+        serves(ApiKey::DescribeQuorum) && !serves(ApiKey::Metadata)
     }
 
     fn no_response_error<R: Request>(&self, version: ApiVersion, request: &R, reason: String) -> ClientError {

@@ -111,7 +111,7 @@ pub async fn call<R>(
             Err(status) if status.code() == tonic::Code::Unimplemented => {
                 Err("the controller runs a release that does not support this request; restart it with this release".to_owned())
             }
-            Err(status) => Err(status.message().to_owned()),
+            Err(status) => Err(std::error::Error::source(&status).map_or_else(|| status.message().to_owned(), root_cause)),
         }
     };
     timeout(max_wait, task)

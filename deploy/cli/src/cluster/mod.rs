@@ -11,6 +11,7 @@
 //! `quorum_status` use either route, and `broker_report` gets the status of the controllers through a broker.
 
 pub mod acls;
+pub mod active_controller;
 pub mod broker_report;
 pub mod client;
 pub mod connection_config;

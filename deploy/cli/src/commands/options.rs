@@ -9,11 +9,13 @@ use sasl::SaslClient;
 use tls::Tls;
 
 use crate::address::Address;
+use crate::cluster::active_controller;
+use crate::cluster::client::Client;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::controller_set::{ClusterIdentity, ControllerQuery};
 use crate::cluster::quorum::{Quorum, controller_query};
 use crate::config_files::local_sources;
-use crate::error::CliError;
+use crate::error::{CliError, ClientError};
 use crate::parse::{CommaList, flatten_lists};
 
 /// The default broker address.
@@ -67,12 +69,15 @@ impl BootstrapArgs {
         controllers: Vec<Address>,
     ) -> Result<ControllerQuery, CliError> {
         let mut query = controller_query(conn_config, controllers).await?;
-        // A broker at the default address may belong to any cluster.
-        let is_default = self.bootstrap.is_empty() && conn_config.brokers == [default_bootstrap()];
-        if query.expected.is_none() && !is_default {
+        if query.expected.is_none() && !self.is_default(conn_config) {
             query.expected = ClusterIdentity::from_bootstrap(conn_config).await;
         }
         Ok(query)
+    }
+
+    /// Returns true if the user has named no broker. A broker at the default address may belong to any cluster.
+    fn is_default(&self, conn_config: &ConnectionConfig) -> bool {
+        self.bootstrap.is_empty() && conn_config.brokers == [default_bootstrap()]
     }
 }
 
@@ -88,11 +93,36 @@ pub struct ControllerArgs {
     #[command(flatten)]
     pub bootstrap: BootstrapArgs,
     /// Controllers to contact, as comma-separated HOST:PORT; by default, their addresses are obtained from a broker.
-    #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS")]
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        alias = "bootstrap-controller",
+        env = "MILLRACE_CONTROLLERS"
+    )]
     controllers: Vec<CommaList<Address>>,
 }
 
 impl ControllerArgs {
+    /// Connects to a node that serves admin requests: a broker, or the active controller if controllers are specified
+    /// and no specified broker responds.
+    ///
+    /// # Errors
+    /// Fails if no such node responds.
+    pub async fn admin_client(&self) -> Result<Client, CliError> {
+        let brokers = self.bootstrap.conn_config()?;
+        let controllers = brokers.with_brokers(flatten_lists(&self.controllers));
+        if controllers.brokers.is_empty() {
+            return Ok(Client::connect(&brokers).await?);
+        }
+        if self.bootstrap.is_default(&brokers) {
+            return active_controller::connect(&controllers).await;
+        }
+        match Client::connect(&brokers).await {
+            Err(ClientError::Unreachable(_)) => active_controller::connect(&controllers).await,
+            connected => Ok(connected?),
+        }
+    }
+
     /// Discovers the controllers.
     ///
     /// # Errors

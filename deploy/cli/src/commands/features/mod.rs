@@ -12,7 +12,7 @@ use serde_json::json;
 use wire::messages::update_features::FeatureUpdateKey;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest};
 
-use super::options::{BootstrapArgs, ControllerArgs, parse_key_value};
+use super::options::{ControllerArgs, parse_key_value};
 use crate::cluster::client::Client;
 use crate::cluster::errors::{check_error, check_write_error};
 use crate::error::CliError;
@@ -27,8 +27,8 @@ const UNSAFE_DOWNGRADE: i8 = 3;
 /// Feature subcommands.
 #[derive(Debug, Subcommand)]
 pub enum FeaturesCommand {
-    /// Show the finalised feature levels, and the range that the contacted broker supports.
-    Describe(BootstrapArgs),
+    /// Show the finalised feature levels, and the range that the contacted node supports.
+    Describe(ControllerArgs),
     /// Finalise higher feature levels atomically. Older releases cannot rejoin the cluster afterwards.
     Upgrade(UpgradeArgs),
     /// Lower feature levels atomically. If metadata would be lost, the command fails and lists it.
@@ -57,7 +57,7 @@ pub struct UpgradeArgs {
 #[derive(Debug, Args)]
 pub struct DowngradeArgs {
     #[command(flatten)]
-    at: BootstrapArgs,
+    at: ControllerArgs,
     /// A feature and its level, such as millrace.version=0; may be repeated.
     #[arg(long = "feature", value_name = "NAME=LEVEL", value_parser = parse_feature_arg, required = true)]
     levels: Vec<(String, i16)>,
@@ -95,16 +95,7 @@ pub async fn run(command: &FeaturesCommand, style: Style) -> Result<(), CliError
             };
             match args.what_if {
                 true => what_if::run(&args.at.quorum().await?, &dedup_levels(&levels)?, style).await,
-                false => {
-                    update(
-                        &args.at.bootstrap,
-                        &dedup_levels(&levels)?,
-                        UPGRADE,
-                        args.dry_run,
-                        style,
-                    )
-                    .await
-                }
+                false => update(&args.at, &dedup_levels(&levels)?, UPGRADE, args.dry_run, style).await,
             }
         }
         FeaturesCommand::Downgrade(args) => {
@@ -148,8 +139,8 @@ fn finalized_level(response: &ApiVersionsResponse, name: &str) -> i16 {
     found.map_or(0, |it| it.max_version_level)
 }
 
-async fn describe(at: &BootstrapArgs, style: Style) -> Result<(), CliError> {
-    let response = query_levels(&mut Client::connect(&at.conn_config()?).await?).await?;
+async fn describe(at: &ControllerArgs, style: Style) -> Result<(), CliError> {
+    let response = query_levels(&mut at.admin_client().await?).await?;
     let features = response.supported_features.iter().map(|it| {
         (
             &it.name,
@@ -173,13 +164,13 @@ async fn describe(at: &BootstrapArgs, style: Style) -> Result<(), CliError> {
 }
 
 async fn update(
-    at: &BootstrapArgs,
+    at: &ControllerArgs,
     levels: &BTreeMap<&str, i16>,
     upgrade_type: i8,
     validate_only: bool,
     style: Style,
 ) -> Result<(), CliError> {
-    let mut client = Client::connect(&at.conn_config()?).await?;
+    let mut client = at.admin_client().await?;
     let before = query_levels(&mut client).await?;
     let requested = levels.get(ELIGIBLE_LEADER_REPLICAS);
     let enables_elr = requested.is_some_and(|to| finalized_level(&before, ELIGIBLE_LEADER_REPLICAS) < *to);

@@ -14,7 +14,12 @@ pub struct StatusArgs {
     pub at: BootstrapArgs,
     /// Controllers to query for the quorum state, as comma-separated HOST:PORT; by default, they are found through the
     /// brokers.
-    #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS")]
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        alias = "bootstrap-controller",
+        env = "MILLRACE_CONTROLLERS"
+    )]
     pub controllers: Vec<CommaList<Address>>,
     /// Exit with code 1 and print the reasons if there is a problem or something cannot be queried; exit with 0 if the
     /// cluster is healthy.

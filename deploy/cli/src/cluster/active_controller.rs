@@ -1,0 +1,43 @@
+//! Connects to the active controller in Kafka's protocol, for admin requests while no broker runs.
+
+use wire::messages::DescribeClusterRequest;
+
+use super::client::Client;
+use super::connection_config::ConnectionConfig;
+use super::errors::check_error;
+use crate::address::Address;
+use crate::error::CliError;
+
+/// Kafka's endpoint type for controllers.
+const CONTROLLERS: i8 = 2;
+
+/// Asks one of `controllers` for the active controller, and connects to it.
+///
+/// # Errors
+/// No controller responds, or none is active.
+pub async fn connect(controllers: &ConnectionConfig) -> Result<Client, CliError> {
+    let request = DescribeClusterRequest {
+        endpoint_type: CONTROLLERS,
+        ..Default::default()
+    };
+    let (_, cluster) = Client::connect(controllers).await?.call(1, &request).await?;
+    check_error(
+        cluster.error_code,
+        cluster.error_message.as_deref(),
+        "cannot list the controllers",
+    )?;
+    let active = cluster
+        .brokers
+        .into_iter()
+        .find(|node| node.broker_id == cluster.controller_id);
+    let address = active.and_then(|node| {
+        Some(Address {
+            host: node.host,
+            port: node.port.try_into().ok()?,
+        })
+    });
+    let address = address.ok_or_else(|| {
+        CliError::Failed("no controller is active; run `millrace status` for the cause".to_owned())
+    })?;
+    Ok(Client::connect(&controllers.with_brokers(vec![address])).await?)
+}
