@@ -3,6 +3,7 @@
 mod acls;
 mod admin;
 mod append_fairness;
+mod bootstrap_controller;
 mod certificates;
 mod chart;
 mod cli;

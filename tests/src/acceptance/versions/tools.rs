@@ -1,5 +1,5 @@
-//! Apache Kafka's control plane tools, driven by the commands and expected output in `tools.txt`. Both systems must
-//! match it.
+//! Apache Kafka's control plane tools, driven by the commands and expected output in `tools.txt` and
+//! `controller_tools.txt`. Both systems must match them.
 //!
 //! `$ TOOL ARGUMENTS` is followed by the exit code and the output. A line that starts with `kafka: ` or `millrace: ` is
 //! printed by that system only. `! WHAT` is an action on the cluster. With `MILLRACE_TRANSCRIPTS=write` the file is
@@ -8,30 +8,58 @@
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::acceptance::Report;
-use crate::cluster::{Cluster, ClusterBuilder, broker};
-use crate::{binaries, kafka, queries, wait};
+use crate::cluster::{Cluster, ClusterBuilder, broker, controller};
+use crate::{binaries, clients, kafka, queries, wait};
 
 const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
 
+/// Returns the option that tells a tool where to connect, and its value.
+type Bootstrap = fn(&Cluster) -> Result<[String; 2]>;
+
 pub(super) fn checks(report: &mut Report) {
-    report.check("tools, BC-158", table);
+    report.check("tools, BC-158", || {
+        table("tools.txt", &[], |cluster| {
+            Ok(["--bootstrap-server".to_owned(), cluster.address(broker(1))?])
+        })
+    });
+    report.check("controller tools", || {
+        let acls = [
+            (
+                "authorizer.class.name",
+                "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            ),
+            ("super.users", "User:ANONYMOUS"),
+        ];
+        table("controller_tools.txt", &acls, |cluster| {
+            Ok([
+                "--bootstrap-controller".to_owned(),
+                cluster.address(controller(1))?,
+            ])
+        })
+    });
 }
 
-fn table() -> Result<String> {
-    let file = binaries::workspace().join("tests/src/acceptance/versions/tools.txt");
+fn table(name: &str, settings: &[(&str, &str)], bootstrap: Bootstrap) -> Result<String> {
+    let file = binaries::workspace()
+        .join("tests/src/acceptance/versions")
+        .join(name);
     let expected = std::fs::read_to_string(&file)?;
     let script: Vec<&str> = expected
         .lines()
         .filter(|line| line.starts_with(['$', '!', '#']))
         .collect();
     let nodes = || {
-        Cluster::builder()
+        settings
+            .iter()
+            .fold(Cluster::builder(), |builder, (key, value)| {
+                builder.set(key, value)
+            })
             .brokers(3)
             .set("auto.leader.rebalance.enable", false)
     };
     let (ours, theirs) = std::thread::scope(|scope| {
-        let ours = scope.spawn(|| run_script(nodes(), &script));
-        let theirs = run_script(nodes().apache_kafka(), &script);
+        let ours = scope.spawn(|| run_script(nodes(), &script, bootstrap));
+        let theirs = run_script(nodes().apache_kafka(), &script, bootstrap);
         anyhow::Ok((ours.join().ok().context("it panicked")??, theirs?))
     })?;
     let mut lines = Vec::new();
@@ -74,10 +102,10 @@ fn table() -> Result<String> {
 }
 
 /// Returns the output of each line of the script.
-fn run_script(builder: ClusterBuilder, script: &[&str]) -> Result<Vec<Vec<String>>> {
+fn run_script(builder: ClusterBuilder, script: &[&str], bootstrap: Bootstrap) -> Result<Vec<Vec<String>>> {
     let mut cluster = builder.start()?;
     let one = |line: &&str| match line.split(' ').collect::<Vec<_>>().as_slice() {
-        ["$", tool, arguments @ ..] => tool_output(&cluster, tool, arguments),
+        ["$", tool, arguments @ ..] => tool_output(&bootstrap(&cluster)?, tool, arguments),
         ["!", what @ ..] => act(&mut cluster, what).map(|()| Vec::new()),
         _ => Ok(Vec::new()),
     };
@@ -86,6 +114,9 @@ fn run_script(builder: ClusterBuilder, script: &[&str]) -> Result<Vec<Vec<String
 
 fn act(cluster: &mut Cluster, what: &[&str]) -> Result<()> {
     match what {
+        ["create", topic] => {
+            clients::millrace(&cluster.bootstrap(), &format!("topic create {topic}")).map(drop)
+        }
         ["stop", id] => cluster.terminate(broker(id.parse()?)).map(drop),
         ["start", id] => {
             cluster.start(broker(id.parse()?))?;
@@ -105,13 +136,19 @@ fn act(cluster: &mut Cluster, what: &[&str]) -> Result<()> {
     }
 }
 
-fn tool_output(cluster: &Cluster, tool: &str, arguments: &[&str]) -> Result<Vec<String>> {
+fn tool_output(bootstrap: &[String], tool: &str, arguments: &[&str]) -> Result<Vec<String>> {
     let mut command = kafka::tool(tool)?;
-    let output = command
-        .args(["--bootstrap-server", &cluster.address(broker(1))?])
-        .args(arguments)
-        .output()?;
+    // `kafka-cluster` takes its options after the verb.
+    let (verb, rest) = arguments.split_at(usize::from(tool == "kafka-cluster"));
+    let output = command.args(verb).args(bootstrap).args(rest).output()?;
+    let port = bootstrap[1]
+        .rsplit(':')
+        .next()
+        .context("the address has no port")?;
     let text = String::from_utf8([output.stdout, output.stderr].concat())?;
+    let text = text
+        .replace(&format!(":{port}"), ":PORT")
+        .replace(&format!(" {port} "), " PORT ");
     // Ignore the tool's stack traces and log lines.
     let lines = text.lines().filter(|line| {
         !line.trim().is_empty()
@@ -119,9 +156,11 @@ fn tool_output(cluster: &Cluster, tool: &str, arguments: &[&str]) -> Result<Vec<
             && !line.starts_with("\tat ")
             && !line.starts_with("\t...")
     });
-    Ok(std::iter::once(output.status.to_string())
+    let mut lines: Vec<String> = std::iter::once(output.status.to_string())
         .chain(lines.map(normalize))
-        .collect())
+        .collect();
+    lines.sort_by_key(|line| line.ends_with(" Observer").then(|| line.clone()));
+    Ok(lines)
 }
 
 /// Removes IDs, offsets and error wording, which differ between the systems.
@@ -136,9 +175,31 @@ fn normalize(line: &str) -> String {
         .or_else(|| line.find(" with args"));
     let mut words: Vec<&str> = line[..end.unwrap_or(line.len())].split_whitespace().collect();
     for at in 1..words.len() {
-        if ["Epoch:", "TopicId:"].contains(&words[at - 1]) {
+        if [
+            "Epoch:",
+            "TopicId:",
+            "ID:",
+            "ClusterId:",
+            "LeaderEpoch:",
+            "HighWatermark:",
+        ]
+        .contains(&words[at - 1])
+        {
             words[at] = "*";
         }
+    }
+    // A row of `kafka-metadata-quorum describe --replication`: only the node and its status are predictable.
+    if let [_, measured @ .., "Leader" | "Follower" | "Observer"] = &mut words[..] {
+        measured.fill("*");
+    }
+    // Kafka lists the observers in hash order, each with a random directory ID.
+    if words.first() == Some(&"CurrentObservers:") {
+        let ids = words.windows(2).filter(|pair| pair[0].ends_with("\"id\":"));
+        let mut ids: Vec<&str> = ids
+            .map(|pair| pair[1].trim_end_matches([',', '}', ']']))
+            .collect();
+        ids.sort_unstable();
+        return format!("CurrentObservers: {}", ids.join(" "));
     }
     words.join(" ")
 }
