@@ -25,7 +25,7 @@ pub use hostname::{canonical_hostname, format_like_java};
 pub use inbound::{Caller, InboundConnection, Protocol};
 pub use listen::{BoundSockets, Listener, bind};
 pub use node_auth::{NodeAuthError, NodeAuthenticator, reject_tls};
-pub use node_security::NodeSecurity;
+pub use node_security::{NOT_A_NODE, NodeSecurity};
 pub use oauth_http::fetcher;
 pub use pending_handshakes::{PendingHandshakes, TlsAcceptError};
 pub use resolve::resolve;

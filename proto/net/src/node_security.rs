@@ -14,6 +14,9 @@ use tokio::net::TcpStream;
 use crate::sasl_frames::authenticate_client;
 use crate::stream::Stream;
 
+/// The text by which a peer recognises that it was rejected for not being a node.
+pub const NOT_A_NODE: &str = "is not authorized as a node of this cluster";
+
 /// The TLS and SASL settings for connections between nodes, and the principals that count as nodes.
 #[derive(Debug, Clone)]
 pub struct NodeSecurity {
@@ -113,7 +116,7 @@ impl NodeSecurity {
         match is_node {
             true => Ok(()),
             false => Err(format!(
-                "{principal} is not authorized as a node of this cluster; if it is a node, add it to super.users"
+                "{principal} {NOT_A_NODE}; if it is a node, add it to super.users"
             )),
         }
     }

@@ -368,6 +368,10 @@ fn auth_failure_reason(status: &Status) -> Option<String> {
             );
             return is_refusal.then(|| error.to_string());
         }
+        // A controller that admits Kafka clients rejects a certificate in HTTP/2, and not in the TLS handshake.
+        if error.source().is_none() && error.to_string().contains(net::NOT_A_NODE) {
+            return Some(error.to_string());
+        }
         next = error.source();
     }
     None

@@ -43,6 +43,7 @@ pub(super) enum ProviderKind {
 }
 
 impl ProviderKind {
+    /// Returns the provider that a Java class name stands for, if it is supported.
     pub fn from_class(class: &str) -> Option<Self> {
         match class.trim().strip_prefix(PACKAGE)? {
             "FileConfigProvider" => Some(Self::File),
