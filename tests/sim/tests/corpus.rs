@@ -631,3 +631,11 @@ fn an_internal_topic_keeps_its_partition_count_after_a_rollback() {
     };
     assert_passes(15_832_093, &limits);
 }
+
+/// The adoption dropped the replicas that were down during a lost reassignment, although only they had all records.
+#[test]
+fn a_lost_reassignment_drops_no_replica_that_has_a_log() {
+    for seed in [15_840_087, 15_840_625] {
+        assert_passes(seed, &Constraints::default());
+    }
+}

@@ -39,6 +39,8 @@ struct Evidence<'a> {
 struct Reporter {
     /// The broker will rejoin with a report of its logs.
     will_rejoin: bool,
+    /// The partitions whose logs are in place, whether or not the broker followed the lost history.
+    logs: BTreeSet<PartitionId>,
     /// The report on a partition that the inventory does not list.
     unlisted: LogReport,
 }
@@ -66,6 +68,13 @@ pub(super) fn adopt(draft: &mut Draft, before: &Image, command: &AcceptRollback)
     let inventories = &command.inventories;
     let reporter = |it: &Inventory| Reporter {
         will_rejoin: has_diverged(before, &it.lineage),
+        logs: it
+            .logs
+            .found
+            .iter()
+            .filter(|log| !log.is_stray)
+            .map(|log| log.partition)
+            .collect(),
         unlisted: it.logs.report_for_unlisted(),
     };
     let evidence = Evidence {
@@ -270,6 +279,12 @@ fn choose_replicas(
         let reporter = evidence.reporters.get(broker);
         reporter.is_none_or(|it| it.unlisted == LogReport::Unreadable)
     };
+    let has_log = |broker: &BrokerId| {
+        evidence
+            .reporters
+            .get(broker)
+            .is_some_and(|it| it.logs.contains(&id))
+    };
     let mut replicas = match (
         evidence.lost.and_then(|lost| lost.partition(id)),
         image.partition(id),
@@ -277,7 +292,7 @@ fn choose_replicas(
         (Some(lost), _) => lost.replicas.clone(),
         (None, Some(state)) if logs.keys().all(|it| state.replicas.contains(it)) => state.replicas.clone(),
         (None, Some(state)) => {
-            let may_have_log = |it: &BrokerId| logs.contains_key(it) || may_have_unlisted_log(it);
+            let may_have_log = |it: &BrokerId| has_log(it) || may_have_unlisted_log(it);
             state.replicas.iter().copied().filter(may_have_log).collect()
         }
         (None, None) => {
@@ -292,7 +307,10 @@ fn choose_replicas(
             holders
         }
     };
-    let others: Vec<BrokerId> = logs.keys().copied().filter(|it| !replicas.contains(it)).collect();
+    // A replica that was down during the lost history may still have the only complete log.
+    let current = image.partition(id).into_iter().flat_map(|state| &state.replicas);
+    let holders = logs.keys().chain(current.filter(|it| has_log(it)));
+    let others: BTreeSet<BrokerId> = holders.copied().filter(|it| !replicas.contains(it)).collect();
     replicas.extend(others);
     replicas
 }

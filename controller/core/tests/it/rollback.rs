@@ -534,3 +534,31 @@ fn only_a_broker_with_unreadable_logs_and_no_metadata_may_have_unlisted_topics()
     assert!(!may_have(false, None));
     assert!(!may_have(true, Some(disaster.lost.clone())));
 }
+
+/// The lost history began to move the partition to broker 4 while its replicas were down. The adoption dropped them, and
+/// the empty log of broker 4 was elected.
+#[test]
+fn adoption_keeps_the_replicas_that_did_not_see_the_lost_history() {
+    let disaster = Disaster::new(&[], |_| {});
+    let mut cluster = disaster.recovered_quorum();
+    let before_the_backup = BrokerLineage {
+        lineage: disaster.backup.lineage(),
+        ..BrokerLineage::default()
+    };
+    let inventories = [1, 2, 3, 4].map(|broker| Inventory {
+        broker: BrokerId(broker),
+        lineage: if broker == 4 {
+            disaster.lineage(false)
+        } else {
+            before_the_backup.clone()
+        },
+        logs: listing([disaster.log("old", broker, ReplicaLog::default())]),
+        image: None,
+    });
+    let mut expected = state(&cluster, "old").replicas.clone();
+    expected.push(BrokerId(4));
+
+    accept(&mut cluster, inventories.to_vec(), &[]);
+
+    assert_eq!(state(&cluster, "old").replicas, expected);
+}
