@@ -11,6 +11,7 @@ use ids::{MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
 use metadata::image::Image;
 use metadata::inventory::Inventory;
+use metadata::record::ConfigResource;
 use metadata::rollback::recovery_term;
 
 use super::{World, WorldEvent};
@@ -20,6 +21,7 @@ use crate::node::{ClientCommand, Input};
 use crate::observation::Observation;
 use crate::plan::Fault;
 use crate::rng::Rng;
+use crate::setup;
 use crate::streams::Address;
 
 const OPERATOR_RETRY: Duration = Duration::from_millis(400);
@@ -148,6 +150,15 @@ impl World {
         let is_adopted = |id| before.partition(id).is_none();
         if after.rollback.deferred.keys().copied().any(is_adopted) {
             self.coverage.hit(Mark::TopicAdopted);
+            // A topic that is adopted from its logs alone has the cluster's minimum of one, so no broker may lose data.
+            let has_own_minimum = |name: &String| {
+                after
+                    .config(&ConfigResource::Topic(name.clone()), setup::MIN_ISR)
+                    .is_some()
+            };
+            if !after.topic_names.keys().all(has_own_minimum) {
+                self.min_isr = 1;
+            }
         }
     }
 

@@ -139,7 +139,7 @@ impl UnknownTopic {
     fn plan(&self, is_adopted: bool) -> String {
         match (is_adopted, self.is_set_aside) {
             (true, _) if self.has_config => "adopt".to_owned(),
-            (true, _) => "adopt; its configuration is lost, so nothing will expire".to_owned(),
+            (true, _) => "adopt; its configuration is lost, so nothing will expire and the cluster's min.insync.replicas applies".to_owned(),
             (false, true) => "leave set aside; --adopt-set-aside adopts it".to_owned(),
             (false, false) => "set aside".to_owned(),
         }
