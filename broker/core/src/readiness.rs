@@ -14,15 +14,12 @@ const MAX_LISTED: usize = 3;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OutOfSyncReplicas {
     pub count: usize,
-    /// The number of them without a leader to catch up with. They count too, because another broker may have their last
-    /// copy.
-    leaderless: usize,
     examples: Vec<String>,
 }
 
 impl OutOfSyncReplicas {
     /// Returns the broker's out-of-sync replicas, if it has any. Replicas that a reassignment is still adding are
-    /// ignored.
+    /// ignored. So are those without a leader to catch up with, which could keep the broker unready for ever.
     #[must_use]
     pub fn for_broker(image: &Image, broker: BrokerId) -> Option<OutOfSyncReplicas> {
         let mut found = OutOfSyncReplicas::default();
@@ -41,11 +38,10 @@ impl OutOfSyncReplicas {
         let (Some(topic), Some(partition)) = (image.topics.get(&id.topic), image.partition(id)) else {
             return;
         };
-        if partition.adding_replicas.contains(&broker) {
+        if partition.adding_replicas.contains(&broker) || partition.leader.is_none() {
             return;
         }
         self.count += 1;
-        self.leaderless += usize::from(partition.leader.is_none());
         if self.examples.len() < MAX_LISTED {
             self.examples.push(format!("{}-{}", topic.name, id.index.0));
         }
@@ -58,13 +54,7 @@ impl fmt::Display for OutOfSyncReplicas {
         if MAX_LISTED < self.count {
             write!(f, " and {} more", self.count - MAX_LISTED)?;
         }
-        match self.leaderless {
-            0 => Ok(()),
-            count => write!(
-                f,
-                "; {count} without a leader: run `millrace status` for the next step"
-            ),
-        }
+        Ok(())
     }
 }
 
@@ -100,13 +90,13 @@ mod tests {
     }
 
     #[test]
-    fn replicas_of_a_leaderless_partition_are_not_ready() {
+    fn a_leaderless_partition_does_not_affect_readiness() {
         let image = changed(&with_orders(cluster(2), &[&[1, 2]]), 0, |change| {
             change.leader = Some(LeaderChange::Nobody);
             change.isr = Some(Vec::new());
             change.elr = Some(brokers(&[1]));
         });
-        assert!(describe(&image, 2).is_some_and(|reason| reason.contains("1 without a leader")));
+        assert_eq!(describe(&image, 2), None);
     }
 
     #[test]
