@@ -11,6 +11,7 @@ use imbl::ordmap::DiffItem;
 
 use crate::image::{Broker, Image, Partition, Topic};
 use crate::record::ConfigResource;
+use crate::restart::RestartImage;
 use crate::rollback::{RollbackImage, TermHistory};
 use crate::security::SecurityImage;
 use crate::snapshot::SnapshotHeader;
@@ -28,6 +29,8 @@ pub struct Delta {
     pub terms: TermHistory,
     /// The new rollback state, if it changed.
     pub rollback: Option<RollbackImage>,
+    /// The new restart leases and maintenance modes, if any changed.
+    pub restarts: Option<RestartImage>,
     /// Registrations that were added, changed or removed (`None`).
     pub brokers: BTreeMap<BrokerId, Option<Arc<Broker>>>,
     /// New topics, with all their partitions.
@@ -88,6 +91,7 @@ impl Delta {
         let mut delta = Self {
             to: after.snapshot_header(),
             terms: after.terms.clone(),
+            restarts: (before.restarts != after.restarts).then(|| after.restarts.clone()),
             rollback: (before.rollback != after.rollback).then(|| after.rollback.clone()),
             brokers: changed_values(&touched.brokers, &before.brokers, &after.brokers),
             topics_created: BTreeMap::new(),
@@ -149,6 +153,7 @@ impl Delta {
             && self.features.is_empty()
             && self.security.is_none()
             && self.rollback.is_none()
+            && self.restarts.is_none()
             && self.next_producer_id.is_none()
     }
 
@@ -192,6 +197,9 @@ impl Delta {
         image.next_offset = self.to.next_offset;
         image.last_term = self.to.last_term;
         image.terms = self.terms.clone();
+        if let Some(restarts) = &self.restarts {
+            image.restarts = restarts.clone();
+        }
         if let Some(rollback) = &self.rollback {
             image.rollback = rollback.clone();
         }

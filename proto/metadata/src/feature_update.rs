@@ -113,6 +113,7 @@ impl DowngradeLoss {
             match &mut record {
                 Record::AclAdded(acl) => record = Record::AclRemoved(acl.clone()),
                 Record::RollbackSet(rollback) => *rollback = None,
+                Record::MaintenanceSet { is_on, .. } => *is_on = false,
                 Record::QuotaSet { rate, .. } => *rate = None,
                 Record::ScramCredentialSet { credential, .. } => *credential = None,
                 Record::DirectoriesCordoned { broker, directories } => {
@@ -147,6 +148,8 @@ pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeL
     // No topic record requires a level, and there may be a million partitions.
     let mut rest = image.clone();
     rest.topics.clear();
+    // A lease is temporary, so a downgrade releases it and loses nothing.
+    rest.restarts.leases.clear();
     let mut lost: BTreeMap<RequiredLevel, Vec<Record>> = BTreeMap::new();
     for record in snapshot_records(&rest) {
         if let Some(requirement) = RequiredLevel::for_record(&record)
@@ -174,6 +177,12 @@ pub fn feature_update_records(image: &Image, name: &str, level: i16, controller_
         true => min_isr::records_for_elr(image, controller_min_isr),
         false => Vec::new(),
     };
+    if name == RequiredLevel::FOR_RESTARTS.feature && level < RequiredLevel::FOR_RESTARTS.level {
+        records.extend(image.restarts.leases.keys().map(|node| Record::RestartLeaseSet {
+            node: *node,
+            lease: None,
+        }));
+    }
     let name = name.to_owned();
     records.push(Record::FeatureLevelSet { name, level });
     records

@@ -12,6 +12,7 @@ use imbl::OrdMap;
 pub use crate::partition::{LogEndPosition, LogReport, Partition};
 use crate::partition_index::PartitionLookup;
 use crate::record::{ConfigResource, Endpoint, LevelRange};
+use crate::restart::RestartImage;
 use crate::rollback::{Counters, Lineage, RollbackImage, TermHistory};
 use crate::security::SecurityImage;
 use ids::{
@@ -31,6 +32,8 @@ pub struct Image {
     pub terms: TermHistory,
     /// The most recent rollback.
     pub rollback: RollbackImage,
+    /// Restart leases and maintenance mode.
+    pub restarts: RestartImage,
     /// Registered brokers, fenced ones included.
     pub brokers: OrdMap<BrokerId, Arc<Broker>>,
     /// Topics by ID.

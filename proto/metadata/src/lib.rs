@@ -29,6 +29,7 @@ pub mod principal;
 pub mod reassignment_keys;
 pub mod record;
 pub mod replay;
+pub mod restart;
 pub mod rollback;
 pub mod security;
 pub mod snapshot;

@@ -3,6 +3,7 @@
 //! This module has only the types. [`crate::codec`] encodes records, and [`crate::replay`] applies them.
 
 use crate::partition::Partition;
+use crate::restart::{ClusterNode, RestartLease};
 use crate::rollback::{Counters, ReportedLogs, Rollback, TermHistory};
 use crate::security::{Acl, QuotaEntity, QuotaKey, Rate, ScramCredential, ScramMechanism};
 use ids::{
@@ -108,6 +109,13 @@ pub enum Record {
         partition: PartitionId,
         logs: ReportedLogs,
     },
+    /// A restart lease was granted or renewed, or else released.
+    RestartLeaseSet {
+        node: ClusterNode,
+        lease: Option<RestartLease>,
+    },
+    /// A broker entered or left maintenance mode.
+    MaintenanceSet { broker: BrokerId, is_on: bool },
 }
 
 /// A network address under a listener name.

@@ -100,7 +100,29 @@ pub fn snapshot_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
         .chain(others)
         .chain(security_records(&image.security))
         .chain(producer_ids)
+        .chain(restart_records(image))
         .chain(rollback_records(image))
+}
+
+fn restart_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
+    let leases = image
+        .restarts
+        .leases
+        .iter()
+        .map(|(node, lease)| Record::RestartLeaseSet {
+            node: *node,
+            lease: Some(lease.clone()),
+        });
+    leases.chain(
+        image
+            .restarts
+            .maintenance
+            .iter()
+            .map(|broker| Record::MaintenanceSet {
+                broker: *broker,
+                is_on: true,
+            }),
+    )
 }
 
 fn rollback_records(image: &Image) -> impl Iterator<Item = Record> + '_ {

@@ -7,7 +7,7 @@ use super::encoded::RecordType;
 use super::error::{DecodeError, malformed};
 use super::fields::FieldReader;
 use super::messages;
-use super::{rollback, security};
+use super::{restart, rollback, security};
 use crate::image::Partition;
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, Endpoint, LeaderChange, LeaderRecovery,
@@ -43,12 +43,9 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
                 name: it.name,
             }
         }
-        RecordType::TopicDeleted => {
-            let it: messages::TopicDeleted = decode_message(bytes)?;
-            Record::TopicDeleted {
-                topic: fields.topic(&it.topic)?,
-            }
-        }
+        RecordType::TopicDeleted => Record::TopicDeleted {
+            topic: fields.topic(&decode_message::<messages::TopicDeleted>(bytes)?.topic)?,
+        },
         RecordType::PartitionCreated => {
             Record::PartitionCreated(fields.partition_created(&decode_message(bytes)?)?)
         }
@@ -84,6 +81,8 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
         RecordType::DirectoriesCordoned => fields.directories_cordoned(&decode_message(bytes)?)?,
         RecordType::AccessBegun => decode_message(bytes).map(|messages::Empty {}| Record::AccessBegun)?,
         RecordType::EpochsRaised => rollback::decode_epochs_raised(fields, decode_message(bytes)?)?,
+        RecordType::RestartLeaseSet => restart::decode_lease(decode_message(bytes)?),
+        RecordType::MaintenanceSet => restart::decode_maintenance(&decode_message(bytes)?),
         RecordType::RollbackSet => rollback::decode_rollback(fields, &decode_message(bytes)?)?,
         RecordType::ElectionDeferred => rollback::decode_deferred(fields, &decode_message(bytes)?)?,
     })

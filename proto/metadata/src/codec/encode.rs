@@ -5,7 +5,7 @@ use prost::Message;
 
 use super::encoded::RecordType;
 use super::messages;
-use super::{rollback, security};
+use super::{restart, rollback, security};
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, LeaderChange, LeaderRecovery,
     PartitionChanged, PartitionCreated, Record, SecurityProtocol,
@@ -74,6 +74,8 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
             Type::EpochsRaised,
             &rollback::encode_epochs_raised(floor, distrusted),
         ),
+        Record::RestartLeaseSet { node, lease } => restart::encode_lease(*node, lease.as_ref()),
+        Record::MaintenanceSet { broker, is_on } => restart::encode_maintenance(*broker, *is_on),
         Record::RollbackSet(last) => typed(Type::RollbackSet, &rollback::encode_rollback(last.as_ref())),
         Record::ElectionDeferred { partition, logs } => typed(
             Type::ElectionDeferred,

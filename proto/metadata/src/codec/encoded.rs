@@ -32,10 +32,12 @@ pub(super) enum RecordType {
     EpochsRaised = 1002,
     RollbackSet = 1003,
     ElectionDeferred = 1004,
+    RestartLeaseSet = 1005,
+    MaintenanceSet = 1006,
 }
 
 impl RecordType {
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 23] = [
         Self::BrokerRegistered,
         Self::BrokerUnregistered,
         Self::TopicCreated,
@@ -57,6 +59,8 @@ impl RecordType {
         Self::EpochsRaised,
         Self::RollbackSet,
         Self::ElectionDeferred,
+        Self::RestartLeaseSet,
+        Self::MaintenanceSet,
     ];
 
     /// Returns the stored number of this type.

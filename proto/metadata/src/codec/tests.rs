@@ -3,6 +3,7 @@
 use super::*;
 use crate::image::Partition;
 use crate::record::*;
+use crate::restart::{ClusterNode, RestartLease};
 use crate::rollback::{Counters, LogReport, ReplicaLog, Rollback, TermHistory, TermStart};
 use crate::security::{
     Acl, EntityName, Operation, PatternType, Permission, QuotaEntity, QuotaKey, Rate, ResourceType,
@@ -94,6 +95,7 @@ fn golden() -> Vec<(Record, &'static str)> {
         golden_other(),
         golden_security(),
         golden_rollback(),
+        restart_records(),
     ]
     .concat()
 }
@@ -576,4 +578,34 @@ proptest::proptest! {
         let _ = MetadataBatch::decode(&bytes);
         let _ = MetadataBatch::decode(&bytes[..cut % length]);
     }
+}
+
+fn restart_records() -> Vec<(Record, &'static str)> {
+    let lease = RestartLease {
+        tool: Some("r".to_owned()),
+        broker_epoch: Some(BrokerEpoch(7)),
+    };
+    vec![
+        (
+            Record::RestartLeaseSet {
+                node: ClusterNode::Broker(BrokerId(1)),
+                lease: Some(lease),
+            },
+            "08ed0710011a09080118012201722807",
+        ),
+        (
+            Record::RestartLeaseSet {
+                node: ClusterNode::Controller(ids::ControllerId(2)),
+                lease: None,
+            },
+            "08ed0710011a0408021001",
+        ),
+        (
+            Record::MaintenanceSet {
+                broker: BrokerId(3),
+                is_on: true,
+            },
+            "08ee0710011a0408031001",
+        ),
+    ]
 }

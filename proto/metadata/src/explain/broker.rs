@@ -7,6 +7,7 @@ use crate::drain::can_drain;
 use crate::image::{Broker, Image};
 use crate::reassignment_keys::CORDONED_LOG_DIRS;
 use crate::record::ConfigResource;
+use crate::restart::ClusterNode;
 use ids::BrokerId;
 
 /// Explains a broker, even if it is not registered.
@@ -76,7 +77,7 @@ pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
     }
     explanation
         .causes
-        .extend(cordon_finding(image, events, id, registered));
+        .extend(restart_findings(image, id).chain(cordon_finding(image, events, id, registered)));
     explanation
 }
 
@@ -119,4 +120,23 @@ fn cordon_finding(image: &Image, events: &EventIndex, id: BrokerId, broker: &Bro
         None => Event::Cordoned(id),
     };
     Some(Finding::new(text, events.last_origin(&event)))
+}
+
+fn restart_findings(image: &Image, id: BrokerId) -> impl Iterator<Item = Finding> {
+    let lease = image.restarts.leases.get(&ClusterNode::Broker(id));
+    let lease = lease.map(|lease| {
+        format!(
+            "the broker holds a restart lease for {}, until it is back in every ISR",
+            lease.purpose()
+        )
+    });
+    let maintenance = image.restarts.maintenance.contains(&id).then(|| {
+        format!(
+            "the broker is in maintenance mode; `millrace broker maintenance off {id}` lets it lead again"
+        )
+    });
+    lease
+        .into_iter()
+        .chain(maintenance)
+        .map(|text| Finding::new(text, None))
 }

@@ -49,7 +49,7 @@ const SUPPORTED: &[(&str, LevelRange)] = &[
             max: METADATA_VERSION_MAX,
         },
     ),
-    (MILLRACE_VERSION, LevelRange { min: 0, max: 3 }),
+    (MILLRACE_VERSION, LevelRange { min: 0, max: 4 }),
     (TRANSACTION_VERSION, LevelRange { min: 0, max: 2 }),
 ];
 

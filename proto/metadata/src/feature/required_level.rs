@@ -35,18 +35,20 @@ const INITIAL_CREDENTIALS: RequiredLevel = required_level(
 const DIRECTORY_CORDONS: RequiredLevel =
     required_level("cordons of individual log directories", MILLRACE_VERSION, 2);
 const ROLLBACKS: RequiredLevel = required_level("records of a metadata rollback", MILLRACE_VERSION, 3);
+const RESTARTS: RequiredLevel = required_level("brokers in maintenance mode", MILLRACE_VERSION, 4);
 const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
 const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
     /// All requirements.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         ACLS,
         QUOTAS,
         CREDENTIALS,
         INITIAL_CREDENTIALS,
         DIRECTORY_CORDONS,
         ROLLBACKS,
+        RESTARTS,
         CORDONS,
         CIDR_ACLS,
     ];
@@ -56,6 +58,8 @@ impl RequiredLevel {
     pub const FOR_DIRECTORY_CORDONS: &[Self] = &[CORDONS, DIRECTORY_CORDONS];
     /// The requirement of the records that recover from a metadata rollback.
     pub const FOR_ROLLBACKS: Self = ROLLBACKS;
+    /// The requirement of restart leases and maintenance mode.
+    pub const FOR_RESTARTS: Self = RESTARTS;
     /// The requirements of an ACL whose host is a CIDR range (R4.51).
     pub const FOR_CIDR_ACLS: &[Self] = &[CIDR_ACLS, ACLS];
 
@@ -72,6 +76,7 @@ impl RequiredLevel {
             Record::EpochsRaised { .. } | Record::RollbackSet(_) | Record::ElectionDeferred { .. } => {
                 &[ROLLBACKS]
             }
+            Record::RestartLeaseSet { .. } | Record::MaintenanceSet { .. } => &[RESTARTS],
             Record::NoOp
             | Record::TermsListed(_)
             | Record::BrokerRegistered(_)

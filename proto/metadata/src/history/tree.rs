@@ -119,6 +119,23 @@ impl<'a> LeafCollector<'a> {
         if delta.security.is_some() {
             leaves.security(&image.security);
         }
+        if delta.restarts.is_some() {
+            for (node, lease) in &image.restarts.leases {
+                let (role, id) = node.role_and_id();
+                leaves.put(
+                    root_path("restarts").join(format!("{role}-{id}")).join("lease"),
+                    lease.purpose(),
+                );
+            }
+            for id in &image.restarts.maintenance {
+                leaves.put(
+                    root_path("restarts")
+                        .join(format!("broker-{id}"))
+                        .join("maintenance"),
+                    true,
+                );
+            }
+        }
         if delta.next_producer_id.is_some() {
             leaves.put(root_path("producer-ids").join("next"), image.next_producer_id);
         }

@@ -197,6 +197,14 @@ impl Image {
                 self.rollback.last = *rollback;
                 Ok(())
             }
+            Record::RestartLeaseSet { node, lease } => {
+                self.restarts.set_lease(*node, lease.clone());
+                Ok(())
+            }
+            Record::MaintenanceSet { broker, is_on } => {
+                self.restarts.set_maintenance(*broker, *is_on);
+                Ok(())
+            }
             Record::ElectionDeferred { partition, logs } => self.replay_election_deferred(*partition, logs),
             Record::AclAdded(_)
             | Record::AclRemoved(_)

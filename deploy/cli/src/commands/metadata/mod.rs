@@ -26,7 +26,7 @@ use point::{HistoryPoint, HistorySeek};
 const RECONNECT_BACKOFF: std::time::Duration = std::time::Duration::from_millis(500);
 
 /// The top-level directories of the metadata tree.
-const ROOT_DIRS: [&str; 9] = [
+const ROOT_DIRS: [&str; 10] = [
     "acls",
     "brokers",
     "client-metrics",
@@ -34,6 +34,7 @@ const ROOT_DIRS: [&str; 9] = [
     "groups",
     "producer-ids",
     "quotas",
+    "restarts",
     "topics",
     "users",
 ];

@@ -146,6 +146,9 @@ fn topic_broker_and_cluster_descriptions_match_the_recording() {
         "initial.feature.levels",
         "initial.scram.credentials",
         "metrics.listener",
+        "restart.lease.isr.margin",
+        "restart.lease.timeout.ms",
+        "restart.lease.wait.ms",
         "unclean.leader.election.wait.ms",
         // Millrace has its own defaults for these.
         "controller.quorum.election.timeout.ms",
