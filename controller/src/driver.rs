@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use controller_core::command::LeaseDenial;
 use controller_core::driver::Driver;
 use controller_core::driver::event::{
     CommandId, Effect, Entry, Event, LogPosition, Publication, Quarantine, TICK_INTERVAL_MS,
@@ -50,6 +51,7 @@ pub struct DriverTask {
     quarantine: Arc<Mutex<Option<String>>>,
     metrics: Arc<ControllerMetrics>,
     suspected_brokers: Arc<Mutex<Vec<BrokerId>>>,
+    lease_waiters: Arc<Mutex<Vec<LeaseDenial>>>,
     reply_senders: HashMap<CommandId, oneshot::Sender<CommandResult>>,
     next_command: u64,
     proposals: ProposalFutures,
@@ -82,6 +84,8 @@ pub struct DriverOutputs {
     pub metrics: Arc<ControllerMetrics>,
     /// Brokers that show signs of failure.
     pub suspected_brokers: Arc<Mutex<Vec<BrokerId>>>,
+    /// The nodes that wait for a restart lease.
+    pub lease_waiters: Arc<Mutex<Vec<LeaseDenial>>>,
 }
 
 impl DriverTask {
@@ -102,6 +106,7 @@ impl DriverTask {
             quarantine: outputs.quarantine,
             metrics: outputs.metrics,
             suspected_brokers: outputs.suspected_brokers,
+            lease_waiters: outputs.lease_waiters,
             reply_senders: HashMap::new(),
             next_command: 0,
             proposals: FuturesUnordered::new(),
@@ -132,6 +137,8 @@ impl DriverTask {
                     self.poll_quorum_status().await;
                     self.step(Event::Tick).await;
                     *self.suspected_brokers.lock() = self.driver.suspected_brokers(self.clock.now());
+                    let waiters = self.driver.liveness().restarts.waiters(self.clock.now());
+                    *self.lease_waiters.lock() = waiters.cloned().collect();
                 }
                 next = committed.recv() => match next {
                     Some(next) => self.on_committed(next).await,

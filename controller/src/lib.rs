@@ -26,6 +26,7 @@ pub mod node;
 mod private_data;
 pub mod published;
 pub mod quorum;
+mod restart_lease;
 mod restore;
 pub mod run;
 mod security;

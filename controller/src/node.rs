@@ -37,6 +37,7 @@ use crate::metrics::{ControllerHealth, ControllerMetrics, register_gauges};
 use crate::private_data;
 use crate::published::PublishedMetadata;
 use crate::quorum::{self, Committed, RaftNode, SnapshotContents, StoreOpenError};
+use crate::restart_lease::RestartLeaseClient;
 use crate::restore::{self, RestoreTarget};
 use crate::security::Security;
 use crate::services::{self, ControllerAcceptor, KafkaSettings, ServiceContext};
@@ -119,6 +120,7 @@ pub struct ControllerServer {
     quorum: Arc<RaftNode>,
     inbox: CommandQueue,
     restore: Arc<RestoreTarget>,
+    restart_lease: RestartLeaseClient,
     addresses: Vec<SocketAddr>,
     stopping: watch::Sender<bool>,
     /// Receives a message when a critical task exits.
@@ -228,6 +230,11 @@ impl ControllerServer {
     /// Returns a future that completes when the controller has received a backup, and must restart to restore it.
     pub fn wait_for_seed(&self) -> impl Future<Output = ()> + use<> {
         self.restore.clone().wait_for_seed()
+    }
+
+    /// Keeps serving until the quorum can spare this controller, or `timeout` has passed.
+    pub async fn wait_for_restart_lease(&self, timeout: Duration) {
+        self.restart_lease.acquire(timeout).await;
     }
 
     /// Shuts down gracefully: rejects new commands, transfers leadership if it leads, and stops its tasks.
@@ -363,28 +370,12 @@ impl Components<'_> {
         let published = Arc::new(PublishedMetadata::new(self.image.clone()));
         self.credentials.attach_metadata(&published);
         let history = self.history(space.clone(), published.image());
-        let context = Arc::new(ServiceContext {
-            inbox: inbox.clone(),
-            published: published.clone(),
-            history: history.clone(),
-            quorum: self.quorum.clone(),
-            entropy: self.platform.entropy.clone(),
-            clock: self.platform.clock.clone(),
-            quarantine: Arc::default(),
-            suspected_brokers: Arc::default(),
-            static_min_isr: self.config.min_isr(),
-            progress_interval: settings::progress_interval(self.settings),
-            tls_configs: self.security.tls_configs.clone(),
-            security: self.security.health(),
-            denials: self.monitoring.metrics.denials.clone(),
-            inventories: Default::default(),
-            observers: Mutex::default(),
-            diverged_brokers: Mutex::default(),
-        });
+        let context = self.service_context(&inbox, &published, &history);
         register_gauges(&self.monitoring.metrics, &context);
         self.monitoring.health.set_running(&context);
         let outputs = DriverOutputs {
             suspected_brokers: context.suspected_brokers.clone(),
+            lease_waiters: context.lease_waiters.clone(),
             published,
             history,
             active,
@@ -413,12 +404,41 @@ impl Components<'_> {
             quorum,
             inbox,
             restore,
+            restart_lease: RestartLeaseClient::start(context),
             addresses,
             stopping,
             task_exits: ended,
             servers,
             tasks,
         }
+    }
+
+    fn service_context(
+        &self,
+        inbox: &CommandQueue,
+        published: &Arc<PublishedMetadata>,
+        history: &History,
+    ) -> Arc<ServiceContext> {
+        Arc::new(ServiceContext {
+            inbox: inbox.clone(),
+            published: published.clone(),
+            history: history.clone(),
+            quorum: self.quorum.clone(),
+            entropy: self.platform.entropy.clone(),
+            clock: self.platform.clock.clone(),
+            quarantine: Arc::default(),
+            suspected_brokers: Arc::default(),
+            lease_waiters: Arc::default(),
+            restart_isr_margin: u32::try_from(self.config.integer("restart.lease.isr.margin")).unwrap_or(0),
+            static_min_isr: self.config.min_isr(),
+            progress_interval: settings::progress_interval(self.settings),
+            tls_configs: self.security.tls_configs.clone(),
+            security: self.security.health(),
+            denials: self.monitoring.metrics.denials.clone(),
+            inventories: Default::default(),
+            observers: Mutex::default(),
+            diverged_brokers: Mutex::default(),
+        })
     }
 
     /// Starts the history writer. Its files are in the log directory, and are moved with a damaged log.
@@ -549,6 +569,10 @@ async fn serve(
         .add_service(services::for_own_cluster(
             &context,
             services::admin(context.clone()),
+        ))
+        .add_service(services::for_own_cluster(
+            &context,
+            services::restart(context.clone()),
         ))
         .add_service(restore::server(restore))
         .serve_with_incoming_shutdown(incoming, stopped)

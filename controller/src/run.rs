@@ -50,6 +50,7 @@ async fn run_until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig
         Ok(signals) => signals,
         Err(error) => return ExitReason::Failed(format!("cannot install signal handlers: {error}")),
     };
+    let lease_wait = config.millis("restart.lease.wait.ms");
     let started = tokio::select! {
         started = ControllerServer::start(settings, config, platform) => started,
         // An interrupted startup is like a crash, and the next start recovers from it.
@@ -70,6 +71,12 @@ async fn run_until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig
         () = signals.wait_for_stop() => ExitReason::Stopped,
         () = seeded => ExitReason::Restart,
     };
+    if exit == ExitReason::Stopped {
+        tokio::select! {
+            () = node.wait_for_restart_lease(lease_wait) => {}
+            () = signals.wait_for_stop() => {}
+        }
+    }
     tracing::info!("stopping");
     node.stop().await;
     tracing::info!("stopped");

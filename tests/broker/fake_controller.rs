@@ -247,6 +247,7 @@ impl FakeController {
                 wants_inventory: false,
                 is_caught_up,
                 is_fenced: true,
+                restart_lease_denial: None,
                 should_shut_down: true,
             };
         }
@@ -266,6 +267,7 @@ impl FakeController {
             wants_inventory: false,
             is_caught_up,
             is_fenced: broker.fenced && !unfence,
+            restart_lease_denial: None,
             should_shut_down: false,
         }
     }

@@ -213,7 +213,17 @@ impl LifecycleManager {
             Effect::ProbeControllers => self.probe_controllers(),
             Effect::Register => self.send(Says::Register(self.build_registration())).await,
             Effect::PrepareRejoin => self.prepare_rejoin(),
-            Effect::Heartbeat(heartbeat) if heartbeat.desired_state == DesiredState::ShutDown => {
+            Effect::WaitingForLease(reason) => warn!(
+                reason,
+                "waiting for the restart lease; a second SIGTERM stops this broker at once"
+            ),
+            Effect::LeaseWaitTimedOut(reason) => warn!(
+                reason,
+                "shutting down without the restart lease, because restart.lease.wait.ms has passed"
+            ),
+            Effect::Heartbeat(heartbeat)
+                if heartbeat.desired_state.is_shutdown() && self.node.health.lease_denial().is_none() =>
+            {
                 let led = self.node.partitions.leader_count();
                 info!(
                     led,
@@ -383,7 +393,8 @@ impl LifecycleManager {
             epoch: heartbeat.epoch.0,
             applied_end: heartbeat.applied_end.map_or(-1, |offset| offset.0),
             want_fence: heartbeat.desired_state == DesiredState::StayFenced,
-            want_shutdown: heartbeat.desired_state == DesiredState::ShutDown,
+            want_shutdown: heartbeat.desired_state.is_shutdown(),
+            wants_restart_lease: heartbeat.desired_state == DesiredState::ShutDownWithLease,
             offline_directories: heartbeat
                 .offline_directories
                 .iter()
@@ -463,6 +474,9 @@ fn convert_response(node: &Arc<Node>, address: &str, message: controller_says::S
             node.health.record_controller_response(node.clock.now(), timeout);
             if reply.wants_inventory {
                 tokio::spawn(rollback::offer(Arc::clone(node), address.to_owned()));
+            }
+            if let Some(reason) = reply.restart_lease_denial {
+                return Event::RestartLeaseDenied(reason);
             }
             Event::HeartbeatResponse(HeartbeatResult {
                 is_caught_up: reply.is_caught_up,

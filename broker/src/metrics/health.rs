@@ -30,6 +30,8 @@ pub enum HealthStatus {
     Serving,
     /// Fenced by the controller after it had been serving.
     Fenced,
+    /// Asked to shut down, but serving until it gets the restart lease, which is denied for this reason.
+    WaitingForLease(String),
     /// Transferring partition leadership.
     ShuttingDown,
     /// Closing the logs.
@@ -42,7 +44,7 @@ impl HealthStatus {
         match self {
             HealthStatus::Opening | HealthStatus::Registering => 1,
             HealthStatus::Recovering | HealthStatus::Unfencing => 2,
-            HealthStatus::Serving | HealthStatus::Fenced => 3,
+            HealthStatus::Serving | HealthStatus::Fenced | HealthStatus::WaitingForLease(_) => 3,
             HealthStatus::ShuttingDown => 6,
             HealthStatus::Closing => 7,
         }
@@ -56,7 +58,7 @@ impl HealthStatus {
             }
             HealthStatus::Recovering => Some("starting: loading the metadata and opening the logs"),
             HealthStatus::Unfencing => Some("starting: the controller has not unfenced this broker yet"),
-            HealthStatus::Serving => None,
+            HealthStatus::Serving | HealthStatus::WaitingForLease(_) => None,
             HealthStatus::Fenced => Some("fenced by the controller"),
             HealthStatus::ShuttingDown => Some("stopping: transferring partition leadership"),
             HealthStatus::Closing => Some("stopping: closing the logs"),
@@ -117,6 +119,10 @@ impl Health {
             BrokerState::Unfencing(_) => HealthStatus::Unfencing,
             BrokerState::Running(_, Fencing::Unfenced) => HealthStatus::Serving,
             BrokerState::Running(_, Fencing::Fenced) => HealthStatus::Fenced,
+            BrokerState::ShuttingDown {
+                lease_denial: Some(reason),
+                ..
+            } => HealthStatus::WaitingForLease(reason.clone()),
             BrokerState::ShuttingDown { .. } => HealthStatus::ShuttingDown,
             BrokerState::Stopped => HealthStatus::Closing,
         };
@@ -171,6 +177,16 @@ impl Health {
             .as_ref()
             .is_some_and(|(_, image)| 1 < image.brokers.len());
         self.security.get()?.problem(has_peers)
+    }
+
+    /// Returns the reason why the broker's shutdown waits, if it does.
+    pub fn lease_denial(&self) -> Option<String> {
+        match &self.inner.lock().state {
+            HealthStatus::WaitingForLease(reason) => {
+                Some(format!("stopping: waiting for the restart lease: {reason}"))
+            }
+            _ => None,
+        }
     }
 
     fn out_of_sync(&self) -> Option<OutOfSyncReplicas> {
@@ -256,6 +272,7 @@ impl HealthSource for BrokerMonitor {
         let out_of_sync = || Some(self.health.out_of_sync()?.to_string());
         self.health
             .security_problem()
+            .or_else(|| self.health.lease_denial())
             .or_else(out_of_sync)
             .map_or(Ok(()), |reason| Err(NotReady(reason)))
     }

@@ -87,6 +87,7 @@ pub fn session(
         session_timeout: node.settings.session_timeout,
         registration_timeout: node.settings.registration_timeout,
         directory_failure_timeout: node.config.millis("log.dir.failure.timeout.ms"),
+        restart_lease_wait: node.config.millis("restart.lease.wait.ms"),
     };
     let mut bits = [0; 16];
     node.entropy.fill(&mut bits);

@@ -9,6 +9,7 @@ use crate::leaders::{alter_partition, elect_leaders, preferred, unclean_election
 use crate::liveness::BrokerLiveness;
 use crate::reassignment;
 use crate::refusal::Refusal;
+use crate::restart::{expiry, lease, maintenance, shutdown};
 use crate::rollback::{accept, deferred, rejoin, reset};
 use crate::security::{alter_client_quotas, alter_user_scram_credentials, create_acls, delete_acls};
 use crate::topics::{create_partitions, create_topics, delete_topics};
@@ -34,6 +35,9 @@ fn dispatch(
 ) -> Result<Decision, Refusal> {
     match command {
         Command::RegisterBroker(command) => registration::register(context, liveness, command),
+        Command::Heartbeat(command) if command.want_shutdown && command.wants_restart_lease => {
+            shutdown::heartbeat(context, liveness, command)
+        }
         Command::Heartbeat(command) => heartbeat::heartbeat(context, liveness, command),
         Command::SessionExpired { broker, epoch }
         | Command::StreamBroken { broker, epoch }
@@ -64,6 +68,11 @@ fn dispatch(
         Command::PreviewElection(name) => unclean_election::preview(context, liveness, name),
         Command::UnregisterBroker(broker) => unregistration::unregister(context, *broker),
         Command::RejoinBroker(command) => rejoin::rejoin(context, liveness, command),
+        Command::AcquireRestartLease(command) => lease::acquire(context, liveness, command),
+        Command::ReleaseRestartLease { node, tool } => Ok(lease::release(context, *node, tool.as_deref())),
+        Command::EndRestartLeases => Ok(expiry::end_leases(context, liveness)),
+        Command::SetMaintenance { broker, is_on } => maintenance::set(context, *broker, *is_on),
+        Command::EnforceMaintenance => Ok(maintenance::enforce(context)),
         Command::RecordRollback => reset::record_recovery(context),
         Command::AcceptRollback(command) => accept::accept(context, liveness, command),
         Command::ElectDeferredLeaders => Ok(deferred::elect(context)),

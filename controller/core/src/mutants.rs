@@ -33,6 +33,12 @@ metadata::define_mutants! {
     FencesOnOneWitness = "fences_on_one_witness",
     /// Time in which the controller was paused counts against broker sessions.
     IgnoresBusyController = "ignores_busy_controller",
+    /// A restart lease is granted although one in-sync replica too few remains.
+    LeaseLeavesTooFew = "lease_leaves_too_few",
+    /// The holders of other restart leases count as in sync.
+    LeaseIgnoresHolders = "lease_ignores_holders",
+    /// A broker that holds a lease shuts down without a second check.
+    LeaseNotCheckedAtShutdown = "lease_not_checked_at_shutdown",
     /// Producer IDs continue where the rolled-back metadata left them.
     RollbackKeepsProducerIds = "rollback_keeps_producer_ids",
     /// Leader epochs continue where the rolled-back metadata left them.

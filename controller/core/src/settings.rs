@@ -20,6 +20,10 @@ pub struct Settings {
     pub witness_silence_timeout: Option<Duration>,
     /// `unclean.leader.election.wait.ms`: the maximum time that an unclean election waits for a starting broker.
     pub unclean_election_wait: Duration,
+    /// `restart.lease.timeout.ms`.
+    pub restart_lease_timeout: Duration,
+    /// `restart.lease.isr.margin`.
+    pub restart_isr_margin: usize,
     /// `broker.heartbeat.interval.ms`.
     pub heartbeat_interval: Duration,
     /// `metadata.max.idle.interval.ms`: a no-op is written after this much idle time; `None` disables it.
@@ -54,6 +58,8 @@ impl Settings {
             disconnect_grace: config.disconnect_grace,
             witness_silence_timeout: config.witness_timeout,
             unclean_election_wait: config.unclean_election_wait,
+            restart_lease_timeout: node.millis("restart.lease.timeout.ms"),
+            restart_isr_margin: usize::try_from(node.integer("restart.lease.isr.margin")).unwrap_or(0),
             heartbeat_interval: config.heartbeat_interval,
             idle_interval: config.idle_interval,
             quorum_lease: config.election.max,

@@ -46,10 +46,24 @@ pub fn register_gauges(metrics: &Arc<ControllerMetrics>, context: &Arc<ServiceCo
         if let (Some(metrics), Some(context)) = (counts.upgrade(), context.upgrade()) {
             let image = context.published.image();
             collect_cluster(&image, collected);
+            collect_restarts(&context, &image, collected);
             collect_controller(&metrics, &context, &image, collected);
             raft::collect(&metrics, &context, &image, collected);
         }
     });
+}
+
+fn collect_restarts(context: &ServiceContext, image: &Image, collected: &mut Collected) {
+    collected.gauge(
+        "millrace_controller_restart_leases",
+        "Nodes that hold a restart lease.",
+        image.restarts.leases.len() as f64,
+    );
+    collected.gauge(
+        "millrace_controller_restart_lease_waiters",
+        "Nodes that wait for a restart lease. Only the active controller knows them.",
+        context.lease_waiters.lock().len() as f64,
+    );
 }
 
 fn collect_cluster(image: &Image, collected: &mut Collected) {

@@ -5,12 +5,13 @@
 
 use std::time::Duration;
 
+use controller_core::command::VoterHealth;
 use openraft::ServerState;
 use openraft::async_runtime::{Instant, WatchReceiver};
 use openraft::type_config::TypeConfigExt;
 
 use super::raft_node::RaftNode;
-use super::types::{StoredMembership, TypeConfig};
+use super::types::{StoredMembership, TypeConfig, raft_id};
 
 /// A follower that has not been caught up for this long is behind. Leaders send several heartbeats a second.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
@@ -39,6 +40,29 @@ impl RaftNode {
             .lock()
             .is_some_and(|at| at.elapsed() < timeout);
         (raft_metrics.state != ServerState::Leader && !is_caught_up).then_some(NotReadyReason::NotCaughtUp)
+    }
+
+    /// Returns the voters, and on the leader also which of them the quorum can rely on.
+    pub fn voter_health(&self) -> VoterHealth {
+        let members = self.member_statuses();
+        let timeout = CATCH_UP_TIMEOUT + self.replication_allowance();
+        let metrics = self.raft.metrics();
+        let raft_metrics = metrics.borrow_watched();
+        let voters = || members.iter().filter(|member| member.is_voter);
+        let available = voters().filter(|it| {
+            self.is_responsive(&raft_metrics, raft_id(it.id))
+                && it.progress.caught_up_ago.is_some_and(|ago| ago < timeout)
+        });
+        let [current, committed] = [
+            &raft_metrics.membership_config,
+            &raft_metrics.committed_membership_config,
+        ]
+        .map(|stored| stored.membership().get_joint_config());
+        VoterHealth {
+            voters: voters().map(|it| it.id).collect(),
+            available: available.map(|it| it.id).collect(),
+            is_changing: current != committed || 1 < current.len(),
+        }
     }
 
     /// Records that this member has everything that its leader has committed.

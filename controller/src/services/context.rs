@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use controller_core::command::LeaseDenial;
 use host::{Clock, Entropy};
 use ids::BrokerId;
 use millrace_proto::v1;
@@ -34,8 +35,12 @@ pub struct ServiceContext {
     pub quarantine: Arc<Mutex<Option<String>>>,
     /// Brokers that show signs of failure.
     pub suspected_brokers: Arc<Mutex<Vec<BrokerId>>>,
+    /// The nodes that wait for a restart lease.
+    pub lease_waiters: Arc<Mutex<Vec<LeaseDenial>>>,
     /// `min.insync.replicas` in this controller's static configuration.
     pub static_min_isr: u32,
+    /// `restart.lease.isr.margin`.
+    pub restart_isr_margin: u32,
     /// The interval of progress events to followers.
     pub progress_interval: Duration,
     /// The keys and certificates of this controller.

@@ -64,7 +64,8 @@ impl v1::metadata_server::Metadata for MetadataService {
 pub(super) fn status(context: &ServiceContext) -> v1::StatusReply {
     let status = context.quorum.status();
     let peers = context.quorum.peers();
-    let end = context.published.image().next_offset.0;
+    let image = context.published.image();
+    let end = image.next_offset.0;
     let (voters, learners): (Vec<_>, Vec<_>) = context
         .quorum
         .member_statuses()
@@ -119,7 +120,10 @@ pub(super) fn status(context: &ServiceContext) -> v1::StatusReply {
         rejected_brokers: context.rejected_brokers(),
         release: millrace_proto::RELEASE.to_owned(),
         directory: peers.directory().to_owned(),
-        cordoned_brokers: cordoned_brokers(&context.published.image()),
+        restarts: super::restart::restarting_nodes(context),
+        maintenance_brokers: image.restarts.maintenance.iter().map(|id| id.0).collect(),
+        restart_isr_margin: context.restart_isr_margin,
+        cordoned_brokers: cordoned_brokers(&image),
     }
 }
 

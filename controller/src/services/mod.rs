@@ -17,6 +17,7 @@ mod membership;
 mod observers;
 mod preview_election;
 mod refusal;
+mod restart;
 mod rollback;
 mod security;
 mod session;
@@ -28,6 +29,7 @@ use std::sync::Arc;
 use millrace_proto::v1;
 use millrace_proto::v1::admin_server::AdminServer;
 use millrace_proto::v1::metadata_server::MetadataServer;
+use millrace_proto::v1::restart_server::RestartServer;
 use millrace_proto::v1::rollback_server::RollbackServer;
 use millrace_proto::v1::session_server::SessionServer;
 use server::forwarding::MESSAGE_BYTES_MAX;
@@ -39,6 +41,7 @@ pub use acceptor::{ControllerAcceptor, accept_connections};
 pub use context::ServiceContext;
 pub use kafka::KafkaSettings;
 pub use observers::Observers;
+pub use restart::{LeaseAction, decide_lease};
 
 /// The maximum size of a reply to a command. It has a result for every item, and an applied command must not appear to
 /// have gone unanswered.
@@ -82,4 +85,9 @@ pub fn admin(context: Arc<ServiceContext>) -> AdminServer<impl v1::admin_server:
 /// The server of [`v1::rollback_server::Rollback`].
 pub fn rollback(context: Arc<ServiceContext>) -> RollbackServer<impl v1::rollback_server::Rollback> {
     RollbackServer::new(rollback::RollbackService(context)).max_decoding_message_size(INVENTORY_BYTES_MAX)
+}
+
+/// The server of [`v1::restart_server::Restart`].
+pub fn restart(context: Arc<ServiceContext>) -> RestartServer<impl v1::restart_server::Restart> {
+    RestartServer::new(restart::RestartService(context))
 }

@@ -244,10 +244,16 @@ fn response(context: &ServiceContext, broker: i32, result: Result<Reply, Refusal
                 }),
             })
         }
+        Ok(Reply::LeaseDenied(denial)) => Says::Heartbeat(v1::HeartbeatReply {
+            is_caught_up: true,
+            restart_lease_denial: Some(denial.reason),
+            ..Default::default()
+        }),
         Ok(Reply::Heartbeat(status)) => Says::Heartbeat(v1::HeartbeatReply {
             is_caught_up: status.is_caught_up,
             is_fenced: status.is_fenced,
             should_shut_down: status.should_shut_down,
+            restart_lease_denial: None,
             wants_inventory: context.inventories.wants(broker),
         }),
         Ok(other) => Says::Refused(context.encode_refusal(&Refusal::DecisionFailed(format!(
@@ -299,6 +305,7 @@ fn heartbeat(message: v1::Heartbeat) -> Result<Command, MalformedField> {
         applied_end: (0 <= message.applied_end).then_some(MetadataOffset(message.applied_end)),
         want_fence: message.want_fence,
         want_shutdown: message.want_shutdown,
+        wants_restart_lease: message.wants_restart_lease,
         offline_directories: ids("offline_directories", &message.offline_directories, DirectoryId)?,
         full_directories: ids("full_directories", &message.full_directories, DirectoryId)?,
         cordoned_directories: message

@@ -50,6 +50,7 @@ pub async fn test_context(
     let clock = Arc::new(OsClock::new());
     ServiceContext {
         suspected_brokers: Arc::default(),
+        lease_waiters: Arc::default(),
         denials: Arc::new(DenialLog::new(&Metrics::new(clock.clone()), clock.clone())),
         inbox: CommandQueue::new(clock.clone(), active, space).0,
         published: Arc::new(PublishedMetadata::new(Image::default())),
@@ -58,6 +59,7 @@ pub async fn test_context(
         entropy,
         clock,
         quarantine: Arc::new(Mutex::new(None)),
+        restart_isr_margin: 0,
         static_min_isr: 1,
         progress_interval: Duration::from_secs(1),
         tls_configs: Vec::new(),

@@ -285,6 +285,7 @@ impl Components {
         let published = Arc::new(PublishedMetadata::new(image.clone()));
         let outputs = DriverOutputs {
             suspected_brokers: Arc::default(),
+            lease_waiters: Arc::default(),
             published: published.clone(),
             history: controller::history::History::default(),
             active,

@@ -5,6 +5,7 @@ mod config;
 mod endpoint;
 mod levels;
 mod logs;
+mod node;
 mod rollback;
 mod topic;
 mod witness_report;

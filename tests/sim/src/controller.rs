@@ -178,6 +178,7 @@ impl Controller {
                         set_aside,
                         lineage,
                     }) => StreamMessage::Rejoined(epoch, set_aside, lineage),
+                    Ok(Reply::LeaseDenied(denial)) => StreamMessage::RestartLeaseDenied(denial.reason),
                     Ok(Reply::Heartbeat(status)) => StreamMessage::HeartbeatResponse(status),
                     Ok(other) => unreachable!("a session is never answered {other:?}"),
                     Err(refusal) => StreamMessage::Refused(Box::new(refusal), self.active_hint(at)),
@@ -218,6 +219,10 @@ impl Controller {
         };
         match published.outcome {
             ReplayOutcome::Applied => {
+                out.push(Output::Observe(Observation::BatchApplied {
+                    batch: Arc::clone(&published.batch),
+                    image: Arc::clone(&publication.image),
+                }));
                 let size_bytes = published.bytes.len();
                 self.feed
                     .push(published.batch, size_bytes, Arc::clone(&publication.image));

@@ -126,6 +126,8 @@ marks! {
     OffsetExpired = "offset_expired",
     /// A log moved to another log directory.
     LogMoved = "log_moved",
+    /// A graceful shutdown waited for the restart lease.
+    RestartLeaseDenied = "restart_lease_denied",
     /// A transaction was aborted because it was open for too long.
     TransactionTimedOut = "transaction_timed_out",
     /// A transactional producer got a fatal error.

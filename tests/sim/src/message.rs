@@ -92,6 +92,7 @@ pub enum StreamMessage {
     Rejoined(BrokerEpoch, Vec<PartitionId>, metadata::rollback::Lineage),
     /// Controller to broker.
     HeartbeatResponse(HeartbeatReply),
+    RestartLeaseDenied(String),
     /// Controller to broker, with the active controller.
     Refused(Box<Refusal>, Option<ControllerId>),
     /// Controller to broker: this controller is no longer active.

@@ -153,6 +153,17 @@ pub enum Observation {
         controller: ControllerId,
         image: Arc<Image>,
     },
+    /// A controller applied a batch, which resulted in this image. `Committed` follows.
+    BatchApplied {
+        batch: Arc<metadata::batch::MetadataBatch>,
+        image: Arc<Image>,
+    },
+    /// A broker process asks for a controlled shutdown.
+    ShutdownRequested {
+        broker: BrokerId,
+        epoch: ids::BrokerEpoch,
+        waits_for_lease: bool,
+    },
     /// The controllers have lost everything after this image.
     RolledBack(Arc<Image>),
     /// A controller became active.

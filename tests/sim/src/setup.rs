@@ -135,6 +135,8 @@ pub fn controller_settings(plan: &Plan) -> settings::Settings {
         cluster_id: CLUSTER.to_owned(),
         session_timeout: plan.session_timeout,
         unclean_election_wait: Duration::from_secs(30),
+        restart_lease_timeout: Duration::from_secs(8),
+        restart_isr_margin: 0,
         disconnect_grace: Duration::from_millis(1000),
         witness_silence_timeout: plan.witnesses.then_some(Duration::from_millis(2300)),
         heartbeat_interval: plan.heartbeat_interval,
@@ -177,6 +179,7 @@ pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures, lineage: L
             session_timeout: plan.session_timeout,
             registration_timeout: Duration::from_secs(60),
             directory_failure_timeout: Duration::from_secs(30),
+            restart_lease_wait: Duration::from_secs(if plan.leases { 5 } else { 0 }),
         },
         idle_interval: IDLE_INTERVAL,
         compacted_log: plan.compaction.map(|compaction| LogConfig {

@@ -29,7 +29,14 @@ fn all_extras_except(kept: Extension) -> Vec<Extension> {
         .collect()
 }
 
+/// Runs a seed without restart leases, which would change the order of events that it is kept for.
 fn assert_passes(seed: u64, limits: &Constraints) -> sim::run::RunOutcome {
+    let mut limits = limits.clone();
+    limits.without.push(Extension::Leases);
+    assert_passes_with_leases(seed, &limits)
+}
+
+fn assert_passes_with_leases(seed: u64, limits: &Constraints) -> sim::run::RunOutcome {
     let outcome = run(seed, limits);
     if let Some(violation) = &outcome.violation {
         outcome.trace.iter().for_each(|line| println!("{line}"));
@@ -43,7 +50,7 @@ fn assert_passes(seed: u64, limits: &Constraints) -> sim::run::RunOutcome {
 fn fixed_corpus_passes_and_reaches_every_required_mark() {
     let mut coverage = Coverage::default();
     for seed in corpus::SEEDS {
-        coverage.merge(&assert_passes(seed, &Constraints::default()).coverage);
+        coverage.merge(&assert_passes_with_leases(seed, &Constraints::default()).coverage);
     }
     let missing = corpus::missing(&coverage);
     assert!(missing.is_empty(), "never reached: {missing:?}");

@@ -153,6 +153,13 @@ impl Node {
             Program::Millrace(binary) => {
                 let mut command = Command::new(binary);
                 command.arg("--config").arg(properties);
+                // Many tests stop more nodes than the cluster can spare. Older releases do not know the key.
+                let is_current = binary.parent() == crate::binaries::binary("millrace")?.parent();
+                if is_current
+                    && !String::from_utf8_lossy(&fs::read(properties)?).contains("restart.lease.wait.ms")
+                {
+                    command.args(["--set", "restart.lease.wait.ms=200"]);
+                }
                 command
             }
             Program::ApacheKafka(jars) => {

@@ -16,17 +16,25 @@ const SHUTDOWN_RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
 /// signal once for each of its threads.
 const SHUTDOWN_SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 
+/// The interval at which a broker asks again for the restart lease. The first retry is quicker, because the other brokers
+/// may be stopping too.
+const LEASE_RETRY: Duration = Duration::from_millis(250);
+const FIRST_LEASE_RETRY: Duration = Duration::from_millis(50);
+
 impl BrokerLifecycle {
     pub(super) fn on_shutdown_requested(&mut self, now: Moment) -> Vec<Effect> {
         match self.state {
             BrokerState::Unfencing(epoch) | BrokerState::Running(epoch, _) => {
-                let deadline = now.after(CONTROLLED_SHUTDOWN_TIMEOUT);
+                let lease_deadline = now.after(self.config.restart_lease_wait);
+                let deadline = lease_deadline.after(CONTROLLED_SHUTDOWN_TIMEOUT);
                 self.state = BrokerState::ShuttingDown {
                     epoch,
                     deadline,
                     response_deadline: now.after(self.config.session_timeout.min(SHUTDOWN_RESPONSE_TIMEOUT)),
                     debounce_until: now.after(SHUTDOWN_SIGNAL_DEBOUNCE),
                     retries: 0,
+                    lease_deadline,
+                    lease_denial: None,
                 };
                 self.session.schedule_immediately(now);
                 Vec::new()
@@ -37,6 +45,26 @@ impl BrokerLifecycle {
             BrokerState::Registering { .. } | BrokerState::CatchingUp(_) | BrokerState::Recovering(_) => {
                 self.stop(StopCause::NothingToHandOver)
             }
+        }
+    }
+
+    pub(super) fn on_lease_denied(&mut self, reason: String, now: Moment) -> Vec<Effect> {
+        let (true, BrokerState::ShuttingDown { lease_denial, .. }) =
+            (self.complete_heartbeat(now), &mut self.state)
+        else {
+            return Vec::new();
+        };
+        let previous = lease_denial.replace(reason.clone());
+        let next_request_at = now.after(if previous.is_some() {
+            LEASE_RETRY
+        } else {
+            FIRST_LEASE_RETRY
+        });
+        self.extend_response_deadline(next_request_at);
+        self.session.schedule_request(next_request_at);
+        match previous.as_ref() == Some(&reason) {
+            true => Vec::new(),
+            false => vec![Effect::WaitingForLease(reason)],
         }
     }
 

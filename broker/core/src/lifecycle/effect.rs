@@ -23,6 +23,10 @@ pub enum Effect {
     Serve,
     /// The controller fenced or unfenced this broker.
     Fenced(Fencing),
+    /// The shutdown waits for the restart lease, for a reason that has not been reported yet.
+    WaitingForLease(String),
+    /// The wait for the restart lease timed out, and the shutdown continues despite this reason.
+    LeaseWaitTimedOut(String),
     /// Another incarnation has this broker ID, or an operator unregistered it. An operator must investigate (R1.12).
     Orphaned,
     /// Send a goodbye, so that the controller does not treat the end of the session as a crash.

@@ -14,6 +14,16 @@ pub enum DesiredState {
     BeUnfenced,
     /// The broker requests a controlled shutdown.
     ShutDown,
+    /// The broker requests a controlled shutdown, but keeps serving until it gets the restart lease.
+    ShutDownWithLease,
+}
+
+impl DesiredState {
+    /// Returns true if the broker requests a controlled shutdown.
+    #[must_use]
+    pub fn is_shutdown(self) -> bool {
+        matches!(self, Self::ShutDown | Self::ShutDownWithLease)
+    }
 }
 
 /// A broker heartbeat.
@@ -72,6 +82,8 @@ pub enum Event {
     /// The controller rejected the last request.
     Rejected(LifecycleRefusal),
     HeartbeatResponse(HeartbeatResult),
+    /// The controller responded to a heartbeat that the broker must keep serving, for this reason.
+    RestartLeaseDenied(String),
     /// The controller closed the session because it is no longer active.
     ControllerMoved(Option<ControllerId>),
     /// The metadata stream reports a new active controller.

@@ -54,6 +54,8 @@ pub struct LifecycleConfig {
     pub registration_timeout: Duration,
     /// `log.dir.failure.timeout.ms`.
     pub directory_failure_timeout: Duration,
+    /// `restart.lease.wait.ms`.
+    pub restart_lease_wait: Duration,
 }
 
 /// The lifecycle state of a broker.
@@ -82,6 +84,10 @@ pub enum BrokerState {
         debounce_until: Moment,
         /// The number of responses that did not approve the shutdown.
         retries: u32,
+        /// The broker stops waiting for the restart lease at this time.
+        lease_deadline: Moment,
+        /// The reason why the lease is denied. The broker keeps serving meanwhile.
+        lease_denial: Option<String>,
     },
     Stopped,
 }
@@ -196,6 +202,7 @@ impl BrokerLifecycle {
             Event::Registered(epoch) => self.on_registered(epoch, now),
             Event::Rejected(refusal) => self.on_rejected(refusal, now),
             Event::HeartbeatResponse(response) => self.on_heartbeat_response(response, now),
+            Event::RestartLeaseDenied(reason) => self.on_lease_denied(reason, now),
             Event::Applied(offset) => {
                 self.applied = self.applied.max(Some(offset));
                 Vec::new()
@@ -263,14 +270,20 @@ impl BrokerLifecycle {
             return effects;
         }
         self.session.on_request_sent(now, self.offline_directories.len());
-        let desired_state = match &self.state {
+        let desired_state = match &mut self.state {
             BrokerState::Registering { .. } => {
                 effects.push(Effect::Register);
                 return effects;
             }
             BrokerState::CatchingUp(_) | BrokerState::Recovering(_) => DesiredState::StayFenced,
             BrokerState::Unfencing(_) | BrokerState::Running(..) => DesiredState::BeUnfenced,
-            BrokerState::ShuttingDown { .. } => DesiredState::ShutDown,
+            BrokerState::ShuttingDown { lease_deadline, .. } if now < *lease_deadline => {
+                DesiredState::ShutDownWithLease
+            }
+            BrokerState::ShuttingDown { lease_denial, .. } => {
+                effects.extend(lease_denial.take().map(Effect::LeaseWaitTimedOut));
+                DesiredState::ShutDown
+            }
             BrokerState::Stopped => return effects,
         };
         effects.push(Effect::Heartbeat(BrokerHeartbeat {
@@ -341,12 +354,20 @@ impl BrokerLifecycle {
         }
     }
 
-    fn on_heartbeat_response(&mut self, response: HeartbeatResult, now: Moment) -> Vec<Effect> {
+    /// Notes that the controller has processed the heartbeat in flight. Returns false if there is none.
+    fn complete_heartbeat(&mut self, now: Moment) -> bool {
         let Some(CompletedRequest { offline }) = self.session.on_response(now) else {
-            return Vec::new();
+            return false;
         };
         if offline == self.offline_directories.len() {
             self.unreported_failure = None;
+        }
+        true
+    }
+
+    fn on_heartbeat_response(&mut self, response: HeartbeatResult, now: Moment) -> Vec<Effect> {
+        if !self.complete_heartbeat(now) {
+            return Vec::new();
         }
         let mut interval = self.config.heartbeat_interval;
         let fencing = if response.is_fenced {
@@ -372,7 +393,12 @@ impl BrokerLifecycle {
             BrokerState::ShuttingDown { .. } if response.should_shut_down => {
                 return self.stop(StopCause::Released);
             }
-            BrokerState::ShuttingDown { retries: refused, .. } => {
+            BrokerState::ShuttingDown {
+                retries: refused,
+                lease_denial,
+                ..
+            } => {
+                *lease_denial = None;
                 let doubled = FIRST_SHUTDOWN_RETRY * (1 << (*refused).min(10));
                 interval = doubled.min(SHUTDOWN_RETRY_MAX);
                 *refused += 1;

@@ -14,6 +14,7 @@ fn config() -> LifecycleConfig {
         session_timeout: Duration::from_secs(9),
         registration_timeout: Duration::from_secs(60),
         directory_failure_timeout: Duration::from_secs(30),
+        restart_lease_wait: Duration::ZERO,
     }
 }
 
@@ -46,6 +47,8 @@ fn describe(effect: &Effect) -> String {
         Effect::RecoverLogs => "recover".to_owned(),
         Effect::Serve => "serve".to_owned(),
         Effect::Fenced(fencing) => format!("{fencing:?}"),
+        Effect::WaitingForLease(reason) => format!("waiting: {reason}"),
+        Effect::LeaseWaitTimedOut(reason) => format!("despite: {reason}"),
         Effect::Orphaned => "orphaned".to_owned(),
         Effect::Goodbye => "goodbye".to_owned(),
         Effect::Stop(cause) => format!("stop {cause:?}"),
@@ -635,4 +638,41 @@ fn registration_timeout_doubles_until_a_slow_controller_responds() {
     fixture.step(5_000, Event::Registered(EPOCH));
 
     assert_eq!(fixture.due(), at(7_000), "a heartbeat has the usual timeout");
+}
+
+/// Returns a broker whose restart lease was denied, and that waits for it until 1200 ms.
+fn waiting_for_lease() -> Fixture {
+    let mut fixture = Fixture::running();
+    fixture.0.config.restart_lease_wait = Duration::from_secs(1);
+    assert_eq!(
+        fixture.step(200, Event::ShutdownRequested),
+        "heartbeat ShutDownWithLease applied=nothing"
+    );
+    assert_eq!(
+        fixture.step(201, Event::RestartLeaseDenied("x".to_owned())),
+        "waiting: x"
+    );
+    fixture
+}
+
+#[test]
+fn the_wait_for_the_restart_lease_is_bounded() {
+    let mut fixture = waiting_for_lease();
+    assert_eq!(
+        fixture.step(251, Event::Tick),
+        "heartbeat ShutDownWithLease applied=nothing"
+    );
+    assert_eq!(fixture.step(252, Event::RestartLeaseDenied("x".to_owned())), "");
+    assert_eq!(
+        fixture.step(1200, Event::Tick),
+        "despite: x, heartbeat ShutDown applied=nothing"
+    );
+}
+
+#[test]
+fn a_second_signal_ends_the_wait_for_the_restart_lease() {
+    assert_eq!(
+        waiting_for_lease().step(800, Event::ShutdownRequested),
+        "goodbye, stop AskedAgain"
+    );
 }

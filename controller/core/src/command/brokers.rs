@@ -41,6 +41,8 @@ pub struct Heartbeat {
     pub want_fence: bool,
     /// The broker requests a controlled shutdown.
     pub want_shutdown: bool,
+    /// The shutdown must not begin without the restart lease.
+    pub wants_restart_lease: bool,
     pub offline_directories: Vec<DirectoryId>,
     /// Directories whose disks are currently full.
     pub full_directories: Vec<DirectoryId>,

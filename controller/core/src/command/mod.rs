@@ -8,11 +8,13 @@ mod configs;
 mod features;
 mod leaders;
 mod reassignment;
+mod restart;
 mod rollback;
 mod security;
 mod topics;
 
 use ids::{BrokerEpoch, BrokerId, PartitionId, ProducerId};
+use metadata::restart::ClusterNode;
 
 use crate::refusal::{PartitionName, Refusal};
 
@@ -24,6 +26,7 @@ pub use leaders::{
     LeaderAndIsr, PartitionOutcome, UncleanElection,
 };
 pub use reassignment::{AlterPartitionReassignments, Reassignment};
+pub use restart::{AcquireRestartLease, LeaseDenial, VoterHealth};
 pub use rollback::{AcceptRollback, AdoptionPolicy, RejoinBroker};
 pub use security::{
     AclDeletion, AlterClientQuotas, AlterUserScramCredentials, CreateAcls, DeleteAcls, QuotaAlteration,
@@ -109,6 +112,16 @@ pub enum Command {
     AcceptRollback(AcceptRollback),
     /// Runs the elections that a rollback deferred, without waiting for more brokers than is safe.
     ElectDeferredLeaders,
+    /// Grants or renews a restart lease, if the cluster can spare the node.
+    AcquireRestartLease(AcquireRestartLease),
+    /// Releases a node's restart lease. With `tool`, only a lease that this tool took is released.
+    ReleaseRestartLease { node: ClusterNode, tool: Option<String> },
+    /// Turns a broker's maintenance mode on or off, and moves leadership accordingly.
+    SetMaintenance { broker: BrokerId, is_on: bool },
+    /// Releases the restart leases of brokers that are back, and those that have expired.
+    EndRestartLeases,
+    /// Moves leadership away from the brokers in maintenance mode.
+    EnforceMaintenance,
 }
 
 /// The reply to a command.
@@ -159,6 +172,10 @@ pub enum Reply {
     Reassigned(Vec<Option<Refusal>>),
     /// The outcome that an unclean election would have.
     ElectionPreviewed(UncleanElection),
+    /// The node must keep running. This also replies to the heartbeat of a broker that waits to shut down.
+    LeaseDenied(LeaseDenial),
+    /// The node may stop despite the denial, because all nodes are stopping.
+    ClusterStopping(LeaseDenial),
     /// Success, with no data.
     Done,
 }

@@ -95,6 +95,7 @@ pub struct Driver {
     /// The time of activation, or of the last change to the elections that a rollback deferred.
     deferred_changed_at: Moment,
     deferred_tried_at: Moment,
+    restarts_checked_at: Moment,
     last_tick: Option<Moment>,
     clock_baseline: ClockBaseline,
     /// Set when the log cannot be replayed. Nothing is applied or decided after that.
@@ -169,6 +170,7 @@ impl Driver {
             last_preferred_election: Moment::default(),
             deferred_changed_at: Moment::default(),
             deferred_tried_at: Moment::default(),
+            restarts_checked_at: Moment::default(),
             last_tick: None,
             clock_baseline: ClockBaseline::default(),
             quarantine: None,
@@ -331,6 +333,7 @@ impl Driver {
             self.elect_deferred_leaders(now, effects);
             self.elect_unclean_leaders(now, effects);
         }
+        self.check_restarts(now, effects);
         self.elect_preferred_leaders(now, effects);
         let is_idle = |interval| now.at.since(self.last_proposal) >= interval;
         if self.role.stage() == Some(Stage::Active) && self.settings.idle_interval.is_some_and(is_idle) {

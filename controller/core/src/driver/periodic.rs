@@ -1,5 +1,7 @@
 //! The work that the controller starts by itself.
 
+use std::time::Duration;
+
 use metadata::batch::Provenance;
 use metadata::feature::bootstrap_records;
 use metadata::record::Record;
@@ -15,6 +17,9 @@ use crate::time::Now;
 
 /// The actor recorded for decisions that the controller starts by itself.
 const CONTROLLER_ACTOR: &str = "controller";
+
+/// The interval at which leases are released and maintenance is enforced. A check visits a broker's partitions.
+const RESTART_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Driver {
     fn provenance(now: Now) -> Provenance {
@@ -95,6 +100,20 @@ impl Driver {
                 != Some(ELECTIONS_MAX)
         {
             self.last_preferred_election = now.at;
+        }
+    }
+
+    /// Ends the restart leases that are over, and keeps leadership away from brokers in maintenance.
+    pub(super) fn check_restarts(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        if now.at.since(self.restarts_checked_at) < RESTART_CHECK_INTERVAL {
+            return;
+        }
+        self.restarts_checked_at = now.at;
+        if !self.decided.restarts.leases.is_empty() {
+            self.run_internal_command(now, &Command::EndRestartLeases, String::new(), effects);
+        }
+        if !self.decided.restarts.maintenance.is_empty() {
+            self.run_internal_command(now, &Command::EnforceMaintenance, String::new(), effects);
         }
     }
 

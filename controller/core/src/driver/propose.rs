@@ -307,7 +307,11 @@ impl Driver {
             self.liveness
                 .enter_shutdown(broker, epoch, self.decided.next_offset);
         }
+        if let Reply::LeaseDenied(denial) | Reply::ClusterStopping(denial) = &decision.reply {
+            self.liveness.restarts.on_denial(denial, now.at);
+        }
         for record in &decision.records {
+            self.liveness.restarts.on_record(record, now.at);
             self.liveness
                 .startups
                 .on_record(record, &self.decided, &self.settings, now.at);

@@ -18,6 +18,8 @@ fn settings() -> Settings {
         cluster_id: "stories".to_owned(),
         session_timeout: Duration::from_secs(9),
         unclean_election_wait: Duration::from_secs(30),
+        restart_lease_timeout: Duration::from_secs(600),
+        restart_isr_margin: 0,
         disconnect_grace: Duration::from_secs(1),
         witness_silence_timeout: None,
         heartbeat_interval: Duration::from_secs(2),

@@ -295,16 +295,25 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// Chooses the leader according to R3.13–R3.15 and the table above them.
     fn elect_leader(&self) -> ElectionResult {
         let current = self.before.leader.filter(|id| self.is_valid_leader(*id));
-        let preferred = self
+        let mut valid = self
             .replicas
-            .first()
+            .iter()
             .copied()
             .filter(|id| self.is_valid_leader(*id));
-        let any = self.replicas.iter().copied().find(|id| self.is_valid_leader(*id));
+        // A broker in maintenance leads only if no other replica can.
+        let is_in_service = |id: &BrokerId| !self.image.restarts.maintenance.contains(id);
+        let in_service = valid.clone().find(is_in_service);
         let clean = match self.election {
-            Election::Any => current.or(any),
-            Election::Preferred => preferred.or(current).or(any),
+            Election::Any => current.or(in_service),
+            Election::Preferred => {
+                let preferred = in_service.filter(|id| self.replicas.first() == Some(id));
+                preferred
+                    .or(current.filter(is_in_service))
+                    .or(in_service)
+                    .or(current)
+            }
         };
+        let clean = clean.or_else(|| valid.next());
         if let Some(leader) = clean {
             return ElectionResult::Clean(leader);
         }

@@ -5,11 +5,12 @@
 
 mod disconnect_grace;
 mod log_reports;
+mod restarts;
 mod session;
 mod startups;
 mod witnesses;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment, ProducerId};
@@ -22,6 +23,7 @@ use session::{BrokerSession, StreamState};
 use witnesses::WitnessReports;
 
 pub use log_reports::LogReports;
+pub use restarts::RestartTracker;
 pub use session::{ExpiredSession, FenceCause, StreamEnd, StreamId};
 pub use startups::{BrokerStartups, StartupEvidence};
 
@@ -36,6 +38,7 @@ pub struct BrokerLiveness {
     /// The lowest producer ID that no lost history has used, going by the brokers that were rejected for following one.
     pub producer_id_floor: ProducerId,
     pub startups: BrokerStartups,
+    pub restarts: RestartTracker,
 }
 
 /// The state of the session that holds a broker ID.
@@ -56,6 +59,7 @@ impl BrokerLiveness {
     pub fn on_activation(image: &Image, now: Moment) -> Self {
         let mut liveness = Self {
             startups: BrokerStartups::on_activation(image, now),
+            restarts: RestartTracker::on_activation(image, now),
             ..Self::default()
         };
         liveness.ensure_sessions(image, now);
@@ -278,6 +282,24 @@ impl BrokerLiveness {
             .iter()
             .filter(|(id, session)| is_suspected(**id, session));
         suspected.map(|(id, _)| *id).collect()
+    }
+
+    /// Returns the active brokers that have recently sent this controller a heartbeat, and show no sign of failure.
+    #[must_use]
+    pub fn dependable_brokers(&self, image: &Image, settings: &Settings, now: Moment) -> BTreeSet<BrokerId> {
+        let suspected = self.suspected_brokers(image, settings, now);
+        let silence_max = (settings.session_timeout / 2).max(2 * settings.heartbeat_interval);
+        let is_current = |session: &BrokerSession| {
+            session.applied_end.is_some()
+                && session.stream_state != StreamState::Goodbye
+                && now.since(session.last_contact) <= silence_max
+        };
+        let dependable = image.brokers.iter().filter(|(id, broker)| {
+            broker.is_active()
+                && !suspected.contains(id)
+                && self.session(**id, broker.epoch).is_some_and(is_current)
+        });
+        dependable.map(|(id, _)| *id).collect()
     }
 
     /// Returns the brokers to fence now, longest unresponsive first. Brokers that are already fenced only lose their

@@ -386,6 +386,7 @@ impl Fixture {
             applied_end: Some(self.image().next_offset),
             want_fence: false,
             want_shutdown: false,
+            wants_restart_lease: false,
             offline_directories: Vec::new(),
             full_directories: Vec::new(),
             cordoned_directories: None,

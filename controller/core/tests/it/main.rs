@@ -8,6 +8,8 @@ mod initial_credentials;
 mod mutation_quota;
 mod properties;
 mod registration;
+mod restart;
+mod restart_properties;
 mod rollback;
 mod script;
 mod security;

@@ -59,6 +59,7 @@ fn command(fixture: &mut Fixture, choice: Choice) -> Option<Command> {
             let mut heartbeat = fixture.heartbeat(id);
             heartbeat.want_fence = b & 3 == 3;
             heartbeat.want_shutdown = b & 12 == 12;
+            heartbeat.wants_restart_lease = b & 16 == 0;
             if b & 112 == 112 {
                 heartbeat.offline_directories = fixture.brokers[&id].directories.clone();
             }

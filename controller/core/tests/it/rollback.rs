@@ -118,7 +118,7 @@ impl Disaster {
     }
 }
 
-fn create(cluster: &mut Fixture, name: &str, configs: &[(&str, &str)]) {
+pub fn create(cluster: &mut Fixture, name: &str, configs: &[(&str, &str)]) {
     let configs = configs
         .iter()
         .map(|(key, value)| ((*key).to_owned(), Some((*value).to_owned())));
@@ -142,14 +142,14 @@ fn create(cluster: &mut Fixture, name: &str, configs: &[(&str, &str)]) {
         .unwrap();
 }
 
-fn first_partition(image: &Image, topic: &str) -> PartitionId {
+pub fn first_partition(image: &Image, topic: &str) -> PartitionId {
     PartitionId {
         topic: image.topic_names[topic],
         index: PartitionIndex(0),
     }
 }
 
-fn state<'a>(cluster: &'a Fixture, topic: &str) -> &'a Partition {
+pub fn state<'a>(cluster: &'a Fixture, topic: &str) -> &'a Partition {
     cluster
         .image()
         .partition(first_partition(cluster.image(), topic))

@@ -55,29 +55,12 @@ impl Broker {
                 };
                 self.send_command(command, out);
             }
-            Effect::Heartbeat(heartbeat) => {
-                let to_report = log_reports::partitions_to_report(&self.applied, self.config.me)
-                    .filter(|_| heartbeat.desired_state != DesiredState::StayFenced);
-                let command = Command::Heartbeat(Heartbeat {
-                    log_reports: to_report
-                        .filter_map(|id| Some((id, self.partitions.get(&id)?.report())))
-                        .collect(),
-                    cordoned_directories: None,
-                    witness_reports: self.witness_reports.clone(),
-                    broker: self.config.me,
-                    epoch: heartbeat.epoch,
-                    applied_end: heartbeat.applied_end,
-                    want_fence: heartbeat.desired_state == DesiredState::StayFenced,
-                    want_shutdown: heartbeat.desired_state == DesiredState::ShutDown,
-                    offline_directories: heartbeat.offline_directories.into_iter().collect(),
-                    full_directories: heartbeat.full_directories.into_iter().collect(),
-                });
-                self.send_command(command, out);
-            }
+            Effect::Heartbeat(heartbeat) => self.send_heartbeat(heartbeat, out),
             // The lanes open and recover their logs with the first image, before anything counts as applied.
             Effect::RecoverLogs => return Some(Event::LogsRecovered),
-            Effect::Serve | Effect::Fenced(Fencing::Unfenced) => {}
+            Effect::Serve | Effect::LeaseWaitTimedOut(_) | Effect::Fenced(Fencing::Unfenced) => {}
             Effect::Fenced(Fencing::Fenced) => out.push(Output::Mark(Mark::BrokerFenced)),
+            Effect::WaitingForLease(_) => out.push(Output::Mark(Mark::RestartLeaseDenied)),
             Effect::Orphaned => self.fail("orphaned".to_owned(), out),
             Effect::Goodbye => {
                 self.send_to_controller(StreamMessage::Goodbye, out);
@@ -86,6 +69,34 @@ impl Broker {
             Effect::Stop(cause) => self.stop(&cause, out),
         }
         None
+    }
+
+    fn send_heartbeat(&mut self, heartbeat: broker_core::lifecycle::BrokerHeartbeat, out: &mut Vec<Output>) {
+        if heartbeat.desired_state.is_shutdown() {
+            out.push(Output::Observe(Observation::ShutdownRequested {
+                broker: self.config.me,
+                epoch: heartbeat.epoch,
+                waits_for_lease: heartbeat.desired_state == DesiredState::ShutDownWithLease,
+            }));
+        }
+        let to_report = log_reports::partitions_to_report(&self.applied, self.config.me)
+            .filter(|_| heartbeat.desired_state != DesiredState::StayFenced);
+        let command = Command::Heartbeat(Heartbeat {
+            log_reports: to_report
+                .filter_map(|id| Some((id, self.partitions.get(&id)?.report())))
+                .collect(),
+            cordoned_directories: None,
+            witness_reports: self.witness_reports.clone(),
+            broker: self.config.me,
+            epoch: heartbeat.epoch,
+            applied_end: heartbeat.applied_end,
+            want_fence: heartbeat.desired_state == DesiredState::StayFenced,
+            want_shutdown: heartbeat.desired_state.is_shutdown(),
+            wants_restart_lease: heartbeat.desired_state == DesiredState::ShutDownWithLease,
+            offline_directories: heartbeat.offline_directories.into_iter().collect(),
+            full_directories: heartbeat.full_directories.into_iter().collect(),
+        });
+        self.send_command(command, out);
     }
 
     fn send_command(&self, command: Command, out: &mut Vec<Output>) {
@@ -298,6 +309,7 @@ impl Broker {
                 is_fenced: reply.is_fenced,
                 should_shut_down: reply.should_shut_down,
             }),
+            StreamMessage::RestartLeaseDenied(reason) => Event::RestartLeaseDenied(reason),
             StreamMessage::ActiveMoved(active) => {
                 self.session = None;
                 Event::ControllerMoved(active)

@@ -13,6 +13,7 @@ mod fenced_not_in_isr;
 mod fenced_writes_nothing;
 mod finished_txn_stays_closed;
 mod full_disk_stays_online;
+mod graceful_restarts_keep_min_isr;
 mod granted_is_committed;
 mod high_watermark_monotonic;
 mod images_equal;
@@ -80,6 +81,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<best_log_elected::BestLogElected>::default(),
         Box::<requests_get_responses::RequestsGetResponses>::default(),
         Box::<finished_txn_stays_closed::FinishedTxnStaysClosed>::default(),
+        Box::<graceful_restarts_keep_min_isr::GracefulRestartsKeepMinIsr>::default(),
         Box::<fenced_writes_nothing::FencedWritesNothing>::default(),
     ]
 }

@@ -258,6 +258,8 @@ pub enum Extension {
     Retention,
     /// Moves of logs between log directories.
     Moves,
+    /// Restart leases and maintenance mode.
+    Leases,
 }
 
 impl Extension {
@@ -280,6 +282,7 @@ impl Extension {
         Self::Unverified,
         Self::Retention,
         Self::Moves,
+        Self::Leases,
     ];
 
     /// The name on the command line.
@@ -303,6 +306,7 @@ impl Extension {
             Self::Unverified => "unverified",
             Self::Retention => "retention",
             Self::Moves => "moves",
+            Self::Leases => "leases",
         }
     }
 
@@ -410,6 +414,8 @@ pub struct Plan {
     pub unclean: bool,
     /// If set, brokers probe each other.
     pub witnesses: bool,
+    /// If set, graceful shutdowns wait for the restart lease, and several operators restart brokers at once.
+    pub leases: bool,
     /// If set, no host is lost, so no running broker may be fenced.
     pub has_benign_faults: bool,
     pub link_profile: LinkProfile,
@@ -470,6 +476,7 @@ impl Plan {
             upgrades: is_enabled(seed, limits, FaultKind::Upgrade, 150),
             unclean: false,
             witnesses: !limits.without.contains(&Extension::Witnesses),
+            leases: !limits.without.contains(&Extension::Leases) && Rng::new(seed, "leases").per_mille(600),
             has_benign_faults: false,
             link_profile: link_profile(&mut rng),
             refused_per_mille: *rng.pick(&[0, 0, 20, 100]),

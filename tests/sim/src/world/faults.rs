@@ -77,7 +77,7 @@ impl World {
             }
             FaultKind::SlowDisk => self.slow_down_disk(broker, fault),
             FaultKind::FullDisk => self.fill_disk(broker, fault),
-            FaultKind::RollingRestart => Some(self.rolling_restart()),
+            FaultKind::RollingRestart => Some(self.rolling_restart(fault)),
             FaultKind::DeleteTopic => self.delete_topic(fault),
             FaultKind::BitRot => self.inject_bit_rot(broker, fault),
             FaultKind::AlterConfigs => self.alter_configs(fault),
@@ -111,15 +111,6 @@ impl World {
         self.may_exit.insert((broker, Some(fault.entropy)));
         self.pick_disk(broker, fault).set_capacity(Some(0));
         Some(format!("the disk of broker {broker} is full"))
-    }
-
-    fn rolling_restart(&mut self) -> String {
-        let brokers: Vec<i32> = self.brokers.keys().copied().collect();
-        for (index, id) in (0..).zip(brokers) {
-            self.queue
-                .schedule(self.now + Duration::from_secs(3) * index, WorldEvent::Stop(id));
-        }
-        "all brokers are rolled".to_owned()
     }
 
     fn restart_in_place(&mut self) -> Option<String> {

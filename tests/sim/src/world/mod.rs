@@ -14,6 +14,7 @@ mod isr_loss;
 mod log_moves;
 mod outputs;
 mod reassignment;
+mod restarts;
 mod rollback;
 mod steps;
 mod stop_all;

@@ -198,6 +198,21 @@ pub const ALL: &[Mutant] = &[
     by_sim("aborted_not_indexed_again", FEW, "no aborted read"),
     by_sim("stable_past_open_transaction", FEW, "no aborted read"),
     by_sim_with(
+        "lease_leaves_too_few",
+        "--only roll,crash --topology 3+3",
+        "graceful restarts keep the minimum ISR",
+    ),
+    by_sim_with(
+        "lease_ignores_holders",
+        "--only roll,crash --topology 3+3",
+        "graceful restarts keep the minimum ISR",
+    ),
+    by_sim_with(
+        "lease_not_checked_at_shutdown",
+        "--only roll,crash --topology 3+3",
+        "graceful restarts keep the minimum ISR",
+    ),
+    by_sim_with(
         "failed_write_stays_queued",
         "--only crash,cut-brokers --topology 3+3",
         "every request gets a response",

@@ -1,6 +1,7 @@
 //! For each invariant, a synthetic history that it must reject, one step away from a history that it accepts.
 
 mod coordinators;
+mod restarts;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,0 +1,44 @@
+//! Ends restart leases. An expiry is safe, because a node that is still down is in no ISR and is no available voter, and a
+//! node that has not stopped yet is checked again when it does.
+
+use metadata::image::Image;
+use metadata::record::Record;
+use metadata::restart::{ClusterNode, RestartLease};
+
+use super::safety::lagging_partitions;
+use crate::command::Reply;
+use crate::decision::{Decision, DecisionContext};
+use crate::liveness::BrokerLiveness;
+
+/// Releases the leases of brokers that are back or unregistered, and all that have expired. A controller releases its
+/// own lease once it has caught up.
+#[must_use]
+pub fn end_leases(context: &DecisionContext<'_>, liveness: &BrokerLiveness) -> Decision {
+    let ended = context.image.restarts.leases.iter().filter_map(|(node, lease)| {
+        let is_expired =
+            context.settings.restart_lease_timeout <= liveness.restarts.lease_age(*node, context.now);
+        let reason = broker_release_reason(context.image, *node, lease)
+            .or(is_expired.then_some("was not back within restart.lease.timeout.ms"))?;
+        Some((
+            Record::RestartLeaseSet {
+                node: *node,
+                lease: None,
+            },
+            format!("{node} {reason}"),
+        ))
+    });
+    let (records, reasons): (_, Vec<String>) = ended.unzip();
+    Decision {
+        records,
+        ..Decision::new(Reply::Done).with_reason(reasons.join("; "))
+    }
+}
+
+fn broker_release_reason(image: &Image, node: ClusterNode, lease: &RestartLease) -> Option<&'static str> {
+    let id = node.broker()?;
+    let Some(broker) = image.brokers.get(&id) else {
+        return Some("was unregistered");
+    };
+    let has_restarted = broker.is_active() && Some(broker.epoch) != lease.broker_epoch;
+    (has_restarted && lagging_partitions(image, id).next().is_none()).then_some("is back in every ISR")
+}

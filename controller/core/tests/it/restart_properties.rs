@@ -1,0 +1,113 @@
+//! Compares the restart rule with a brute-force search, which tries every combination of the events that the cluster
+//! must survive.
+
+use std::collections::BTreeSet;
+
+use controller_core::command::VoterHealth;
+use controller_core::restart::safety::{broker_impact, quorum_objection};
+use ids::{BrokerId, ControllerId, DirectoryId, PartitionId, PartitionIndex};
+use metadata::image::Partition;
+use metadata::record::{PartitionCreated, Record};
+use proptest::prelude::*;
+
+use crate::fixture::{Fixture, settings};
+use crate::rollback::{create, first_partition, state};
+
+/// A set of the nodes 0 to 5, with one bit each. Node 0 asks for the lease.
+type Nodes = u8;
+const ALL: Nodes = 0b11_1111;
+const REQUESTER: Nodes = 1;
+
+fn ids<T, C: FromIterator<T>>(nodes: Nodes, id: fn(i32) -> T) -> C {
+    (0..6).filter(|bit| nodes >> bit & 1 == 1).map(id).collect()
+}
+
+/// Returns true if `needed` members survive whichever of the `doubtful` nodes are lost with the requester.
+fn survives(members: Nodes, doubtful: Nodes, needed: u32) -> bool {
+    (0..=ALL)
+        .filter(|lost| lost & !doubtful == 0)
+        .all(|lost| needed <= (members & !lost & !REQUESTER).count_ones())
+}
+
+/// Returns true if the members fall short of a goal, and some other state of the same nodes would come closer to it.
+fn waiting_helps(all: Nodes, members: Nodes, doubtful: Nodes, goal: u32) -> bool {
+    (1..=goal).any(|needed| {
+        !survives(members, doubtful, needed) && (0..=ALL).any(|better| survives(better & all, 0, needed))
+    })
+}
+
+proptest! {
+    #[test]
+    fn a_broker_is_blocked_exactly_where_waiting_helps(
+        partitions in prop::collection::vec([0..=ALL, 0..=ALL, 0..=ALL, 0..=ALL], 1..20),
+        doubtful in 0..=ALL,
+        min_isr in 1..4_u32,
+        margin in 0..3_u32,
+    ) {
+        check_partitions(&partitions, doubtful, min_isr, margin);
+    }
+}
+
+fn check_partitions(partitions: &[[Nodes; 4]], doubtful: Nodes, min_isr: u32, margin: u32) {
+    let mut cluster = Fixture::new(settings(&[]));
+    cluster.start(&[10, 11, 12]);
+    create(
+        &mut cluster,
+        "t",
+        &[("min.insync.replicas", &min_isr.to_string())],
+    );
+    let mut image = cluster.image().clone();
+    let (mut blocking, mut never_safe) = (BTreeSet::new(), BTreeSet::new());
+    for (index, &[isr, lagging, one, other]) in (1..).zip(partitions.iter().filter(|it| it[0] != 0)) {
+        let replicas = isr | lagging;
+        let removing = replicas & one & other;
+        let elr = if isr.count_ones() < min_isr {
+            replicas & !isr & one
+        } else {
+            0
+        };
+        let partition = PartitionId {
+            index: PartitionIndex(index),
+            ..first_partition(&image, "t")
+        };
+        let state = Partition {
+            replicas: ids(replicas, BrokerId),
+            directories: ids(replicas, |_| DirectoryId::UNASSIGNED),
+            isr: ids(isr, BrokerId),
+            elr: ids(elr, BrokerId),
+            removing_replicas: ids(removing, BrokerId),
+            leader: None,
+            ..state(&cluster, "t").clone()
+        };
+        image
+            .replay(&Record::PartitionCreated(PartitionCreated { partition, state }))
+            .unwrap();
+        if (isr | elr) & REQUESTER != 0 {
+            let is_blocked = elr & REQUESTER != 0
+                || waiting_helps(replicas & !removing, isr, doubtful | removing, min_isr + margin);
+            blocking.extend(is_blocked.then_some(partition));
+            never_safe.extend((!survives(replicas, removing, min_isr)).then_some(partition));
+        }
+    }
+    let impact = broker_impact(&image, BrokerId(0), &ids(!doubtful, BrokerId), margin as usize);
+    assert_eq!((impact.blocking, impact.never_safe), (blocking, never_safe));
+}
+
+#[test]
+fn a_voter_is_blocked_exactly_where_waiting_helps() {
+    for voters in [0b1, 0b11, 0b111, 0b1111, 0b1_1111] {
+        for (available, holders) in (0..=voters).flat_map(|one| (0..=voters).map(move |other| (one, other))) {
+            let quorum = VoterHealth {
+                voters: ids(voters, ControllerId),
+                available: ids(available, ControllerId),
+                is_changing: false,
+            };
+            let objection = quorum_objection(&quorum, ControllerId(0), |id| holders >> id.0 & 1 == 1);
+            assert_eq!(
+                objection.is_some(),
+                waiting_helps(voters, available, holders, voters.count_ones() / 2 + 1),
+                "{quorum:?} {holders:b}"
+            );
+        }
+    }
+}
