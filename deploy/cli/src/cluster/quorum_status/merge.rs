@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_proto::v1::{ObserverStatus, StatusReply, VoterStatus};
 
+use super::restarts::RestartView;
 use super::view::{ControllerView, LEADER, QuorumView, RejectedBroker, unresponsive_state};
 use crate::address::Address;
 use crate::cluster::controller_set::{AddressSource, ControllerSet};
@@ -47,6 +48,12 @@ pub fn merge_statuses(set: &ControllerSet) -> QuorumView {
         next: None,
         is_ambiguous: set.is_ambiguous,
         committed_end: leader.map(|leader| leader.committed_end),
+        restarts: leader
+            .iter()
+            .flat_map(|leader| &leader.restarts)
+            .map(RestartView::new)
+            .collect(),
+        maintenance_brokers: newest.map_or_else(Vec::new, |reply| reply.maintenance_brokers.clone()),
         cordoned_brokers: newest.map_or_else(Vec::new, |reply| reply.cordoned_brokers.clone()),
     }
 }

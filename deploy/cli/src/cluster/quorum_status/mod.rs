@@ -3,6 +3,7 @@
 mod describe_quorum;
 mod merge;
 mod remedy;
+mod restarts;
 #[cfg(test)]
 mod tests;
 mod view;

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::restarts::RestartView;
 use crate::cluster::controller_set::ForeignController;
 
 /// A follower that has not fetched for this long is unresponsive. This is Kafka's `controller.quorum.fetch.timeout.ms`,
@@ -43,6 +44,9 @@ pub struct QuorumView {
     /// The brokers that get no new replicas.
     #[serde(skip)]
     pub cordoned_brokers: Vec<i32>,
+    /// The nodes that hold a restart lease or wait for one.
+    pub restarts: Vec<RestartView>,
+    pub maintenance_brokers: Vec<i32>,
 }
 
 /// The status of one controller.

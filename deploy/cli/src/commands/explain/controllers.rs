@@ -43,6 +43,9 @@ pub fn explain_quorum(quorum: &QuorumView) -> Explanation {
     let observers = quorum.observers.iter();
     (explanation.causes)
         .extend(observers.map(|it| finding(format!("controller {}: {}", it.name(), it.state))));
+    explanation
+        .causes
+        .extend(quorum.restarts.iter().map(|it| finding(it.describe())));
     let rejected = quorum.rejected_brokers.iter().take(LISTED_MAX);
     for broker in rejected {
         explanation.health = explanation.health.max(Health::Degraded);
@@ -56,6 +59,13 @@ pub fn explain_controller(quorum: &QuorumView, id: i32) -> Explanation {
     let mut all = quorum.controllers.iter().chain(&quorum.observers);
     let foreign = quorum.foreign.iter().filter(|it| it.id == id);
     let mut causes: Vec<Finding> = foreign.map(|it| finding(it.problem())).collect();
+    causes.extend(
+        quorum
+            .restarts
+            .iter()
+            .filter(|it| it.id == id)
+            .map(|it| finding(it.describe())),
+    );
     let Some(controller) = all.find(|it| it.id == Some(id)) else {
         let start =
             "start it with controller.quorum.bootstrap.servers; it then replicates the log as an observer";

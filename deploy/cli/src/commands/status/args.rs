@@ -27,7 +27,8 @@ pub struct StatusArgs {
     /// Problems are: no active controller; a voter that is unresponsive, still catching up or read-only; a controller of
     /// another cluster; a broker that is fenced, is rejected by the controllers, does not follow them or does not report
     /// its log directories; a full or offline log directory; a certificate that has expired or expires within 30 days;
-    /// a partition with no leader or fewer in-sync replicas than min.insync.replicas; a hanging transaction. Cordons,
+    /// a partition with no leader or fewer in-sync replicas than min.insync.replicas; a hanging transaction; a node that
+    /// is not back in sync after a graceful restart, or waits for a restart lease. Cordons, maintenance mode,
     /// reassignments and under-replicated partitions are shown but are not problems: writes are safe in the meantime.
     #[arg(long)]
     pub check: bool,

@@ -25,6 +25,7 @@ pub fn lines(view: &StatusView) -> Vec<String> {
     lines.push(String::new());
     lines.extend(broker_lines(view));
     lines.extend(indented(&view.following_problems()));
+    lines.extend(indented(&view.restarts()));
     lines.push(String::new());
     lines.extend(partition_lines(view.partitions.as_ref()));
     if let Some(explained) = &view.explained {
@@ -93,6 +94,12 @@ fn broker_state(view: &StatusView, broker: &BrokerView) -> String {
         (!broker.fenced && broker.answers == Some(false), "not responding"),
         (is_rejected, "rejected"),
         (!is_rejected && broker.not_following.is_some(), "not following"),
+        (
+            view.quorum
+                .as_ref()
+                .is_some_and(|quorum| quorum.maintenance_brokers.contains(&broker.id)),
+            "in maintenance",
+        ),
         (broker.cordoned, "cordoned"),
         (!broker.cordoned && has_cordoned_dir, "partly cordoned"),
     ];

@@ -49,6 +49,7 @@ impl StatusView {
             found.extend(quorum.next.iter().map(|next| format!("next: {next}")));
         }
         found.extend(self.following_problems());
+        found.extend(self.restarts());
         let brokers = self.brokers.iter().flatten();
         let fenced: Vec<i32> = brokers
             .filter(|broker| broker.fenced)
@@ -83,6 +84,15 @@ impl StatusView {
             )
         }));
         found
+    }
+
+    /// Returns one line for each node that holds a restart lease or waits for one.
+    pub fn restarts(&self) -> Vec<String> {
+        self.quorum
+            .iter()
+            .flat_map(|quorum| &quorum.restarts)
+            .map(|it| it.describe())
+            .collect()
     }
 
     /// Returns true if a controller rejects this broker.
