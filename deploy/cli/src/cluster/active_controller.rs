@@ -6,7 +6,7 @@ use super::client::Client;
 use super::connection_config::ConnectionConfig;
 use super::errors::check_error;
 use crate::address::Address;
-use crate::error::CliError;
+use crate::error::{CliError, ClientError};
 
 /// Kafka's endpoint type for controllers.
 const CONTROLLERS: i8 = 2;
@@ -20,7 +20,7 @@ pub async fn connect(controllers: &ConnectionConfig) -> Result<Client, CliError>
         endpoint_type: CONTROLLERS,
         ..Default::default()
     };
-    let (_, cluster) = Client::connect(controllers).await?.call(1, &request).await?;
+    let (_, cluster) = connect_to(controllers).await?.call(1, &request).await?;
     check_error(
         cluster.error_code,
         cluster.error_message.as_deref(),
@@ -39,5 +39,15 @@ pub async fn connect(controllers: &ConnectionConfig) -> Result<Client, CliError>
     let address = address.ok_or_else(|| {
         CliError::Failed("no controller is active; run `millrace status` for the cause".to_owned())
     })?;
-    Ok(Client::connect(&controllers.with_brokers(vec![address])).await?)
+    connect_to(&controllers.with_brokers(vec![address])).await
+}
+
+async fn connect_to(controllers: &ConnectionConfig) -> Result<Client, CliError> {
+    Client::connect(controllers).await.map_err(|error| match error {
+        ClientError::Unreachable(reasons) => CliError::Failed(format!(
+            "no controller responds: {}; if they run an older release, name a broker with --bootstrap",
+            reasons.join("; ")
+        )),
+        other => other.into(),
+    })
 }
