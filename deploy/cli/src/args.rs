@@ -21,6 +21,7 @@ use crate::commands::options::BootstrapArgs;
 use crate::commands::partition::PartitionCommand;
 use crate::commands::produce::args::ProduceArgs;
 use crate::commands::quota::QuotaCommand;
+use crate::commands::roll::RollCommand;
 use crate::commands::status::args::StatusArgs;
 use crate::commands::topic::TopicCommand;
 use crate::commands::transaction::TransactionCommand;
@@ -181,6 +182,9 @@ pub enum Command {
     Bench(BenchArgs),
     /// Inject node failures under load, restore the nodes, and report the impact and whether any record was lost.
     Drill(DrillArgs),
+    /// Restart all nodes without an outage, or show whether a node can be restarted.
+    #[command(subcommand)]
+    Roll(RollCommand),
     /// List every configuration key, and whether it is supported, rejected or ignored.
     Keys,
     /// Print a shell completion script.

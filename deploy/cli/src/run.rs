@@ -8,7 +8,7 @@ use clap::CommandFactory as _;
 use crate::args::{Cli, Command, LogCommand};
 use crate::commands::{
     acl, bench, broker, certificates, cluster_file, config, consume, controller, drill, explain, features,
-    group, keys, kubernetes, log_dump, metadata, partition, produce, quota, ready, status, topic,
+    group, keys, kubernetes, log_dump, metadata, partition, produce, quota, ready, roll, status, topic,
     transaction, up, user,
 };
 use crate::error::CliError;
@@ -86,6 +86,7 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Status(args) => status::run(args, style).await,
         Command::Ready { node } => ready::run(node, style).await,
         Command::Bench(args) => bench::run(args, style).await,
+        Command::Roll(command) => roll::run(command, style).await,
         Command::Drill(args) => drill::run(args, style).await,
         Command::Completion { shell } => {
             let mut script = Vec::new();

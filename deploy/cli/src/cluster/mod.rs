@@ -30,6 +30,7 @@ pub mod producer_id;
 pub mod quorum;
 pub mod quorum_status;
 pub mod quotas;
+pub mod restart_lease;
 pub mod retry;
 pub mod sasl_client;
 pub mod sizes;

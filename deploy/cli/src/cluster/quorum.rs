@@ -61,6 +61,12 @@ impl Quorum {
         Err(CliError::Failed(lines.collect::<Vec<_>>().join("\n")))
     }
 
+    /// Returns the connection settings with the addresses of these controllers.
+    pub fn addresses(&self) -> ConnectionConfig {
+        self.conn_config
+            .with_brokers(self.members.iter().map(|(address, _)| address.clone()).collect())
+    }
+
     /// Returns the address of the active controller.
     pub fn active(&self) -> Option<&Address> {
         self.members

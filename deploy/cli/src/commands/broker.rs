@@ -1,9 +1,10 @@
-//! `millrace broker drain`.
+//! `millrace broker`.
 
 use clap::{Args, Subcommand};
 use serde_json::json;
 
 use super::options::BootstrapArgs;
+use super::roll::maintenance::{self, MaintenanceArgs};
 use crate::cluster::client::Client;
 use crate::error::CliError;
 use crate::parse::{CommaList, flatten_lists};
@@ -21,6 +22,8 @@ pub enum BrokerCommand {
     /// Fails if the remaining brokers cannot hold all replicas. If the command is interrupted, reassignments in
     /// progress continue; run it again to finish.
     Drain(DrainArgs),
+    /// Move all partition leaderships away from a broker and keep them away, or give them back. No data is moved.
+    Maintenance(MaintenanceArgs),
 }
 
 /// Options of `drain`.
@@ -45,7 +48,14 @@ pub struct DrainArgs {
 ///
 /// # Errors
 /// Fails if the drain is rejected or the cluster does not respond.
-pub async fn run(BrokerCommand::Drain(args): &BrokerCommand, style: Style) -> Result<(), CliError> {
+pub async fn run(command: &BrokerCommand, style: Style) -> Result<(), CliError> {
+    match command {
+        BrokerCommand::Drain(args) => run_drain(args, style).await,
+        BrokerCommand::Maintenance(args) => maintenance::run(args, style).await,
+    }
+}
+
+async fn run_drain(args: &DrainArgs, style: Style) -> Result<(), CliError> {
     let (conn_config, mut ids) = (args.bootstrap.conn_config()?, flatten_lists(&args.ids));
     ids.sort_unstable();
     ids.dedup();

@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Args;
 
 use super::plan::{DrillKind, DrillRole};
+use crate::commands::node_control::NodeControlArgs;
 use crate::commands::options::ControllerArgs;
 use crate::parse::parse_duration;
 
@@ -27,17 +28,9 @@ pub struct DrillArgs {
     /// With silence: pause only a node of this role, instead of both a broker and the active controller.
     #[arg(long, value_enum, value_name = "ROLE")]
     pub only: Option<DrillRole>,
-    /// Directory of the `millrace up` whose processes are targeted; it also provides the cluster's address [default:
-    /// ./millrace-data, or wherever the one runs that --bootstrap names]
-    #[arg(long, value_name = "DIR", group = "hands")]
-    pub dir: Option<PathBuf>,
-    /// A program that stops and starts the nodes instead. It is run as `PROGRAM kill|term|start|pause|resume
-    /// broker|controller ID` and must exit when the action is complete.
-    #[arg(long, value_name = "PROGRAM", group = "hands")]
-    pub hook: Option<PathBuf>,
-    /// Target the pods of the Helm chart instead. Run this inside the chart's drill pod.
-    #[arg(long, group = "hands")]
-    pub pods: bool,
+    /// The way to stop and start nodes.
+    #[command(flatten)]
+    pub nodes: NodeControlArgs,
     /// Number of partitions of the temporary topic, each with three replicas.
     #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(u16).range(1..=200))]
     pub partitions: u16,

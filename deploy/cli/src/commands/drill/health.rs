@@ -4,14 +4,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::try_join_all;
+use metadata::restart::ClusterNode;
 use tokio::time::timeout;
 
+use super::plan::Topology;
 use crate::address::Address;
 use crate::cluster::client::Client;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::describe::{self, TopicView};
 use crate::cluster::retry::Retry;
 use crate::cluster::voters;
+use crate::commands::node_control::{NodeControl, broker_node, controller_node};
 use crate::error::CliError;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -122,6 +125,38 @@ async fn check_health(
 }
 
 impl HealthyCluster {
+    /// Returns the host name of every node.
+    pub fn hosts(&self) -> BTreeMap<ClusterNode, String> {
+        let controllers = self
+            .controllers
+            .iter()
+            .map(|(id, host)| (controller_node(*id), host.clone()));
+        controllers
+            .chain(
+                self.brokers
+                    .iter()
+                    .map(|(id, address)| (broker_node(*id), address.host.clone())),
+            )
+            .collect()
+    }
+
+    /// Returns the machine of every node.
+    pub async fn topology(&self, nodes: &NodeControl) -> Result<Topology, CliError> {
+        let (mut controllers, mut brokers) = (BTreeMap::new(), BTreeMap::new());
+        for (node, host) in self.hosts() {
+            let machine = nodes.machine(node, host).await?;
+            match node {
+                ClusterNode::Controller(id) => controllers.insert(id.0, machine),
+                ClusterNode::Broker(id) => brokers.insert(id.0, machine),
+            };
+        }
+        Ok(Topology {
+            controllers,
+            brokers,
+            active: self.active,
+        })
+    }
+
     /// Returns the topics with a partition that rejects writes while one of these brokers is down.
     ///
     /// # Errors

@@ -1,6 +1,6 @@
 //! `millrace drill`: injects node failures into a cluster under load and reports their impact.
 //!
-//! `plan` chooses the faults and targets, `health` checks that the cluster can tolerate them, and `injector` applies
+//! `plan` chooses the faults and targets, `health` checks that the cluster can tolerate them, and `node_control` applies
 //! them. `load` writes records and logs them in `acks`, sharing state through `context`. `run_step` times one step,
 //! `observers` watches the controllers, and `report` formats the results.
 //!
@@ -10,7 +10,6 @@ mod acks;
 pub mod args;
 mod context;
 mod health;
-mod injector;
 mod load;
 mod observers;
 mod plan;
@@ -26,11 +25,12 @@ use tokio::time::sleep;
 use self::args::DrillArgs;
 use self::context::DrillContext;
 use self::health::HealthyCluster;
-use self::injector::FaultInjector;
 use self::plan::Drill;
 use self::report::{Baseline, DrillParams, HtmlOutput, Report, StepResult};
 use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::restart_lease::{RestartLeases, tool_name};
 use crate::cluster::{Cluster, producer_id, temp_topic};
+use crate::commands::node_control::{NodeControl, controller_node};
 use crate::error::CliError;
 use crate::terminal::interrupt::Interrupt;
 use crate::terminal::{Style, eprint};
@@ -46,8 +46,8 @@ struct PreparedDrill<'a> {
     drill: Drill,
     conn_config: ConnectionConfig,
     /// The connection to the controllers, if they are reachable.
-    controllers: Option<ConnectionConfig>,
-    injector: FaultInjector,
+    leases: Option<RestartLeases>,
+    injector: NodeControl,
     cluster: HealthyCluster,
 }
 
@@ -84,7 +84,7 @@ impl<'a> PreparedDrill<'a> {
     /// Checks the preconditions without changing anything.
     async fn check(args: &'a DrillArgs, drill: Drill) -> Result<Self, CliError> {
         let reject = |reason: String| CliError::Failed(format!("the drill was not started: {reason}"));
-        let conn_config = FaultInjector::conn_config(args)?;
+        let conn_config = args.nodes.conn_config(&args.at.bootstrap)?;
         Cluster::connect(&conn_config).await?;
         let cluster = health::wait_healthy(&conn_config, INITIAL_HEALTH_TIMEOUT).await;
         let cluster = cluster.map_err(|reason| {
@@ -98,8 +98,8 @@ impl<'a> PreparedDrill<'a> {
                 cluster.brokers.len()
             )));
         }
-        let injector = FaultInjector::from_args(args, &cluster)?;
-        let topology = injector.topology(&cluster).await?;
+        let injector = NodeControl::new(&args.nodes, &cluster.cluster_id, cluster.hosts(), args.limit)?;
+        let topology = cluster.topology(&injector).await?;
         if let Some(reason) = drill.validate(&topology) {
             return Err(CliError::Usage(vec![reason]));
         }
@@ -122,20 +122,26 @@ impl<'a> PreparedDrill<'a> {
                  factor above min.insync.replicas, or pass --allow-unavailable"
             )));
         }
-        let controllers = args.at.quorum_with(&conn_config).await.map(|quorum| {
-            conn_config.with_brokers(quorum.members.into_iter().map(|(address, _)| address).collect())
-        });
+        let controllers = args
+            .at
+            .quorum_with(&conn_config)
+            .await
+            .map(|quorum| RestartLeases {
+                controllers: quorum.addresses(),
+                tool: Some(tool_name("drill")),
+                isr_margin: 0,
+            });
         let controllers = controllers.inspect_err(|_| {
             eprint(
                 "warning: cannot query the controllers directly, so only the phases visible to brokers and \
-             producers are timed",
+             producers are timed, and the drill takes no restart lease",
             );
         });
         Ok(Self {
             args,
             drill,
             conn_config,
-            controllers: controllers.ok(),
+            leases: controllers.ok(),
             injector,
             cluster,
         })
@@ -177,8 +183,7 @@ impl<'a> PreparedDrill<'a> {
         let end = async {
             if let Some(reason) = &mut stopped {
                 eprint(&format!("stopping: {reason}; restoring all nodes"));
-                self.injector.restore(|_| true).await?;
-                health::wait_healthy(&self.conn_config, run_step::RECOVERY_TIMEOUT).await?;
+                self.restore_cluster().await?;
             }
             load::read_back(&ctx).await
         };
@@ -219,11 +224,16 @@ impl<'a> PreparedDrill<'a> {
         run_step::warm_up(ctx).await;
         for round in 1..=self.args.rounds {
             for step in self.drill.steps(
-                &self.injector.topology(&self.cluster).await?,
+                &self.cluster.topology(&self.injector).await?,
                 usize::from(round - 1),
             ) {
                 eprint(&format!("round {round} of {}: {step}", self.args.rounds));
-                let controllers = self.controllers.as_ref();
+                if let Some(leases) = &self.leases {
+                    for node in step.nodes().into_iter().chain(step.replaced.map(controller_node)) {
+                        leases.acquire(node, run_step::RECOVERY_TIMEOUT).await?;
+                    }
+                }
+                let controllers = self.leases.as_ref().map(|leases| &leases.controllers);
                 results.push(
                     run_step::run(
                         ctx,
@@ -234,9 +244,24 @@ impl<'a> PreparedDrill<'a> {
                     )
                     .await?,
                 );
+                self.release_leases().await?;
             }
         }
         Ok(())
+    }
+
+    /// Releases this drill's leases. A node that was only paused would otherwise keep its lease until it expires.
+    async fn release_leases(&self) -> Result<(), CliError> {
+        match &self.leases {
+            Some(leases) => leases.release(self.cluster.hosts().into_keys()).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn restore_cluster(&mut self) -> Result<(), CliError> {
+        self.injector.restore(|_| true).await?;
+        health::wait_healthy(&self.conn_config, run_step::RECOVERY_TIMEOUT).await?;
+        self.release_leases().await
     }
 }
 

@@ -6,6 +6,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use clap::ValueEnum;
+use metadata::restart::ClusterNode;
+
+use crate::commands::node_control::{FaultKind, broker_node, controller_node};
 
 /// With fewer controllers, losing any one of them loses the quorum.
 pub const QUORUM_MIN: usize = 3;
@@ -34,21 +37,6 @@ pub enum DrillRole {
     Controller,
     /// A broker.
     Broker,
-}
-
-/// A node that a drill can target.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct DrillNode {
-    pub role: DrillRole,
-    pub id: i32,
-}
-
-/// The fault injected into a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FaultKind {
-    Kill,
-    Term,
-    Pause,
 }
 
 /// The nodes of a cluster and their hosts.
@@ -182,30 +170,9 @@ impl Topology {
 
 impl DrillStep {
     /// Returns the targeted nodes.
-    pub fn nodes(self) -> Vec<DrillNode> {
-        let (controller, broker) = (
-            self.controller.map(DrillNode::controller),
-            self.broker.map(DrillNode::broker),
-        );
+    pub fn nodes(self) -> Vec<ClusterNode> {
+        let (controller, broker) = (self.controller.map(controller_node), self.broker.map(broker_node));
         controller.into_iter().chain(broker).collect()
-    }
-}
-
-impl DrillNode {
-    /// Returns the controller with this id.
-    pub const fn controller(id: i32) -> Self {
-        Self {
-            role: DrillRole::Controller,
-            id,
-        }
-    }
-
-    /// Returns the broker with this id.
-    pub const fn broker(id: i32) -> Self {
-        Self {
-            role: DrillRole::Broker,
-            id,
-        }
     }
 }
 
@@ -216,12 +183,6 @@ impl DrillRole {
             Self::Controller => "controller",
             Self::Broker => "broker",
         }
-    }
-}
-
-impl fmt::Display for DrillNode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.role.as_str(), self.id)
     }
 }
 
@@ -324,7 +285,7 @@ mod tests {
             .into_iter()
             .flat_map(DrillStep::nodes);
         assert_eq!(
-            rolled.map(|node| node.id).collect::<Vec<_>>(),
+            rolled.map(|node| node.role_and_id().1).collect::<Vec<_>>(),
             [101, 103, 102, 1, 2, 3]
         );
     }

@@ -13,9 +13,8 @@ use wire::messages::{CreatePartitionsRequest, ElectLeadersRequest};
 
 use super::context::{DrillContext, REQUEST_TIMEOUT};
 use super::health::{self, HealthyCluster};
-use super::injector::FaultInjector;
 use super::observers::{Observations, Observers};
-use super::plan::{DrillNode, DrillStep, FaultKind, QUORUM_MIN};
+use super::plan::{DrillStep, QUORUM_MIN};
 use super::report::{Phase, StepResult, ThroughputSample, TimelineEvent, millis};
 use crate::cluster::client::Client;
 use crate::cluster::connection_config::ConnectionConfig;
@@ -23,6 +22,7 @@ use crate::cluster::errors::check_error;
 use crate::cluster::quorum::Quorum;
 use crate::cluster::retry::{RETRY_BACKOFF, Retry};
 use crate::cluster::voters;
+use crate::commands::node_control::{FaultKind, NodeControl, controller_node};
 use crate::error::CliError;
 
 /// The quiet time before a fault, and the observation time after recovery.
@@ -48,7 +48,7 @@ struct RecoveryTimes {
 /// Fails if a node cannot be faulted or restored, or the cluster does not recover.
 pub async fn run(
     ctx: &Arc<DrillContext>,
-    injector: &mut FaultInjector,
+    injector: &mut NodeControl,
     controllers: Option<&ConnectionConfig>,
     (round, step): (u16, DrillStep),
     cluster: &mut HealthyCluster,
@@ -60,7 +60,7 @@ pub async fn run(
     sleep(QUIET_PERIOD).await;
     if let Some(active) = step.replaced {
         injector
-            .inject(FaultKind::Kill, &[DrillNode::controller(active)])
+            .inject(FaultKind::Kill, &[controller_node(active)])
             .await?;
         await_failover(ctx, active).await?;
     }
@@ -109,7 +109,7 @@ pub async fn run(
 /// Restarts a controller that the quorum needs immediately, because nothing can be committed without it.
 async fn inject_and_recover(
     ctx: &DrillContext,
-    injector: &mut FaultInjector,
+    injector: &mut NodeControl,
     step: DrillStep,
     quorum_needs_node: bool,
     observers: &Observers,
@@ -126,7 +126,7 @@ async fn inject_and_recover(
         injector.inject(step.fault, &step.nodes()).await?;
         if quorum_needs_node {
             injector
-                .restore(|node| step.controller.map(DrillNode::controller) == Some(node))
+                .restore(|node| step.controller.map(controller_node) == Some(node))
                 .await?;
         }
         match step.broker {

@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use host::{Clock as _, OsClock};
+use metadata::restart::ClusterNode;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use super::target::FaultKind;
 use crate::cluster::retry::RETRY_BACKOFF;
-use crate::commands::drill::plan::{DrillNode, FaultKind};
 use crate::commands::kubernetes::api::{InClusterClient, KubeApi as _};
 use crate::error::CliError;
 
@@ -27,23 +28,24 @@ pub struct Pods {
     api: InClusterClient,
     /// The pod that runs this command.
     own_pod: String,
-    names: BTreeMap<DrillNode, String>,
+    names: BTreeMap<ClusterNode, String>,
     /// The agent pod of each faulted node.
-    agents: BTreeMap<DrillNode, String>,
+    agents: BTreeMap<ClusterNode, String>,
     pause_max: Duration,
 }
 
 impl Pods {
     /// Derives each pod name from the first label of the node's host name.
-    pub fn new(hosts: BTreeMap<DrillNode, String>, limit: Duration) -> Result<Self, CliError> {
+    pub fn new(hosts: BTreeMap<ClusterNode, String>, limit: Duration) -> Result<Self, CliError> {
         let own_pod = host::env_var("POD");
         let own_pod = own_pod.ok_or_else(|| {
             CliError::Usage(vec![
                 "--pods works only inside the drill pod, which the chart creates with drills=true".to_owned(),
             ])
         })?;
-        let name =
-            |(node, host): (DrillNode, String)| (node, host.split('.').next().unwrap_or_default().to_owned());
+        let name = |(node, host): (ClusterNode, String)| {
+            (node, host.split('.').next().unwrap_or_default().to_owned())
+        };
         Ok(Self {
             api: InClusterClient::from_env()?,
             own_pod,
@@ -59,7 +61,7 @@ impl Pods {
     }
 
     /// Returns the name of the worker node that runs a node's pod.
-    pub async fn worker_node(&self, node: DrillNode) -> Result<String, CliError> {
+    pub async fn worker_node(&self, node: ClusterNode) -> Result<String, CliError> {
         Ok(self.pod(&self.names[&node]).await?["spec"]["nodeName"]
             .as_str()
             .unwrap_or_default()
@@ -67,7 +69,7 @@ impl Pods {
     }
 
     /// Starts the agent pods for a kill or pause, and waits until the agreed time.
-    pub async fn prepare(&mut self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
+    pub async fn prepare(&mut self, fault: FaultKind, nodes: &[ClusterNode]) -> Result<(), CliError> {
         if fault == FaultKind::Term {
             return Ok(());
         }
@@ -99,13 +101,14 @@ impl Pods {
     }
 
     /// Waits for the agents' signal or, for a graceful shutdown, deletes the pods.
-    pub async fn inject(&self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
+    pub async fn inject(&self, fault: FaultKind, nodes: &[ClusterNode]) -> Result<(), CliError> {
         if fault != FaultKind::Term {
             // The agent sends the signal now, by its own clock.
             sleep(RETRY_BACKOFF / 2).await;
             return Ok(());
         }
-        for name in nodes.iter().map(|node| &self.names[node]) {
+        let delete = async |node| {
+            let name = &self.names[node];
             let old = self.pod(name).await?["metadata"]["uid"].take();
             self.api.delete(PODS, name).await?;
             while self
@@ -116,12 +119,15 @@ impl Pods {
             {
                 sleep(RETRY_BACKOFF).await;
             }
-        }
-        Ok(())
+            Ok::<_, CliError>(())
+        };
+        futures::future::try_join_all(nodes.iter().map(delete))
+            .await
+            .map(drop)
     }
 
     /// Deletes the node's agent pod, which resumes a paused node.
-    pub async fn restore(&mut self, node: DrillNode) -> Result<(), CliError> {
+    pub async fn restore(&mut self, node: ClusterNode) -> Result<(), CliError> {
         if let Some(name) = self.agents.get(&node) {
             self.api.delete(PODS, name).await?;
         }

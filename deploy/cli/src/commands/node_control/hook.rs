@@ -3,10 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
+use metadata::restart::ClusterNode;
 use rustix::fs::{Access, access};
 use tokio::process::{Child, Command};
 
-use crate::commands::drill::plan::{DrillNode, FaultKind};
+use super::target::FaultKind;
 use crate::error::CliError;
 
 /// The hook program and its running invocations.
@@ -44,7 +45,7 @@ impl Hook {
     }
 
     /// Runs the hook's fault action for all nodes concurrently, and waits for it.
-    pub async fn inject(&mut self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
+    pub async fn inject(&mut self, fault: FaultKind, nodes: &[ClusterNode]) -> Result<(), CliError> {
         let action = match fault {
             FaultKind::Kill => "kill",
             FaultKind::Term => "term",
@@ -57,7 +58,7 @@ impl Hook {
     }
 
     /// Runs the hook to resume or restart a node.
-    pub async fn restore(&mut self, fault: FaultKind, node: DrillNode) -> Result<(), CliError> {
+    pub async fn restore(&mut self, fault: FaultKind, node: ClusterNode) -> Result<(), CliError> {
         // Restore the node even if the earlier action failed.
         let _ = self.wait_all().await;
         self.spawn_action(
@@ -73,10 +74,11 @@ impl Hook {
 
     /// Uses a separate process group, so that Ctrl-C does not reach a node that the hook started. The hook's output
     /// goes to standard error.
-    fn spawn_action(&mut self, action: &str, node: DrillNode) -> Result<(), CliError> {
+    fn spawn_action(&mut self, action: &str, node: ClusterNode) -> Result<(), CliError> {
         let line = format!("{} {action} {node}", self.program.display());
         let mut command = Command::new(&self.program);
-        command.args([action, node.role.as_str(), &node.id.to_string()]);
+        let (role, id) = node.role_and_id();
+        command.args([action, role, &id.to_string()]);
         let child = command
             .stdin(Stdio::null())
             .stdout(std::io::stderr())
@@ -106,6 +108,7 @@ mod tests {
     use futures::FutureExt as _;
 
     use super::*;
+    use crate::commands::node_control::broker_node;
 
     /// If the drill is cancelled during a stop, an early start would find the node still running, and the node would
     /// then stay down.
@@ -116,20 +119,20 @@ mod tests {
         let until_closed = stop.stdin.take();
         hook.running.push(("term".to_owned(), stop));
         assert!(
-            hook.restore(FaultKind::Term, DrillNode::broker(1))
+            hook.restore(FaultKind::Term, broker_node(1))
                 .now_or_never()
                 .is_none()
         );
         assert_eq!(hook.running.len(), 1);
         drop(until_closed);
-        hook.restore(FaultKind::Term, DrillNode::broker(1)).await.unwrap();
+        hook.restore(FaultKind::Term, broker_node(1)).await.unwrap();
     }
 
     #[tokio::test]
     async fn failing_or_missing_hook_is_reported() {
         let failed = Hook::from_program(Path::new("false"))
             .unwrap()
-            .inject(FaultKind::Pause, &[DrillNode::broker(2)])
+            .inject(FaultKind::Pause, &[broker_node(2)])
             .await;
         assert!(
             failed

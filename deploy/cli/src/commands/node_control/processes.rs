@@ -9,21 +9,23 @@ use std::process::Stdio;
 
 use host::{Disk as _, LaunchSpec, OpenMode, OsDisk, Process};
 use ids::properties::parse_properties;
+use metadata::restart::ClusterNode;
 use rustix::process::{Signal, pidfd_send_signal};
 use tokio::process::Command;
 
+use super::target::{FaultKind, broker_node, controller_node};
 use crate::address::Address;
 use crate::cluster::connection_config::ConnectionConfig;
-use crate::commands::drill::plan::{DrillNode, FaultKind};
 use crate::commands::options::{BootstrapArgs, config_from_file};
 use crate::commands::up::{args, foreign_nodes, nodes, plan};
 use crate::error::CliError;
 
 /// The nodes of one cluster.
-pub struct Processes(BTreeMap<DrillNode, NodeProcess>);
+pub struct Processes(BTreeMap<ClusterNode, NodeProcess>);
 
 struct NodeProcess {
-    pidfd: OwnedFd,
+    /// `None` for a node that was already down when it was discovered.
+    pidfd: Option<OwnedFd>,
     launch: LaunchSpec,
     /// The directory with the node's configuration and log.
     dir: PathBuf,
@@ -68,7 +70,7 @@ pub fn conn_config(dir: Option<&Path>, options: &BootstrapArgs) -> Result<Connec
 }
 
 /// Returns the nodes of the `millrace up` in `dir`, or of any `millrace up` if `dir` is `None`.
-fn find_processes(dir: Option<&Path>) -> Vec<(DrillNode, NodeProcess)> {
+fn find_processes(dir: Option<&Path>) -> Vec<(ClusterNode, NodeProcess)> {
     let to_node = |process: Process| {
         // Open the pidfd first, so that everything read afterwards describes the same process.
         let pidfd = foreign_nodes::open_pidfd(process.pid()).ok()?;
@@ -83,20 +85,11 @@ fn find_processes(dir: Option<&Path>) -> Vec<(DrillNode, NodeProcess)> {
             &dir.map_or(lock.clone(), |dir| dir.join(args::UP_LOCK_FILE)),
         )
         .then_some(())?;
-        let keys: BTreeMap<_, _> = parse_properties(&host::read_config_file(&file).ok()?)
-            .ok()?
-            .into_iter()
-            .collect();
-        let id = keys.get("node.id")?.parse().ok()?;
-        let node = if keys.get("process.roles")? == "broker" {
-            DrillNode::broker(id)
-        } else {
-            DrillNode::controller(id)
-        };
+        let (node, keys) = read_node(&file)?;
         Some((
             node,
             NodeProcess {
-                pidfd,
+                pidfd: Some(pidfd),
                 launch,
                 dir: node_dir,
                 properties: keys,
@@ -106,18 +99,41 @@ fn find_processes(dir: Option<&Path>) -> Vec<(DrillNode, NodeProcess)> {
     Process::all().into_iter().filter_map(to_node).collect()
 }
 
+/// Returns the node that a configuration file describes, and its properties.
+fn read_node(file: &Path) -> Option<(ClusterNode, BTreeMap<String, String>)> {
+    let keys: BTreeMap<_, _> = parse_properties(&host::read_config_file(file).ok()?)
+        .ok()?
+        .into_iter()
+        .collect();
+    let id = keys.get("node.id")?.parse().ok()?;
+    let node = if keys.get("process.roles")? == "broker" {
+        broker_node(id)
+    } else {
+        controller_node(id)
+    };
+    Some((node, keys))
+}
+
 impl Processes {
     /// Finds the processes of the cluster `cluster_id`, and no others.
     pub fn discover(
         dir: Option<&Path>,
         cluster_id: &str,
-        mut requested: impl Iterator<Item = DrillNode>,
+        mut requested: impl Iterator<Item = ClusterNode>,
     ) -> Result<Self, CliError> {
-        let is_in_cluster = |(_, it): &(DrillNode, NodeProcess)| {
+        let is_in_cluster = |(_, it): &(ClusterNode, NodeProcess)| {
             it.properties.get("cluster.id").is_some_and(|id| id == cluster_id)
         };
-        let found: BTreeMap<DrillNode, NodeProcess> =
+        let mut found: BTreeMap<ClusterNode, NodeProcess> =
             find_processes(dir).into_iter().filter(is_in_cluster).collect();
+        for (node, process) in found
+            .values()
+            .next()
+            .and_then(NodeProcess::siblings)
+            .unwrap_or_default()
+        {
+            found.entry(node).or_insert(process);
+        }
         let Some(missing) = requested.find(|node| !found.contains_key(node)) else {
             return Ok(Self(found));
         };
@@ -131,7 +147,7 @@ impl Processes {
     }
 
     /// Signals the nodes and, unless they are paused, waits for them to exit.
-    pub async fn inject(&self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
+    pub async fn inject(&self, fault: FaultKind, nodes: &[ClusterNode]) -> Result<(), CliError> {
         let signal = match fault {
             FaultKind::Kill => Signal::KILL,
             FaultKind::Term => Signal::TERM,
@@ -152,7 +168,7 @@ impl Processes {
     }
 
     /// Resumes or restarts a node.
-    pub async fn restore(&mut self, fault: FaultKind, node: DrillNode) -> Result<(), CliError> {
+    pub async fn restore(&mut self, fault: FaultKind, node: ClusterNode) -> Result<(), CliError> {
         let running = self
             .0
             .get_mut(&node)
@@ -166,12 +182,53 @@ impl Processes {
 }
 
 impl NodeProcess {
+    /// Returns every node of this node's `millrace up` as a stopped process, so that an interrupted restart can be finished.
+    fn siblings(&self) -> Option<Vec<(ClusterNode, NodeProcess)>> {
+        let home = self.dir.parent()?;
+        let file_name = Path::new(
+            self.launch
+                .args
+                .iter()
+                .skip_while(|word| *word != "--config")
+                .nth(1)?,
+        )
+        .file_name()?;
+        let siblings = OsDisk.list(home).ok()?.into_iter().filter_map(|entry| {
+            let dir = home.join(entry.name);
+            let (node, properties) = read_node(&dir.join(file_name))?;
+            let launch = LaunchSpec {
+                program: self
+                    .launch
+                    .program
+                    .with_file_name(format!("millrace-{}", node.role_and_id().0)),
+                args: vec!["--config".into(), dir.join(file_name).into()],
+                env: self.launch.env.clone(),
+                working_dir: self.launch.working_dir.clone(),
+            };
+            Some((
+                node,
+                NodeProcess {
+                    pidfd: None,
+                    launch,
+                    dir,
+                    properties,
+                },
+            ))
+        });
+        Some(siblings.collect())
+    }
+
     fn signal(&self, signal: Signal) -> io::Result<()> {
-        Ok(pidfd_send_signal(&self.pidfd, signal)?)
+        Ok(self
+            .pidfd
+            .iter()
+            .try_for_each(|pidfd| pidfd_send_signal(pidfd, signal))?)
     }
 
     async fn wait_exit(&self) -> io::Result<()> {
-        let pidfd = self.pidfd.try_clone()?;
+        let Some(pidfd) = self.pidfd.as_ref().map(OwnedFd::try_clone).transpose()? else {
+            return Ok(());
+        };
         Ok(tokio::task::spawn_blocking(move || foreign_nodes::wait_exit(&pidfd)).await??)
     }
 
@@ -192,11 +249,10 @@ impl NodeProcess {
             .stderr(nodes::append_stdio(log.as_ref())?)
             .process_group(0)
             .spawn()?;
-        self.pidfd = foreign_nodes::open_pidfd(
-            child
-                .id()
-                .ok_or_else(|| io::Error::other("the new process has no process id"))?,
-        )?;
+        self.pidfd =
+            Some(foreign_nodes::open_pidfd(child.id().ok_or_else(|| {
+                io::Error::other("the new process has no process id")
+            })?)?);
         Ok(())
     }
 }
