@@ -29,6 +29,7 @@ mod racks;
 mod readiness;
 mod recovery;
 mod restarts;
+mod roll;
 mod sasl;
 mod strangers;
 mod transactions;

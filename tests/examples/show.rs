@@ -14,6 +14,7 @@
 //! cargo show versions                  Kafka's tools on both, upgrade and rollback, explanations, and a million partitions
 //! cargo show exactly-once              Streams, Connect and copiers while nodes are killed; tools, scenarios, and speed against Apache Kafka
 //! cargo show drills                    the cost of a lost host against Apache Kafka, and no fencing on benign faults; one check needs root
+//! cargo show roll                      `millrace roll run` under load, in batches and one by one, and with a second operator
 //! cargo show partitions                the cost of 3,000 and 30,000 idle partitions: at rest, under light load and in bulk operations
 //! cargo show mutants                   every mutant, with the check that catches it
 //! cargo show sim --minutes N           the duration of the seed search; the check fails under ten minutes
@@ -24,7 +25,7 @@ use std::process::ExitCode;
 
 use tests::acceptance::{
     Report, application, compaction, data_path, drills, exactly_once, host_faults, kubernetes, membership,
-    mutants, partitions, security, sim, tls_cluster, versions,
+    mutants, partitions, roll, security, sim, tls_cluster, versions,
 };
 use tests::namespace;
 
@@ -64,6 +65,7 @@ fn main() -> ExitCode {
         ("membership", None) => membership::run_suite(&mut report),
         ("network", None) => tls_cluster::run_suite(&mut report),
         ("partitions", None) => partitions::run_suite(&mut report),
+        ("roll", None) => roll::run_suite(&mut report),
         ("versions", None) => versions::run_suite(&mut report),
         ("mutants", None) => mutants::checks(&mut report, mutants::ALL),
         ("path", Some(mutant)) => data_path::mutants::check_one(&mut report, &mutant),

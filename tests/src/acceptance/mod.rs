@@ -14,6 +14,7 @@ pub mod kubernetes;
 pub mod membership;
 pub mod mutants;
 pub mod partitions;
+pub mod roll;
 pub mod security;
 pub mod sim;
 pub mod tls_cluster;

@@ -21,6 +21,7 @@ pub mod quorum;
 pub mod racks;
 pub mod reassignment;
 pub mod replicas;
+pub mod roll;
 pub mod rolling_restart;
 pub mod transactions;
 pub mod versions;

@@ -14,6 +14,15 @@ use crate::cluster::{Cluster, NodeId};
 pub fn run_with_hook(
     cluster: &mut Cluster,
     line: &str,
+    act: impl FnMut(&mut Cluster, &str, NodeId) -> Result<()>,
+) -> Result<DrillOutput> {
+    run_command_with_hook(cluster, &format!("drill {line}"), act)
+}
+
+/// Runs a `millrace` command in the cluster's directory, and calls `act` for each hook invocation.
+pub fn run_command_with_hook(
+    cluster: &mut Cluster,
+    line: &str,
     mut act: impl FnMut(&mut Cluster, &str, NodeId) -> Result<()>,
 ) -> Result<DrillOutput> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
@@ -24,8 +33,8 @@ pub fn run_with_hook(
     );
     std::fs::write(&hook, script)?;
     std::fs::set_permissions(&hook, PermissionsExt::from_mode(0o755))?;
-    let mut command = clients::millrace_command(&cluster.bootstrap(), &format!("drill {line}"))?;
-    command.arg("--hook").arg(hook);
+    let mut command = clients::millrace_command(&cluster.bootstrap(), line)?;
+    command.arg("--hook").arg(hook).current_dir(cluster.dir());
     let drill = std::thread::spawn(move || {
         let output = command.output();
         // An empty connection ends the accept loop.

@@ -1,8 +1,8 @@
 //! `millrace drill` on real nodes, and the controller's handling of failed and partitioned hosts.
 
-mod hooked;
-mod output;
-mod up;
+pub mod hooked;
+pub mod output;
+pub mod up;
 
 use std::time::Duration;
 

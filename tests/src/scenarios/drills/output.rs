@@ -35,7 +35,8 @@ impl DrillOutput {
         Ok(report)
     }
 
-    pub(super) fn expect_exit(&self, code: i32, with: &str) -> Result<()> {
+    /// Checks the exit code, and that standard error contains `with`.
+    pub fn expect_exit(&self, code: i32, with: &str) -> Result<()> {
         ensure!(
             self.code == Some(code) && self.stderr.contains(with),
             "not {with:?}: {self:#?}"

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 
 use super::output::{DrillOutput, TIMEOUT};
 use crate::binaries::binary;
@@ -33,6 +33,15 @@ impl LocalCluster {
             Ok(())
         })?;
         Ok(LocalCluster { process, dir })
+    }
+
+    /// Returns the brokers' addresses, as `up` has printed them.
+    pub fn bootstrap(&self) -> Result<String> {
+        let log = std::fs::read_to_string(self.dir().join("up.log"))?;
+        let value = log
+            .split_once("\"bootstrap\"")
+            .and_then(|(_, rest)| rest.split('"').nth(1));
+        value.map(str::to_owned).context("up has printed no address")
     }
 
     /// Returns the working directory.

@@ -1,0 +1,178 @@
+//! Restart leases, `millrace roll` and maintenance mode. `cargo show roll` measures the timings.
+
+use std::time::Duration;
+
+use anyhow::{Result, bail, ensure};
+use tests::clients::{millrace, millrace_command};
+use tests::cluster::{Cluster, broker};
+use tests::scenarios::drills::hooked::{run_command_with_hook, signal_hook};
+use tests::scenarios::drills::up::LocalCluster;
+use tests::scenarios::roll::{
+    roll, roll_with_second_operator, start_cluster, stop_and_expect_wait, with_load,
+};
+use tests::{quorum, wait};
+
+const PARTITIONS: i32 = 12;
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+fn expect_output(cluster: &Cluster, line: &str, code: i32, part: &str) -> Result<()> {
+    let output = millrace_command(&cluster.bootstrap(), line)?.output()?;
+    ensure!(
+        output.status.code() == Some(code) && String::from_utf8_lossy(&output.stdout).contains(part),
+        "{output:?}"
+    );
+    Ok(())
+}
+
+#[test]
+fn a_roll_restarts_one_rack_at_a_time_and_a_second_operator_waits() -> Result<()> {
+    let mut cluster = start_cluster(6, PARTITIONS)?;
+    let last = quorum::active(&cluster)?;
+    expect_output(
+        &cluster,
+        "roll plan",
+        0,
+        &format!("3. controller {last} (active)\n4. broker 1 (rack a), broker 4 (rack a)\n"),
+    )?;
+    expect_output(
+        &cluster,
+        "roll plan --only brokers --max-batch 1",
+        0,
+        "6. broker 6 (rack c)",
+    )?;
+    with_load(&mut cluster, PARTITIONS, |cluster, load| {
+        roll(cluster, load, "")?;
+        roll_with_second_operator(cluster)
+    })?;
+    Ok(())
+}
+
+#[test]
+fn a_roll_stops_when_another_broker_fails_and_continues_where_it_stopped() -> Result<()> {
+    let mut cluster = start_cluster(3, PARTITIONS)?;
+    // Upgrades to this release roll at a level without leases.
+    millrace(
+        &cluster.bootstrap(),
+        "features downgrade --feature millrace.version=3",
+    )?;
+    let command = "roll run --only brokers";
+    run_command_with_hook(&mut cluster, command, |cluster, action, id| {
+        if action == "start" {
+            cluster.kill(broker(3))?;
+        }
+        signal_hook(cluster, action, id)
+    })?
+    .expect_exit(1, "the cluster is degraded: broker 3 is down")?;
+    expect_output(
+        &cluster,
+        "roll plan",
+        3,
+        "blocked: broker 2 cannot restart: rolled-0",
+    )?;
+    cluster.start(broker(3))?;
+    cluster.wait_until_serving()?;
+    millrace(&cluster.bootstrap(), "features upgrade")?;
+    run_command_with_hook(&mut cluster, command, |cluster, action, id| match action {
+        "start" => bail!("no power"),
+        _ => signal_hook(cluster, action, id),
+    })?
+    .expect_exit(1, "broker 2 may still be down")?;
+    let mut started = Vec::new();
+    run_command_with_hook(&mut cluster, command, |cluster, action, id| {
+        started.extend((action == "start").then_some(id));
+        signal_hook(cluster, action, id)
+    })?
+    .expect_exit(0, "continuing")?;
+    assert_eq!(started, [broker(2), broker(3)]);
+    assert!(!cluster.dir().join("millrace-roll.json").exists());
+    Ok(())
+}
+
+#[test]
+fn a_roll_of_up_starts_the_only_controller_that_a_killed_roll_left_stopped() -> Result<()> {
+    let up = LocalCluster::start("--controllers 1 --brokers 2 --secure")?;
+    // This hook kills the controller and the roll.
+    let is_controller = |process: &host::Process| {
+        process.launch_spec().is_some_and(|it| {
+            it.working_dir.starts_with(up.dir()) && it.program.ends_with("millrace-controller")
+        })
+    };
+    let pid = host::Process::all()
+        .into_iter()
+        .find(is_controller)
+        .unwrap()
+        .pid();
+    let hook = up.dir().join("hook");
+    std::fs::write(&hook, format!("#!/bin/sh\nkill -9 {pid} $PPID\n"))?;
+    std::fs::set_permissions(&hook, std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
+    let config = "millrace-data/certificates/operator/client.properties";
+    let killed = up.run(&format!(
+        "roll run --hook hook --bootstrap {} --command-config {config}",
+        up.bootstrap()?
+    ));
+    ensure!(
+        std::fs::read_to_string(up.dir().join("millrace-roll.json"))
+            .is_ok_and(|state| state.contains("stopping")),
+        "{killed:?}"
+    );
+
+    up.run("roll run")?.expect_exit(0, "2 of 3 nodes done")?;
+    up.stop()
+}
+
+#[test]
+fn a_second_controller_waits_and_a_whole_cluster_stops_without_waiting() -> Result<()> {
+    let mut cluster = start_cluster(3, PARTITIONS)?;
+    let [first, second, _] = cluster.controllers()[..] else {
+        bail!("three controllers were started")
+    };
+    cluster.terminate(first)?;
+    quorum::active(&cluster)?;
+    let told = stop_and_expect_wait(&mut cluster, second)?;
+    assert!(told.contains("only 1 of 3 voters would be available"), "{told}");
+    cluster.start(first)?;
+    ensure!(cluster.wait_for_exit(second)?.success());
+    cluster.start(second)?;
+    wait::until("all leases are released", TIMEOUT, || {
+        millrace(&cluster.bootstrap(), "roll check")
+    })?;
+
+    let all = [cluster.brokers(), cluster.controllers()].concat();
+    all.iter().try_for_each(|id| cluster.send_sigterm(*id))?;
+    for id in all {
+        ensure!(cluster.wait_for_exit(id)?.success());
+    }
+    Ok(())
+}
+
+#[test]
+fn maintenance_outlasts_a_restart_and_status_shows_it_with_the_lease() -> Result<()> {
+    let mut cluster = start_cluster(3, PARTITIONS)?;
+    expect_output(&cluster, "broker maintenance on 3", 0, "leads 0 partitions")?;
+    cluster.terminate(broker(3))?;
+    expect_output(
+        &cluster,
+        "status --check",
+        1,
+        "broker 3 is restarting, with a lease for a graceful shutdown",
+    )?;
+    expect_output(&cluster, "roll release 3", 0, "released")?;
+    expect_output(&cluster, "roll check", 3, "broker 3 is down\n")?;
+    cluster.start(broker(3))?;
+    wait::until("the broker is in sync", TIMEOUT, || {
+        millrace(&cluster.bootstrap(), "roll check")
+    })?;
+    expect_output(&cluster, "status", 0, "in maintenance")?;
+    expect_output(&cluster, "explain broker 3", 0, "in maintenance mode")?;
+    expect_output(&cluster, "broker maintenance off 3", 0, "leads 4 partitions")?;
+    millrace(
+        &cluster.bootstrap(),
+        "topic create single --partitions 1 --replication-factor 1",
+    )?;
+    expect_output(
+        &cluster,
+        "roll plan",
+        0,
+        "too few replicas to stay writable during a restart: single-0",
+    )
+}
