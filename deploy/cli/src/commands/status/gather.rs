@@ -7,7 +7,7 @@ use metadata::feature::MIN_ISR_CONFIG;
 use super::args::StatusArgs;
 use super::partitions::{PartitionsView, check_partitions, list_reassignments, min_isr_by_topic};
 use super::view::StatusView;
-use super::{certificates, disks, from_image, leaderless, offline_logs, transactions};
+use super::{certificates, disks, from_image, leaderless, offline_logs, scale_down, transactions};
 use crate::cluster::broker_report::{self, ReportScope};
 use crate::cluster::client::Client;
 use crate::cluster::connection_config::ConnectionConfig;
@@ -108,10 +108,11 @@ async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusVie
         };
         (quorum, partitions, transactions)
     };
-    let ((quorum, partitions, transactions), disks, mut certificates) = tokio::join!(
+    let ((quorum, partitions, transactions), disks, mut certificates, blocked_scale_downs) = tokio::join!(
         sequential,
         disks::describe_all(brokers, &conn_config),
-        certificates::collect(brokers, &conn_config)
+        certificates::collect(brokers, &conn_config),
+        scale_down::find_blocked(brokers)
     );
     unknown.extend(disks.unknown.iter().cloned());
     let (partitions, topics) = partitions.unzip();
@@ -140,6 +141,7 @@ async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusVie
         log_dirs: disks.log_dirs,
         partitions,
         unserved: offline_logs,
+        blocked_scale_downs,
         transactions,
         certificates: certificates.into_views(),
         explained,

@@ -10,6 +10,7 @@ mod leaderless;
 mod offline_logs;
 mod partitions;
 mod render;
+mod scale_down;
 #[cfg(test)]
 mod tests;
 mod transactions;

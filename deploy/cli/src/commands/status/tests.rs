@@ -51,6 +51,7 @@ fn status_view(limits: Option<&BTreeMap<String, usize>>, unknown: &[&str]) -> St
         log_dirs: vec![],
         partitions: Some(check_partitions(&topics, limits, None)),
         unserved: vec![],
+        blocked_scale_downs: vec![],
         transactions: None,
         certificates: vec![],
         unknown: unknown.iter().map(|line| (*line).to_owned()).collect(),

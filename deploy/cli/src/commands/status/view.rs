@@ -29,6 +29,9 @@ pub struct StatusView {
     pub partitions: Option<PartitionsView>,
     /// Partitions whose leader has no usable log.
     pub unserved: Vec<OfflineLogs>,
+    /// One message for each broker that a Kubernetes scale-down cannot drain.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub blocked_scale_downs: Vec<String>,
     /// `None` if the brokers do not report transactions.
     pub transactions: Option<BlockingTransactionsView>,
     /// The certificates in use, soonest expiry first. Empty with plaintext.
@@ -50,6 +53,7 @@ impl StatusView {
         }
         found.extend(self.following_problems());
         found.extend(self.restarts());
+        found.extend(self.blocked_scale_downs.iter().cloned());
         let brokers = self.brokers.iter().flatten();
         let fenced: Vec<i32> = brokers
             .filter(|broker| broker.fenced)
