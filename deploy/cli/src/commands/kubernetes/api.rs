@@ -1,4 +1,4 @@
-//! A minimal Kubernetes API client that uses the pod's service account. Four verbs on five kinds do not justify a
+//! A minimal Kubernetes API client that uses the pod's service account. Four verbs on six kinds do not justify a
 //! client library that is larger than the broker.
 //!
 //! This module must not print request or response bodies, except the reason for a rejection, because they contain
@@ -25,7 +25,7 @@ const BYTES_MAX: usize = 8 << 20;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 
 /// Access to core objects and StatefulSets. Kinds are given in plural, and all except `nodes` are in the pod's
-/// namespace.
+/// namespace, unless a name has the form `NAMESPACE/NAME` or an object has its own namespace.
 pub trait KubeApi {
     /// Returns an object, if it exists.
     async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, ApiError>;
@@ -133,23 +133,30 @@ impl InClusterClient {
 
     /// Deletes an object, if it exists.
     pub async fn delete(&self, kind: &str, name: &str) -> Result<(), ApiError> {
-        self.request(Method::DELETE, kind, &name_path(name), String::new())
-            .await
-            .map(drop)
+        self.request(
+            Method::DELETE,
+            &self.namespace,
+            kind,
+            &name_path(name),
+            String::new(),
+        )
+        .await
+        .map(drop)
     }
 
     /// Appends `suffix` to the kind's path. Returns `None` if the object does not exist.
     async fn request(
         &self,
         method: Method,
+        namespace: &str,
         kind: &str,
         suffix: &str,
         body: String,
     ) -> Result<Option<Value>, ApiError> {
         let path = match kind {
             "nodes" => format!("/api/v1/nodes{suffix}"),
-            "statefulsets" => format!("/apis/apps/v1/namespaces/{}/{kind}{suffix}", self.namespace),
-            _ => format!("/api/v1/namespaces/{}/{kind}{suffix}", self.namespace),
+            "statefulsets" => format!("/apis/apps/v1/namespaces/{namespace}/{kind}{suffix}"),
+            _ => format!("/api/v1/namespaces/{namespace}/{kind}{suffix}"),
         };
         let failed = |reason: &dyn std::fmt::Display| ApiError::Transport {
             request: format!("{method} {path}"),
@@ -206,13 +213,16 @@ fn name_path(name: &str) -> String {
 
 impl KubeApi for InClusterClient {
     async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, ApiError> {
-        self.request(Method::GET, kind, &name_path(name), String::new())
+        let (namespace, name) = name.split_once('/').unwrap_or((&self.namespace, name));
+        self.request(Method::GET, namespace, kind, &name_path(name), String::new())
             .await
     }
 
     async fn list(&self, kind: &str, labels: &str) -> Result<Vec<Value>, ApiError> {
         let query = format!("?labelSelector={}", utf8_percent_encode(labels, ESCAPED));
-        let list = self.request(Method::GET, kind, &query, String::new()).await?;
+        let list = self
+            .request(Method::GET, &self.namespace, kind, &query, String::new())
+            .await?;
         Ok(list.unwrap_or_default()["items"]
             .as_array()
             .cloned()
@@ -228,7 +238,8 @@ impl KubeApi for InClusterClient {
                 name_path(metadata["name"].as_str().unwrap_or_default()),
             ),
         };
-        self.request(method, kind, &suffix, object.to_string())
+        let namespace = metadata["namespace"].as_str().unwrap_or(&self.namespace);
+        self.request(method, namespace, kind, &suffix, object.to_string())
             .await
             .map(drop)
     }

@@ -3,16 +3,19 @@
 //! This module must not give up. Kubernetes backs off longer after each container exit, and a load balancer can take
 //! minutes.
 
+use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use host::{OsDisk, replace_file};
+use host::replace_private_file;
 use ids::properties::render_property;
 use metadata::config::format_host_port;
 
 use super::addresses::{host_of, node_of, parse_pod_name, port_of, replicas_of};
 use super::api::{KubeApi, secret_entry};
+use super::credentials::{admin_password, initial_credential};
+use super::dns::{self, DnsArgs};
 use crate::commands::certificates::certificate::CertificateInfo;
 use crate::commands::certificates::san::SubjectAltName;
 use crate::error::CliError;
@@ -51,10 +54,17 @@ pub struct LocateArgs {
     /// mismatch.
     #[arg(long, value_name = "SECRET", requires = "service")]
     certified_by: Option<String>,
+    /// Make this user the first user of a new cluster, with the password in ADMIN_PASSWORD.
+    #[arg(long, value_name = "USER")]
+    admin: Option<String>,
+    #[command(flatten)]
+    dns: DnsArgs,
 }
 
-/// Writes the settings as soon as they are known.
+/// Waits for the pod's DNS name, and writes the settings as soon as they are known.
 pub async fn run(api: &impl KubeApi, args: &LocateArgs) -> Result<(), CliError> {
+    // The wait comes first, so that the list of voters is current when the node starts.
+    dns::wait(&args.dns).await;
     let mut progress = WaitReporter::start();
     let lines = loop {
         match property_lines(api, args).await {
@@ -64,13 +74,30 @@ pub async fn run(api: &impl KubeApi, args: &LocateArgs) -> Result<(), CliError> 
         tokio::time::sleep(POLL_INTERVAL).await;
     };
     lines.iter().for_each(|line| print(line));
-    let text = lines.join("\n");
+    write_file(args, lines)
+}
+
+fn write_file(args: &LocateArgs, mut lines: Vec<String>) -> Result<(), CliError> {
+    let before = host::read_config_file(&args.to).ok();
+    if let Some(user) = &args.admin {
+        lines.push(initial_credential(
+            user,
+            &admin_password()?,
+            before.as_deref().unwrap_or_default(),
+        ));
+    }
+    let (text, path) = (lines.join("\n"), args.to.display().to_string());
     // Skip an unchanged file, so that a node can start on a full disk.
-    if host::read_config_file(&args.to).is_ok_and(|before| before == text) {
+    if before.as_ref() == Some(&text) {
         return Ok(());
     }
-    replace_file(&OsDisk, &args.to, text.as_bytes())
-        .map_err(|error| CliError::io(&args.to.display().to_string(), &error))
+    replace_private_file(&args.to, text.as_bytes()).map_err(|error| match error.kind() {
+        ErrorKind::PermissionDenied => CliError::Failed(format!(
+            "{path}: {error}; if the storage ignores podSecurityContext.fsGroup, set the chart value \
+             ownVolumes=true, or make the pod's user the owner of the volume"
+        )),
+        _ => CliError::io(&path, &error),
+    })
 }
 
 /// Returns the lines of the file, or a description of what is still missing.

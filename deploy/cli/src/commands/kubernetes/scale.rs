@@ -6,16 +6,18 @@
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use host::{Disk as _, OsDisk, replace_file};
+use host::{Clock as _, Disk as _, OsClock, OsDisk, replace_file};
 use millrace_proto::v1::VoterChange;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream};
 
 use super::addresses::{parse_pod_name, replicas_of};
 use super::api::{ApiError, KubeApi};
+use super::blocked::{self, BlockedReason};
 use crate::address::Address;
 use crate::cluster::client::Client;
 use crate::cluster::controller_set::ControllerQuery;
@@ -35,6 +37,12 @@ const PRE_STOP_ADDRESS: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 9405);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time that a terminating pod waits for the API server to show whether this is a scale-down.
 const API_TIMEOUT: Duration = Duration::from_secs(20);
+/// A scale-down is blocked after this many consecutive failures. Fewer are normal during an election.
+const FAILURES_UNTIL_BLOCKED: u32 = 5;
+/// Kubernetes deletes an Event after an hour, so it is repeated about every ten minutes.
+const FAILURES_PER_EVENT: u32 = 600;
+/// A drain that has run this long was not rejected.
+const ACCEPTED_AFTER: Duration = Duration::from_secs(30);
 
 /// Options of `scale`.
 #[derive(Debug, Args)]
@@ -51,6 +59,9 @@ pub struct ScaleArgs {
     /// Addresses of the controllers.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     controllers: Vec<Address>,
+    /// Report a blocked scale-down on this port, at /metrics and /readyz.
+    #[arg(long, value_name = "PORT")]
+    report_port: Option<u16>,
     #[command(flatten)]
     bootstrap: BootstrapArgs,
     #[command(flatten)]
@@ -71,7 +82,17 @@ pub async fn run(api: &impl KubeApi, args: &ScaleArgs, interrupt: &mut Interrupt
     let socket = TcpListener::bind(PRE_STOP_ADDRESS).await;
     let socket = socket
         .map_err(|error| CliError::io(&format!("cannot listen on port {}", PRE_STOP_ADDRESS.1), &error))?;
-    let pod = Pod { args, set, ordinal };
+    let pod = Pod {
+        args,
+        set,
+        ordinal,
+        blocked: Arc::default(),
+    };
+    if let Some(port) = args.report_port {
+        let endpoint = observe::bind("::", port)
+            .map_err(|error| CliError::io(&format!("cannot listen on port {port}"), &error))?;
+        tokio::spawn(endpoint.serve(Arc::<BlockedReason>::clone(&pod.blocked)));
+    }
     loop {
         let rejoin = async {
             pod.maybe_rejoin(api).await;
@@ -84,6 +105,7 @@ pub async fn run(api: &impl KubeApi, args: &ScaleArgs, interrupt: &mut Interrupt
             () = rejoin => None,
         };
         pod.on_terminate(api).await;
+        *pod.blocked.0.lock() = None;
         if hook.is_none() {
             return Ok(());
         }
@@ -114,10 +136,17 @@ pub fn leaving_brokers(brokers: &[BrokerView], set: &str, replicas: i32) -> (Vec
     )
 }
 
+enum Departure {
+    Done,
+    /// The pod with this ordinal drains all leaving brokers.
+    DrainedBy(i32),
+}
+
 struct Pod<'a> {
     args: &'a ScaleArgs,
     set: &'a str,
     ordinal: i32,
+    blocked: Arc<BlockedReason>,
 }
 
 impl Pod<'_> {
@@ -140,7 +169,7 @@ impl Pod<'_> {
                 now.as_ref().ok().is_none_or(|now| *now == Some(replicas))
             };
             seen = tokio::select! {
-                () = retry_forever(async || self.leave(replicas).await) => return eprint("the node has left the cluster"),
+                () = self.leave(api, replicas) => return eprint("the node has left the cluster"),
                 changed = Retry::every(POLL_INTERVAL).poll_while(poll, is_unchanged) => changed,
             };
         }
@@ -152,19 +181,64 @@ impl Pod<'_> {
         }
     }
 
-    async fn leave(&self, replicas: i32) -> Result<(), CliError> {
+    /// Retries until the node has left the cluster, and reports a failure that persists.
+    async fn leave(&self, api: &impl KubeApi, replicas: i32) {
+        let (mut retry, mut failures) = (Retry::every(POLL_INTERVAL), 0);
+        loop {
+            let mut attempt = std::pin::pin!(self.try_leave(replicas));
+            let early = tokio::time::timeout(ACCEPTED_AFTER, &mut attempt).await;
+            if !matches!(early, Ok(Err(_))) {
+                failures = 0;
+                *self.blocked.0.lock() = None;
+            }
+            let outcome = match early {
+                Ok(outcome) => outcome,
+                Err(_) => attempt.await,
+            };
+            let reason = match outcome {
+                Ok(Departure::Done) => return,
+                Ok(Departure::DrainedBy(other)) => format!(
+                    "the pod {}-{other} is draining this broker too; see its log for the progress",
+                    self.set
+                ),
+                Err(error) => {
+                    failures += 1;
+                    self.report_failure(api, failures, &error.to_string()).await;
+                    error.to_string()
+                }
+            };
+            retry.backoff_with_reason(async || reason).await;
+        }
+    }
+
+    async fn report_failure(&self, api: &impl KubeApi, failures: u32, reason: &str) {
+        *self.blocked.0.lock() = (FAILURES_UNTIL_BLOCKED <= failures).then(|| reason.to_owned());
+        let write_event = async {
+            let set = api.get("statefulsets", self.set).await?.unwrap_or_default();
+            api.write(
+                "events",
+                &blocked::event(&set, &self.args.pod, reason, OsClock::new().wall()),
+            )
+            .await
+        };
+        if failures % FAILURES_PER_EVENT == FAILURES_UNTIL_BLOCKED
+            && let Err(error) = write_event.await
+        {
+            eprint(&error.to_string());
+        }
+    }
+
+    async fn try_leave(&self, replicas: i32) -> Result<Departure, CliError> {
         if let Some(id) = self.args.controller {
-            return self.change_voter(VoterChange::Remove, id).await;
+            self.change_voter(VoterChange::Remove, id).await?;
+            return Ok(Departure::Done);
         }
         match leaving_brokers(&self.brokers().await?, self.set, replicas) {
-            (all, _) if !all.contains(&self.ordinal) => Ok(()),
-            (_, Some(other)) if other != self.ordinal => Err(CliError::Failed(format!(
-                "the pod {}-{other} is draining this broker too; see its log for the progress",
-                self.set
-            ))),
+            (all, _) if !all.contains(&self.ordinal) => Ok(Departure::Done),
+            (_, Some(other)) if other != self.ordinal => Ok(Departure::DrainedBy(other)),
             (all, _) => drain::run(&self.args.bootstrap.conn_config()?, &all, self.args.pace)
                 .await
-                .map(drop),
+                .map(|_| Departure::Done),
         }
     }
 
@@ -181,7 +255,10 @@ impl Pod<'_> {
         Retry::every(POLL_INTERVAL)
             .poll_while(is_wanted, |is_wanted| !is_wanted)
             .await;
-        retry_forever(async || self.join().await).await;
+        let mut retry = Retry::every(POLL_INTERVAL);
+        while let Err(error) = self.join().await {
+            retry.backoff_with_reason(async || error.to_string()).await;
+        }
         match OsDisk.remove_file(&self.args.mark) {
             Ok(()) => eprint("the node has rejoined the cluster"),
             Err(error) => eprint(&format!("{}: {error}", self.args.mark.display())),
@@ -222,12 +299,5 @@ impl Pod<'_> {
             voters::change_via_controllers(&query, change, id, false).await
         })
         .await
-    }
-}
-
-async fn retry_forever(mut work: impl AsyncFnMut() -> Result<(), CliError>) {
-    let mut retry = Retry::every(POLL_INTERVAL);
-    while let Err(error) = work().await {
-        retry.backoff_with_reason(async || error.to_string()).await;
     }
 }

@@ -1,19 +1,21 @@
-//! `kubernetes secrets`: maintains the first user, a CA, and a certificate per role that is renewed before it expires.
+//! `kubernetes secrets`: maintains the users, a CA, and a certificate per role that is renewed before it expires.
 //!
 //! All state is in the Secrets, so the process may exit at any time. This module must not replace a password or a CA,
 //! because the cluster and its clients still use the old ones.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::time::Duration;
 
 use clap::Args;
-use host::{Clock as _, Entropy as _, OsClock, OsEntropy, WallMs};
-use metadata::config::Role;
+use host::{Entropy as _, OsEntropy, WallMs};
+use metadata::config::{Role, Secret};
 use serde_json::{Value, json};
 
 use super::addresses::host_of;
 use super::api::{KubeApi, secret_entry, set_secret_entry};
+use super::passwords::Passwords;
+use super::user_secrets::{self, ClientListener, UserSecret};
+use crate::address::Address;
 use crate::commands::certificates::ca::CertificateAuthority;
 use crate::commands::certificates::certificate::{CertificateInfo, format_date};
 use crate::commands::certificates::list::expires_within;
@@ -21,10 +23,12 @@ use crate::commands::certificates::san::SubjectAltName;
 use crate::commands::certificates::subject::Subject;
 use crate::commands::up::password;
 use crate::parse::parse_validity;
-use crate::terminal::{eprint, print};
+use crate::terminal::print;
 
-/// A broker that moves to another worker node waits up to this long for a certificate with its new address.
-const RECONCILE_INTERVAL: Duration = Duration::from_secs(5);
+/// Only a Secret with this label, set to the release, is ever changed.
+const OWNER_LABEL: &str = "app.kubernetes.io/part-of";
+/// Marks an admin Secret whose password is set in the cluster. An older Secret may hold a password that was revoked.
+const SETS_PASSWORD: &str = "millrace/sets-password";
 const CA_VALIDITY: Duration = Duration::from_secs(3650 * 24 * 60 * 60);
 const OPAQUE: &str = "Opaque";
 const TLS: &str = "kubernetes.io/tls";
@@ -56,24 +60,24 @@ pub struct SecretsArgs {
     /// Validity period of the certificates, such as 365d or 12h. They are renewed when a third of it is left.
     #[arg(long, value_name = "TIME", default_value = "365d", value_parser = parse_validity)]
     valid: Duration,
-}
-
-/// Reconciles the Secrets until cancelled. Reports each error once and keeps retrying.
-pub async fn reconcile_loop(api: &impl KubeApi, args: &SecretsArgs) -> Infallible {
-    let mut before = Ok(());
-    loop {
-        let outcome = reconcile(api, args, OsClock::new().wall()).await;
-        if outcome != before {
-            eprint(
-                outcome
-                    .as_ref()
-                    .err()
-                    .map_or("the Secrets are up to date again", String::as_str),
-            );
-        }
-        before = outcome;
-        tokio::time::sleep(RECONCILE_INTERVAL).await;
-    }
+    /// Set the users' passwords through this TLS listener.
+    #[arg(long, value_name = "HOST:PORT", requires = "broker_secret")]
+    pub brokers: Option<Address>,
+    /// The Secret with the brokers' certificate and CA.
+    #[arg(long, value_name = "NAME", requires = "brokers")]
+    pub broker_secret: Option<String>,
+    /// Fill this existing Secret with a password and the connection settings of a user; may be repeated.
+    #[arg(long, value_name = "USER=NAMESPACE/SECRET", requires_all = ["brokers", "client_bootstrap"])]
+    user: Vec<UserSecret>,
+    /// The users' bootstrap.servers.
+    #[arg(long, value_name = "HOST:PORT")]
+    client_bootstrap: Option<String>,
+    /// The users' security.protocol.
+    #[arg(long, value_name = "PROTOCOL", default_value = "SASL_SSL")]
+    client_protocol: String,
+    /// Also issue a certificate for CN=USER to each user.
+    #[arg(long, requires = "broker_names")]
+    client_certificates: bool,
 }
 
 /// Creates missing Secrets and renews certificates that are due.
@@ -85,9 +89,9 @@ pub async fn reconcile(api: &impl KubeApi, args: &SecretsArgs, now: WallMs) -> R
     {
         let password = password::generate(&OsEntropy);
         let entries = [("username", user.as_str()), ("password", password.reveal())];
-        secrets
-            .write(secrets.new_secret("admin", "kubernetes.io/basic-auth"), &entries)
-            .await?;
+        let mut secret = secrets.new_secret("admin", "kubernetes.io/basic-auth");
+        secret["metadata"]["annotations"][SETS_PASSWORD] = "true".into();
+        secrets.write(secret, &entries).await?;
     }
     if args.broker_names.is_empty() {
         return Ok(());
@@ -112,6 +116,38 @@ pub async fn reconcile(api: &impl KubeApi, args: &SecretsArgs, now: WallMs) -> R
     secrets.ensure_certificate(&ca, Role::Broker, &names).await
 }
 
+/// Fills the users' Secrets. Returns the passwords that the cluster must have, and an error for each user that failed.
+pub async fn reconcile_users(
+    api: &impl KubeApi,
+    args: &SecretsArgs,
+    tls_secret: &Value,
+    now: WallMs,
+) -> (Passwords, Vec<String>) {
+    let secrets = Secrets { api, args, now };
+    let listener = ClientListener {
+        bootstrap: args.client_bootstrap.as_deref().unwrap_or_default(),
+        protocol: &args.client_protocol,
+        ca: &secret_entry(tls_secret, "ca.crt").unwrap_or_default(),
+    };
+    let (mut passwords, mut errors) = (Passwords::new(), Vec::new());
+    for user in &args.user {
+        match secrets.ensure_user(user, &listener).await {
+            Ok(password) => drop(passwords.insert(user.user.clone(), password)),
+            Err(reason) => errors.push(format!("user {}: {reason}", user.user)),
+        }
+    }
+    if let Some(admin) = &args.admin {
+        match secrets.read("admin").await {
+            Ok(Some(secret)) if secret["metadata"]["annotations"][SETS_PASSWORD] == "true" => {
+                let password = secret_entry(&secret, "password").filter(|it| !it.is_empty());
+                passwords.extend(password.map(|it| (admin.clone(), Secret::new(it))));
+            }
+            other => errors.extend(other.err()),
+        }
+    }
+    (passwords, errors)
+}
+
 /// The Secrets of one release at one point in time, addressed by name suffix.
 struct Secrets<'a, A> {
     api: &'a A,
@@ -120,6 +156,33 @@ struct Secrets<'a, A> {
 }
 
 impl<A: KubeApi> Secrets<'_, A> {
+    async fn ensure_user(&self, user: &UserSecret, listener: &ClientListener<'_>) -> Result<Secret, String> {
+        let before = self.api.get("secrets", &user.path).await?;
+        let before = before
+            .ok_or_else(|| format!("the Secret {} is missing; `helm upgrade` creates it", user.path))?;
+        let mut secret = before.clone();
+        if self.args.client_certificates {
+            let ca = self.ensure_ca().await?;
+            let existing = CertificateInfo::parse_pem(&secret_entry(&secret, "tls.crt").unwrap_or_default());
+            let subject: Subject = user.user.parse()?;
+            if subject.role().is_some() {
+                return Err("this name is reserved for the certificate of a node".to_owned());
+            }
+            if !existing.is_ok_and(|(it, _)| {
+                it.subject == format!("CN={subject}") && !self.needs_renewal(&it, &ca.certificate)
+            }) {
+                for (key, text) in split_pem(&ca.issue(&subject, &[], self.now, self.args.valid)?) {
+                    set_secret_entry(&mut secret, key, text);
+                }
+            }
+        }
+        let password = user_secrets::fill(&mut secret, &user.user, listener);
+        if secret != before {
+            self.write(secret, &[]).await?;
+        }
+        Ok(Secret::new(password))
+    }
+
     async fn ensure_ca(&self) -> Result<CertificateAuthority, String> {
         let name = self.name("authority");
         if let Some(secret) = self.read("authority").await? {
@@ -198,12 +261,19 @@ impl<A: KubeApi> Secrets<'_, A> {
     /// The Secret has no owner, so it outlives the release like the volumes do. It lacks the label
     /// `app.kubernetes.io/instance`, so Argo CD does not prune it.
     fn new_secret(&self, suffix: &str, kind: &str) -> Value {
-        let labels =
-            json!({ "app.kubernetes.io/name": "millrace", "app.kubernetes.io/part-of": self.args.release });
+        let labels = json!({ "app.kubernetes.io/name": "millrace", OWNER_LABEL: self.args.release });
         json!({ "type": kind, "metadata": { "name": self.name(suffix), "labels": labels } })
     }
 
     async fn write(&self, mut secret: Value, entries: &[(&str, &str)]) -> Result<(), String> {
+        let release = &self.args.release;
+        if secret["metadata"]["labels"][OWNER_LABEL] != *release {
+            return Err(format!(
+                "the Secret {} lacks the label {OWNER_LABEL}={release}, so it is left unchanged; delete it, or set \
+                 tls.source=existing to use your own certificates",
+                secret["metadata"]["name"]
+            ));
+        }
         entries
             .iter()
             .for_each(|(key, text)| set_secret_entry(&mut secret, key, text));

@@ -19,7 +19,7 @@ use crate::terminal::{Style, eprint, print, print_json};
 #[derive(Debug, Args)]
 pub struct BalanceArgs {
     #[command(flatten)]
-    bootstrap: BootstrapArgs,
+    pub(crate) bootstrap: BootstrapArgs,
     #[command(flatten)]
     pace: ThrottleArgs,
     /// Apply the plan; without this flag, only show it.

@@ -1,6 +1,6 @@
 //! `millrace partition`: balance and recover.
 
-mod balance;
+pub(crate) mod balance;
 mod recover;
 
 use clap::Subcommand;

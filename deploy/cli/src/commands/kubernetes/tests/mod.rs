@@ -1,5 +1,7 @@
 //! Tests of how Kubernetes objects are interpreted and written.
 
+mod users;
+
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
