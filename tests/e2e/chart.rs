@@ -25,6 +25,23 @@ fn variants() -> Vec<Value> {
             "backup": { "enabled": true, "existingClaim": "vault" },
         }),
         values("laptop.yaml").unwrap(),
+        json!({
+            "commonAnnotations": { "revision": 1 },
+            "provisioning": { "topics": [{ "name": "orders" }], "users": [{ "name": "shop", "namespace": "shop" }] },
+            "scaleUp": { "rebalance": true },
+            "external": { "type": "NodePort", "protocol": "SSL", "tlsSecret": "public", "externalTrafficPolicy": "Local" },
+            "broker": {
+                "config": { "log.retention.hours": 1 },
+                "volume": { "count": 2 },
+                "podLabels": { "team": 1 },
+                "updateStrategy": { "type": "OnDelete" },
+                "envFrom": [{ "secretRef": { "name": "keys" } }],
+                "extraVolumes": [{ "name": "keys", "secret": { "secretName": "keys" } }],
+                "extraVolumeMounts": [{ "name": "keys", "mountPath": "/keys" }],
+                "extraContainers": [{ "name": "agent", "image": "agent" }],
+                "extraInitContainers": [{ "name": "setup", "image": "agent" }],
+            },
+        }),
     ]
 }
 
@@ -58,7 +75,7 @@ fn every_variant_passes_the_lints_and_fits_the_schemas() {
     let mut all = Vec::new();
     for values in variants() {
         helm("lint --strict", &values).unwrap();
-        all.extend(render(&values).unwrap());
+        all.extend(helm("template millrace", &values).unwrap());
     }
     run_checker("schemas", &all).unwrap();
     let misspelt = String::from_utf8(all)
@@ -164,6 +181,22 @@ fn invalid_values_are_rejected_by_name() {
     for (values, named) in [
         (json!({ "brokers": {} }), "brokers"),
         (json!({ "backup": { "keep": 0 } }), "keep"),
+        (json!({ "image": { "digest": "latest" } }), "digest"),
+        (json!({ "fullnameOverride": "A b" }), "fullnameOverride"),
+        (json!({ "provisioning": null }), "--reset-then-reuse-values"),
+        (
+            json!({ "provisioning": { "users": [{ "name": "admin" }] } }),
+            "super user",
+        ),
+        (
+            json!({ "provisioning": { "users": [{ "name": "a" }, { "name": "A" }] } }),
+            "used twice",
+        ),
+        (json!({ "external": { "tlsSecret": "public" } }), "external.type"),
+        (
+            json!({ "controller": { "volume": { "count": 2 } } }),
+            "controller.volume.count",
+        ),
         (json!({ "controller": { "replicas": 2 } }), "controller.replicas"),
         (
             json!({ "broker": { "replicas": 1 } }),
@@ -203,6 +236,10 @@ fn different_value(keys: &[String], value: &Value) -> Value {
         ("placement.whenZonesAreUneven", _) => json!("DoNotSchedule"),
         ("clients.protocol" | "external.protocol", _) => json!("SASL_PLAINTEXT"),
         ("external.type", _) => json!("NodePort"),
+        ("image.digest", _) => json!(format!("sha256:{:064}", 0)),
+        ("external.externalTrafficPolicy", _) => json!("Local"),
+        ("provisioning.users", _) => json!([{ "name": "other" }]),
+        ("monitoring.disabledAlerts", _) => json!(["MillraceConsumerLag"]),
         ("tls.source", _) => json!("generated"),
         (name, Value::Number(_)) => json!(if name.starts_with("config") { 1 } else { 7 }),
         (_, Value::Bool(truth)) => json!(!truth),

@@ -6,6 +6,7 @@ mod append_fairness;
 mod bootstrap_controller;
 mod certificates;
 mod chart;
+mod chart_features;
 mod cli;
 mod cli_usage;
 mod clients;

@@ -69,7 +69,7 @@ pub fn helm(args: &str, values: &Value) -> Result<Vec<u8>> {
 
 /// Renders the release `millrace` in the namespace `millrace`.
 pub fn render(values: &Value) -> Result<Vec<u8>> {
-    helm("template --namespace millrace millrace", values)
+    helm("template --skip-tests --namespace millrace millrace", values)
 }
 
 /// Returns the manifests that `kubectl apply -k` would apply.

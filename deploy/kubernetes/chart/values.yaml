@@ -1,9 +1,19 @@
 # The defaults are for production: three worker nodes, three replicas, TLS, SASL and ACLs. For a trial, use laptop.yaml.
 
+# Replaces the release name in the names of all objects, called RELEASE below. Changing it later starts a new, empty cluster.
+fullnameOverride: ""
+# Replaces `millrace` in the label app.kubernetes.io/name. It cannot be changed later.
+nameOverride: ""
+# Added to every pod and to every object that the chart renders.
+commonLabels: {}
+commonAnnotations: {}
+
 image:
   repository: localhost/millrace
   # Defaults to the chart's appVersion.
   tag: ""
+  # Pins the image, as sha256:….
+  digest: ""
   pullPolicy: IfNotPresent
   # Names of image pull Secrets.
   pullSecrets: []
@@ -18,6 +28,24 @@ config:
   # Applied only when the cluster is created. Change it later with `millrace config set brokers`.
   min.insync.replicas: 2
   auto.create.topics.enable: false
+
+# Validates the keys in a Helm hook before anything is changed. The hook runs only if you add keys to the four above.
+checkConfig: true
+
+# Topics, ACLs and quotas have the format of a cluster file for `millrace apply`. A Job applies them whenever they change.
+provisioning:
+  # - {name: orders, partitions: 12, configs: {retention.ms: 7d}}
+  topics: []
+  # Each user gets a Secret with its password, the CA certificate and the bootstrap address. `secret` defaults to
+  # RELEASE-user-NAME. `namespace` must exist, and defaults to that of the release.
+  # - {name: shop, namespace: shop, secret: kafka}
+  users: []
+  # - {allow: "User:shop", operations: [read, write], topic: orders}
+  acls: []
+  # - {user: shop, producer_byte_rate: 10MiB}
+  quotas: []
+  # Deletes all ACLs and quotas that are not listed here. Topics and users are never deleted.
+  prune: false
 
 controller:
   # Pod N has node.id 9000 + N.
@@ -36,6 +64,18 @@ controller:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+  # Added to the chart's own anti-affinity and zone constraint.
+  affinity: {}
+  topologySpreadConstraints: []
+  # The StatefulSet's updateStrategy: {type: OnDelete} to replace the pods yourself, or {rollingUpdate: {partition: 2}} for a canary.
+  updateStrategy: {}
+  # envFrom and extraVolumeMounts apply to the container `kafka`.
+  envFrom: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  extraContainers: []
+  extraInitContainers: []
+  serviceAccountAnnotations: {}
 
 broker:
   # Pod N has node.id N.
@@ -46,6 +86,8 @@ broker:
     requests: {cpu: 500m, memory: 4Gi}
     limits: {cpu: 4, memory: 4Gi}
   volume:
+    # The number of volumes per broker. Each has this size and is one log directory.
+    count: 1
     size: 100Gi
     storageClass: ""
   env: []
@@ -54,6 +96,21 @@ broker:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+  affinity: {}
+  topologySpreadConstraints: []
+  updateStrategy: {}
+  envFrom: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  extraContainers: []
+  extraInitContainers: []
+  serviceAccountAnnotations: {}
+
+scaleUp:
+  # Adds a Job that moves replicas to the new brokers after you raise `broker.replicas`.
+  rebalance: false
+  # Replication throttle for those moves, in bytes per second that each broker sends and fetches.
+  throttle: 50000000
 
 # When you lower `replicas`, departing brokers are drained first, and departing controllers are removed from the quorum.
 scaleDown:
@@ -81,6 +138,16 @@ backup:
     requests: {cpu: 10m, memory: 64Mi}
     limits: {cpu: 1, memory: 512Mi}
 
+# Resources of the pods that check the configuration, apply `provisioning`, rebalance, and run `helm test`.
+jobResources:
+  requests: {cpu: 10m, memory: 32Mi}
+  limits: {cpu: 1, memory: 512Mi}
+
+# Resources of the pod that manages the Secrets.
+secretsResources:
+  requests: {cpu: 10m, memory: 16Mi}
+  limits: {cpu: 500m, memory: 64Mi}
+
 # Adds a pod for running `millrace drill --pods`. That pod can create and delete pods in the namespace, including pods with
 # hostPID, so disable it after the drill.
 drills: false
@@ -98,8 +165,16 @@ placement:
 # Adds PodDisruptionBudgets that allow one broker and one controller to be evicted at a time, until the evicted pod is Ready again.
 disruptionBudgets: true
 
-# The time that a rollout waits after a pod becomes Ready. Keep it at least as long as the cluster DNS caches the old address.
+# The time that a rollout waits after a pod becomes Ready.
 minReadySeconds: 5
+
+# A new pod starts its broker or controller only when its name resolves to its own address.
+dns:
+  # The time for which every lookup must return that address; 0 disables the wait. If each worker node has its own cache, as with
+  # NodeLocal DNSCache, set this to the lifetime of a cache entry.
+  steadySeconds: 2
+  # The time after which the node starts anyway.
+  timeoutSeconds: 120
 
 podSecurityContext:
   runAsNonRoot: true
@@ -154,6 +229,11 @@ external:
   # Service annotations. {id} in a value is replaced by the broker ID, or by `bootstrap`.
   annotations: {}
   loadBalancerSourceRanges: []
+  loadBalancerClass: ""
+  # Local preserves the clients' addresses. Empty selects the Kubernetes default, Cluster.
+  externalTrafficPolicy: ""
+  # A Secret with tls.key and tls.crt for this listener alone, such as from a public CA. Empty uses the broker certificate.
+  tlsSecret: ""
 
 networkPolicy:
   # Restricts the controller and replication ports to the pods of this release.
@@ -170,3 +250,10 @@ monitoring:
   # The labels by which your Prometheus selects the ServiceMonitor and the PrometheusRule.
   labels: {}
   dashboardLabels: {grafana_dashboard: "1"}
+  # The names of alerts to leave out, such as MillraceConsumerLag.
+  disabledAlerts: []
+  # MillraceConsumerLag fires when a group stays more than this many records behind in one topic.
+  consumerLag: 100000
+  # MillraceCertificateEnds fires this many days before expiry. 0 selects 14 with tls.source=existing, and otherwise a sixth of
+  # tls.validDays.
+  certificateDays: 0

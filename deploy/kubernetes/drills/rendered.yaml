@@ -7,9 +7,9 @@ metadata:
   name: "millrace-drill"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: drill
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 ---
 # Source: millrace/templates/drills.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -18,9 +18,9 @@ metadata:
   name: "millrace-drill"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: drill
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 rules:
   - {apiGroups: [""], resources: [pods], verbs: [get, create, delete]}
 ---
@@ -31,9 +31,9 @@ metadata:
   name: "millrace-drill"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: drill
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: millrace-drill}
 subjects: [{kind: ServiceAccount, name: millrace-drill, namespace: "millrace"}]
 ---
@@ -44,22 +44,22 @@ metadata:
   name: "millrace-drill"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: drill
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 spec:
   replicas: 1
   selector:
     matchLabels:
-      app.kubernetes.io/name: millrace
+      app.kubernetes.io/name: "millrace"
       app.kubernetes.io/instance: "millrace"
       app.kubernetes.io/component: drill
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: millrace
-        app.kubernetes.io/instance: "millrace"
         app.kubernetes.io/component: drill
+        app.kubernetes.io/instance: millrace
+        app.kubernetes.io/name: millrace
     spec:
       enableServiceLinks: false
       securityContext:
@@ -85,12 +85,13 @@ spec:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: MILLRACE_BOOTSTRAP, value: "millrace.$(NAMESPACE).svc.cluster.local:9091"}
-            - {name: MILLRACE_CONTROLLERS, value: "millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"}
             - {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: SSL}
             - {name: MILLRACE_CLIENT_SSL_KEYSTORE_TYPE, value: PEM}
             - {name: MILLRACE_CLIENT_SSL_KEYSTORE_LOCATION, value: /etc/millrace/tls}
             - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_TYPE, value: PEM}
             - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_LOCATION, value: /etc/millrace/tls/ca.crt}
+            - {name: MILLRACE_CONTROLLERS, value: "millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"}
+            - {name: MILLRACE_SCALE_PORT, value: "9406"}
           resources:
             requests: {cpu: 100m, memory: 64Mi}
             limits: {cpu: "2", memory: 512Mi}

@@ -36,12 +36,13 @@ data:
         {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":0,"y":20},"id":13,"targets":[{"expr":"kafka_server_replicamanager_leadercount{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Leaders","type":"timeseries"},
         {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":8,"y":20},"id":14,"targets":[{"expr":"millrace_replicas_out_of_sync{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Replicas out of sync","type":"timeseries"},
         {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":16,"y":20},"id":15,"targets":[{"expr":"kafka_server_replicafetchermanager_maxlag{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Maximum follower lag, records","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":0,"y":28},"id":16,"targets":[{"expr":"kafka_server_raftmetrics_current_epoch{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Quorum epoch","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"ms"}},"gridPos":{"h":8,"w":8,"x":8,"y":28},"id":17,"targets":[{"expr":"kafka_server_raftmetrics_commit_latency_avg{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Metadata commit latency","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"s"}},"gridPos":{"h":8,"w":8,"x":16,"y":28},"id":18,"targets":[{"expr":"min by (pod) (millrace_certificate_expiry_timestamp_seconds{namespace=\"millrace\",millrace_cluster=\"millrace\"}) - time()","legendFormat":"{{pod}}","refId":"A"}],"title":"Time until certificate expiry","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":0,"y":36},"id":19,"targets":[{"expr":"rate(process_cpu_seconds_total{namespace=\"millrace\",millrace_cluster=\"millrace\"}[$__rate_interval])","legendFormat":"{{pod}}","refId":"A"}],"title":"CPU usage, cores","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"bytes"}},"gridPos":{"h":8,"w":8,"x":8,"y":36},"id":20,"targets":[{"expr":"process_resident_memory_bytes{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Memory","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"percentunit"}},"gridPos":{"h":8,"w":8,"x":16,"y":36},"id":21,"targets":[{"expr":"1 - millrace_log_directory_usable_bytes{namespace=\"millrace\",millrace_cluster=\"millrace\"} / millrace_log_directory_total_bytes{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Disk used","type":"timeseries"}
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":0,"y":28},"id":16,"targets":[{"expr":"topk(20, max by (group, topic) (millrace_consumer_group_lag{namespace=\"millrace\",millrace_cluster=\"millrace\"}))","legendFormat":"{{group}}: {{topic}}","refId":"A"}],"title":"Consumer lag, records","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":8,"y":28},"id":17,"targets":[{"expr":"kafka_server_raftmetrics_current_epoch{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Quorum epoch","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"ms"}},"gridPos":{"h":8,"w":8,"x":16,"y":28},"id":18,"targets":[{"expr":"kafka_server_raftmetrics_commit_latency_avg{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Metadata commit latency","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"s"}},"gridPos":{"h":8,"w":8,"x":0,"y":36},"id":19,"targets":[{"expr":"min by (pod) (millrace_certificate_expiry_timestamp_seconds{namespace=\"millrace\",millrace_cluster=\"millrace\"}) - time()","legendFormat":"{{pod}}","refId":"A"}],"title":"Time until certificate expiry","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":8,"y":36},"id":20,"targets":[{"expr":"rate(process_cpu_seconds_total{namespace=\"millrace\",millrace_cluster=\"millrace\"}[$__rate_interval])","legendFormat":"{{pod}}","refId":"A"}],"title":"CPU usage, cores","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"bytes"}},"gridPos":{"h":8,"w":8,"x":16,"y":36},"id":21,"targets":[{"expr":"process_resident_memory_bytes{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Memory","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"percentunit"}},"gridPos":{"h":8,"w":8,"x":0,"y":44},"id":22,"targets":[{"expr":"1 - millrace_log_directory_usable_bytes{namespace=\"millrace\",millrace_cluster=\"millrace\"} / millrace_log_directory_total_bytes{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Disk used","type":"timeseries"}
       ]
     }
 ---
@@ -95,7 +96,7 @@ spec:
             summary: "An unclean leader election chose an out-of-sync replica; records may have been lost."
             description: "To diagnose, run: kubectl -n millrace logs {{ $labels.pod }} --since=1h"
         - alert: MillraceNodeDown
-          expr: 'up{namespace="millrace",millrace_cluster="millrace"} == 0'
+          expr: 'up{namespace="millrace",millrace_cluster="millrace",endpoint!="scale"} == 0'
           for: 5m
           labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:
@@ -115,6 +116,27 @@ spec:
           annotations:
             summary: "At least one voter of the controller quorum is not running."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace status --check"
+        - alert: MillraceBrokerMissing
+          expr: 'min by (broker) (kafka_controller_kafkacontroller_brokerregistrationstate{namespace="millrace",millrace_cluster="millrace"}) == 10'
+          for: 5m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "Broker {{ $labels.broker }} is fenced. Its pod may be Pending or failing."
+            description: "To diagnose, run: kubectl -n millrace describe pod millrace-broker-{{ $labels.broker }}"
+        - alert: MillraceScaleDownBlocked
+          expr: 'millrace_scale_down_blocked{namespace="millrace",millrace_cluster="millrace"} > 0'
+          for: 1m
+          labels: {severity: critical, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "A scale-down cannot drain {{ $labels.pod }}. Kubernetes will kill it with its replicas when its grace period ends."
+            description: "To diagnose, run: kubectl -n millrace logs {{ $labels.pod }} -c scale"
+        - alert: MillraceConsumerLag
+          expr: 'max by (group, topic) (millrace_consumer_group_lag{namespace="millrace",millrace_cluster="millrace"}) > 100000'
+          for: 15m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "The group {{ $labels.group }} is {{ $value }} records behind in the topic {{ $labels.topic }}."
+            description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-broker -- millrace group describe GROUP"
         - alert: MillraceLogDirectoryOffline
           expr: 'kafka_log_logmanager_offlinelogdirectorycount{namespace="millrace",millrace_cluster="millrace"} > 0'
           for: 0m
@@ -178,7 +200,7 @@ metadata:
 spec:
   selector:
     matchLabels:
-      app.kubernetes.io/name: millrace
+      app.kubernetes.io/name: "millrace"
       app.kubernetes.io/instance: "millrace"
   endpoints:
     - port: metrics
@@ -189,3 +211,7 @@ spec:
         - {action: replace, targetLabel: strimzi_io_cluster, replacement: "millrace"}
         - {action: replace, targetLabel: strimzi_io_name, replacement: millrace-kafka}
         - {action: replace, targetLabel: kubernetes_pod_name, sourceLabels: [__meta_kubernetes_pod_name]}
+    - port: scale
+      interval: "30s"
+      relabelings:
+        - {action: replace, targetLabel: millrace_cluster, replacement: "millrace"}

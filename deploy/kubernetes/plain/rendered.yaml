@@ -7,25 +7,29 @@ metadata:
   name: "millrace-broker"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: millrace
+      app.kubernetes.io/name: "millrace"
       app.kubernetes.io/instance: "millrace"
       app.kubernetes.io/component: broker
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 9091}]
+    - ports:
+        - port: 9091
+        - port: 9092
+        - port: 9406
       from:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: millrace
+              app.kubernetes.io/name: "millrace"
               app.kubernetes.io/instance: "millrace"
     - ports: [{port: 9092}]
     - ports: [{port: 9404}]
+    - ports: [{port: 9406}]
 ---
 # Source: millrace/templates/network-policy.yaml
 apiVersion: networking.k8s.io/v1
@@ -34,22 +38,23 @@ metadata:
   name: "millrace-controller"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: controller
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: millrace
+      app.kubernetes.io/name: "millrace"
       app.kubernetes.io/instance: "millrace"
       app.kubernetes.io/component: controller
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 9093}]
+    - ports:
+        - port: 9093
       from:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: millrace
+              app.kubernetes.io/name: "millrace"
               app.kubernetes.io/instance: "millrace"
     - ports: [{port: 9404}]
 ---
@@ -60,9 +65,9 @@ metadata:
   name: "millrace-controller"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: controller
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 spec:
   maxUnavailable: 1
   # An unready pod may hold the only copy of some data.
@@ -80,9 +85,9 @@ metadata:
   name: "millrace-broker"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 spec:
   maxUnavailable: 1
   # An unready pod may hold the only copy of some data.
@@ -97,34 +102,34 @@ spec:
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: "millrace-broker"
-  namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
+  name: millrace-broker
+  namespace: millrace
 ---
 # Source: millrace/templates/rights.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: "millrace-controller"
-  namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: controller
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
+  name: millrace-controller
+  namespace: millrace
 ---
 # Source: millrace/templates/rights.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: "millrace-secrets"
-  namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: secrets
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
+  name: millrace-secrets
+  namespace: millrace
 ---
 # Source: millrace/templates/rights.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -157,12 +162,13 @@ metadata:
   name: "millrace-broker"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 rules:
   - {apiGroups: [""], resources: [pods], verbs: [get]}
   - {apiGroups: [apps], resources: [statefulsets], verbs: [get], resourceNames: [millrace-broker]}
+  - {apiGroups: [""], resources: [events], verbs: [create]}
 ---
 # Source: millrace/templates/rights.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -171,11 +177,12 @@ metadata:
   name: "millrace-controller"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: controller
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 rules:
   - {apiGroups: [apps], resources: [statefulsets], verbs: [get], resourceNames: [millrace-controller]}
+  - {apiGroups: [""], resources: [events], verbs: [create]}
 ---
 # Source: millrace/templates/rights.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -184,9 +191,9 @@ metadata:
   name: "millrace-secrets"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: secrets
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 rules:
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
   - apiGroups: [""]
@@ -206,9 +213,9 @@ metadata:
   name: "millrace-broker"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: millrace-broker}
 subjects: [{kind: ServiceAccount, name: millrace-broker, namespace: "millrace"}]
 ---
@@ -219,9 +226,9 @@ metadata:
   name: "millrace-controller"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: controller
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: millrace-controller}
 subjects: [{kind: ServiceAccount, name: millrace-controller, namespace: "millrace"}]
 ---
@@ -232,9 +239,9 @@ metadata:
   name: "millrace-secrets"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: secrets
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: millrace-secrets}
 subjects: [{kind: ServiceAccount, name: millrace-secrets, namespace: "millrace"}]
 ---
@@ -245,19 +252,20 @@ metadata:
   name: "millrace-broker"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    app.kubernetes.io/name: millrace
+    app.kubernetes.io/name: "millrace"
     app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: broker
   ports:
     - {name: tcp-broker, port: 9091}
     - {name: metrics, port: 9404}
+    - {name: scale, port: 9406}
 ---
 # Source: millrace/templates/services.yaml
 apiVersion: v1
@@ -266,14 +274,14 @@ metadata:
   name: "millrace-controller"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: controller
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    app.kubernetes.io/name: millrace
+    app.kubernetes.io/name: "millrace"
     app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: controller
   ports:
@@ -288,14 +296,14 @@ metadata:
   name: "millrace"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: bootstrap
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    app.kubernetes.io/name: millrace
+    app.kubernetes.io/name: "millrace"
     app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: broker
   ports:
@@ -308,24 +316,24 @@ metadata:
   name: "millrace-secrets"
   namespace: "millrace"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: secrets
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
 spec:
   replicas: 1
   # Two pods with different host names configured would keep replacing each other's certificates.
   strategy: {type: Recreate}
   selector:
     matchLabels:
-      app.kubernetes.io/name: millrace
+      app.kubernetes.io/name: "millrace"
       app.kubernetes.io/instance: "millrace"
       app.kubernetes.io/component: secrets
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: millrace
-        app.kubernetes.io/instance: "millrace"
         app.kubernetes.io/component: secrets
+        app.kubernetes.io/instance: millrace
+        app.kubernetes.io/name: millrace
     spec:
       enableServiceLinks: false
       securityContext:
@@ -353,22 +361,30 @@ spec:
             - --valid=365d
             - "--controller-names=*.millrace-controller.$(NAMESPACE).svc.cluster.local"
             - "--broker-names=*.millrace-broker.$(NAMESPACE).svc.cluster.local,millrace,millrace.$(NAMESPACE),millrace.$(NAMESPACE).svc,millrace.$(NAMESPACE).svc.cluster.local"
+            - --brokers=millrace.$(NAMESPACE).svc.cluster.local:9091
+            - "--broker-secret=millrace-broker-tls"
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
           resources:
-            requests: {cpu: 10m, memory: 16Mi}
-            limits: {cpu: 500m, memory: 64Mi}
+            limits:
+              cpu: 500m
+              memory: 64Mi
+            requests:
+              cpu: 10m
+              memory: 16Mi
 ---
 # Source: millrace/templates/nodes.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: "millrace-controller"
-  namespace: "millrace"
+  annotations:
+    millrace/replicas: "3"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: controller
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
+  name: millrace-controller
+  namespace: millrace
 spec:
   serviceName: millrace-controller
   replicas: 3
@@ -377,7 +393,7 @@ spec:
   minReadySeconds: 5
   selector:
     matchLabels:
-      app.kubernetes.io/name: millrace
+      app.kubernetes.io/name: "millrace"
       app.kubernetes.io/instance: "millrace"
       app.kubernetes.io/component: controller
   template:
@@ -407,12 +423,12 @@ spec:
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - labelSelector:
-                matchLabels:
-                  app.kubernetes.io/component: controller
-                  app.kubernetes.io/instance: millrace
-                  app.kubernetes.io/name: millrace
-              topologyKey: kubernetes.io/hostname
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/component: controller
+                app.kubernetes.io/instance: millrace
+                app.kubernetes.io/name: millrace
+            topologyKey: kubernetes.io/hostname
       topologySpreadConstraints:
         - topologyKey: "topology.kubernetes.io/zone"
           maxSkew: 1
@@ -461,11 +477,19 @@ spec:
             - --pod=$(POD)
             # Not an emptyDir, which would block node drains and the cluster autoscaler.
             - --to=/var/lib/millrace/located.properties
+            - --dns-name=$(POD).millrace-controller.$(NAMESPACE).svc.cluster.local
+            - --pod-addresses=$(POD_ADDRESSES)
+            - --dns-steady=2
+            - --dns-timeout=120
+            - --admin=$(ADMIN)
             - --voter=900{ordinal}@millrace-controller-{ordinal}.millrace-controller.$(NAMESPACE).svc.cluster.local:9093
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
+            - {name: POD_ADDRESSES, valueFrom: {fieldRef: {fieldPath: status.podIPs}}}
+            - {name: ADMIN, valueFrom: {secretKeyRef: {name: "millrace-admin", key: username}}}
+            - {name: ADMIN_PASSWORD, valueFrom: {secretKeyRef: {name: "millrace-admin", key: password}}}
           resources:
             limits:
               cpu: 1
@@ -494,6 +518,7 @@ spec:
             - "--set=controller.listener.names=CONTROLLER"
             - "--set=controller.quorum.auto.join.enable=true"
             - "--set=default.replication.factor=3"
+            - "--set=leader.imbalance.check.interval.seconds=10"
             - "--set=listener.security.protocol.map=CONTROLLER:SSL"
             - "--set=listeners=CONTROLLER://:9093"
             - "--set=log.dirs=/var/lib/millrace/data"
@@ -512,17 +537,15 @@ spec:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
             - {name: ADMIN, valueFrom: {secretKeyRef: {name: "millrace-admin", key: username}}}
-            - {name: ADMIN_PASSWORD, valueFrom: {secretKeyRef: {name: "millrace-admin", key: password}}}
-            - name: MILLRACE_CONF_INITIAL_SCRAM_CREDENTIALS
-              value: SCRAM-SHA-512=[name="$(ADMIN)",password="$(ADMIN_PASSWORD)"]
             # With these variables, `kubectl exec POD -- millrace …` needs no options.
             - {name: MILLRACE_BOOTSTRAP, value: "millrace.$(NAMESPACE).svc.cluster.local:9091"}
-            - {name: MILLRACE_CONTROLLERS, value: "millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"}
             - {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: SSL}
             - {name: MILLRACE_CLIENT_SSL_KEYSTORE_TYPE, value: PEM}
             - {name: MILLRACE_CLIENT_SSL_KEYSTORE_LOCATION, value: /etc/millrace/tls}
             - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_TYPE, value: PEM}
             - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_LOCATION, value: /etc/millrace/tls/ca.crt}
+            - {name: MILLRACE_CONTROLLERS, value: "millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"}
+            - {name: MILLRACE_SCALE_PORT, value: "9406"}
           ports:
             - {name: metrics, containerPort: 9404}
             - {name: controller, containerPort: 9093}
@@ -577,12 +600,13 @@ spec:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
             - {name: MILLRACE_BOOTSTRAP, value: "millrace.$(NAMESPACE).svc.cluster.local:9091"}
-            - {name: MILLRACE_CONTROLLERS, value: "millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"}
             - {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: SSL}
             - {name: MILLRACE_CLIENT_SSL_KEYSTORE_TYPE, value: PEM}
             - {name: MILLRACE_CLIENT_SSL_KEYSTORE_LOCATION, value: /etc/millrace/tls}
             - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_TYPE, value: PEM}
             - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_LOCATION, value: /etc/millrace/tls/ca.crt}
+            - {name: MILLRACE_CONTROLLERS, value: "millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"}
+            - {name: MILLRACE_SCALE_PORT, value: "9406"}
           resources:
             limits:
               cpu: 500m
@@ -617,12 +641,14 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: "millrace-broker"
-  namespace: "millrace"
+  annotations:
+    millrace/replicas: "3"
   labels:
-    app.kubernetes.io/name: millrace
-    app.kubernetes.io/instance: "millrace"
     app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: millrace
+    app.kubernetes.io/name: millrace
+  name: millrace-broker
+  namespace: millrace
 spec:
   serviceName: millrace-broker
   replicas: 3
@@ -631,7 +657,7 @@ spec:
   minReadySeconds: 5
   selector:
     matchLabels:
-      app.kubernetes.io/name: millrace
+      app.kubernetes.io/name: "millrace"
       app.kubernetes.io/instance: "millrace"
       app.kubernetes.io/component: broker
   template:
@@ -661,12 +687,12 @@ spec:
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - labelSelector:
-                matchLabels:
-                  app.kubernetes.io/component: broker
-                  app.kubernetes.io/instance: millrace
-                  app.kubernetes.io/name: millrace
-              topologyKey: kubernetes.io/hostname
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/component: broker
+                app.kubernetes.io/instance: millrace
+                app.kubernetes.io/name: millrace
+            topologyKey: kubernetes.io/hostname
       topologySpreadConstraints:
         - topologyKey: "topology.kubernetes.io/zone"
           maxSkew: 1
@@ -715,11 +741,16 @@ spec:
             - --pod=$(POD)
             # Not an emptyDir, which would block node drains and the cluster autoscaler.
             - --to=/var/lib/millrace/located.properties
+            - --dns-name=$(POD).millrace-broker.$(NAMESPACE).svc.cluster.local
+            - --pod-addresses=$(POD_ADDRESSES)
+            - --dns-steady=2
+            - --dns-timeout=120
             - "--rack-label=topology.kubernetes.io/zone"
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
+            - {name: POD_ADDRESSES, valueFrom: {fieldRef: {fieldPath: status.podIPs}}}
           resources:
             limits:
               cpu: 4
@@ -774,12 +805,13 @@ spec:
             - {name: ADMIN, valueFrom: {secretKeyRef: {name: "millrace-admin", key: username}}}
             # With these variables, `kubectl exec POD -- millrace …` needs no options.
             - {name: MILLRACE_BOOTSTRAP, value: "millrace.$(NAMESPACE).svc.cluster.local:9091"}
-            - {name: MILLRACE_CONTROLLERS, value: "millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"}
             - {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: SSL}
             - {name: MILLRACE_CLIENT_SSL_KEYSTORE_TYPE, value: PEM}
             - {name: MILLRACE_CLIENT_SSL_KEYSTORE_LOCATION, value: /etc/millrace/tls}
             - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_TYPE, value: PEM}
             - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_LOCATION, value: /etc/millrace/tls/ca.crt}
+            - {name: MILLRACE_CONTROLLERS, value: "millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"}
+            - {name: MILLRACE_SCALE_PORT, value: "9406"}
           ports:
             - {name: metrics, containerPort: 9404}
             - {name: brokers, containerPort: 9091}
@@ -829,17 +861,21 @@ spec:
             - --pod=$(POD)
             - --mark=/var/lib/millrace/scaled-down
             - --throttle=50000000
+            - --report-port=9406
+          ports:
+            - {name: scale, containerPort: 9406}
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
             - {name: MILLRACE_BOOTSTRAP, value: "millrace.$(NAMESPACE).svc.cluster.local:9091"}
-            - {name: MILLRACE_CONTROLLERS, value: "millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"}
             - {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: SSL}
             - {name: MILLRACE_CLIENT_SSL_KEYSTORE_TYPE, value: PEM}
             - {name: MILLRACE_CLIENT_SSL_KEYSTORE_LOCATION, value: /etc/millrace/tls}
             - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_TYPE, value: PEM}
             - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_LOCATION, value: /etc/millrace/tls/ca.crt}
+            - {name: MILLRACE_CONTROLLERS, value: "millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"}
+            - {name: MILLRACE_SCALE_PORT, value: "9406"}
           resources:
             limits:
               cpu: 500m

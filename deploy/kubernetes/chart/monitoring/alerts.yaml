@@ -1,5 +1,5 @@
 # Alert rules. OURS is the label selector of this cluster. `command` is appended to `kubectl -n NAMESPACE` to diagnose the alert.
-# RENEWAL_OVERDUE is a sixth of the certificate lifetime, in seconds. Renewal is due when a third remains.
+# RENEWAL_OVERDUE is monitoring.certificateDays in seconds, and LAG_MAX is monitoring.consumerLag.
 alerts:
   - name: NoActiveController
     when: (sum(kafka_controller_kafkacontroller_activecontrollercount{OURS}) or vector(0)) != 1
@@ -32,7 +32,7 @@ alerts:
     summary: An unclean leader election chose an out-of-sync replica; records may have been lost.
     command: logs POD --since=1h
   - name: NodeDown
-    when: up{OURS} == 0
+    when: up{OURS,endpoint!="scale"} == 0
     for: 5m
     severity: warning
     summary: POD does not respond to metrics scrapes.
@@ -49,6 +49,24 @@ alerts:
     severity: warning
     summary: At least one voter of the controller quorum is not running.
     command: exec statefulset/RELEASE-controller -- millrace status --check
+  - name: BrokerMissing
+    when: min by (broker) (kafka_controller_kafkacontroller_brokerregistrationstate{OURS}) == 10
+    for: 5m
+    severity: warning
+    summary: Broker {{ $labels.broker }} is fenced. Its pod may be Pending or failing.
+    command: describe pod RELEASE-broker-{{ $labels.broker }}
+  - name: ScaleDownBlocked
+    when: millrace_scale_down_blocked{OURS} > 0
+    for: 1m
+    severity: critical
+    summary: A scale-down cannot drain POD. Kubernetes will kill it with its replicas when its grace period ends.
+    command: logs POD -c scale
+  - name: ConsumerLag
+    when: max by (group, topic) (millrace_consumer_group_lag{OURS}) > LAG_MAX
+    for: 15m
+    severity: warning
+    summary: The group {{ $labels.group }} is {{ $value }} records behind in the topic {{ $labels.topic }}.
+    command: exec statefulset/RELEASE-broker -- millrace group describe GROUP
   - name: LogDirectoryOffline
     when: kafka_log_logmanager_offlinelogdirectorycount{OURS} > 0
     for: 0m

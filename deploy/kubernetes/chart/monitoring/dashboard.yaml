@@ -41,6 +41,9 @@ timeseries:
     shows: millrace_replicas_out_of_sync{OURS}
   - title: Maximum follower lag, records
     shows: kafka_server_replicafetchermanager_maxlag{OURS}
+  - title: Consumer lag, records
+    shows: topk(20, max by (group, topic) (millrace_consumer_group_lag{OURS}))
+    legend: "{{group}}: {{topic}}"
   - title: Quorum epoch
     shows: kafka_server_raftmetrics_current_epoch{OURS}
   - title: Metadata commit latency

@@ -2,8 +2,8 @@
 
 {{- define "millrace.checkValues" -}}
 {{- $values := .Values }}
-{{- if not (regexMatch "^[a-z][a-z0-9-]{0,39}$" .Release.Name) }}
-  {{- fail "invalid release name: it prefixes Service and pod names, so use at most 40 lowercase letters, digits and '-', starting with a letter" }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,39}$" (include "millrace.name" .)) }}
+  {{- fail "invalid release name or fullnameOverride: it prefixes Service and pod names, so use at most 40 lowercase letters, digits and '-', starting with a letter" }}
 {{- end }}
 {{- if not (has (int $values.controller.replicas) (list 1 3 5 7 9)) }}
   {{- fail "controller.replicas must be 1, 3, 5, 7 or 9; an even number tolerates no more failures than the odd number below it" }}
@@ -18,22 +18,67 @@
   {{- if and (eq .type "ClusterIP") (not .host) }}
     {{- fail "external.host is required with external.type=ClusterIP: set it to the host name that clients connect to" }}
   {{- end }}
-  {{- if and .type (not .host) (eq $values.tls.source "certManager") (hasSuffix "SSL" .protocol) }}
+  {{- if and .type (not .host) (not .tlsSecret) (eq $values.tls.source "certManager") (hasSuffix "SSL" .protocol) }}
     {{- fail "external.host is required with tls.source=certManager, which needs the brokers' host names in advance; for example kafka-{id}.example.com" }}
+  {{- end }}
+  {{- if and .tlsSecret (not (and .type (hasSuffix "SSL" .protocol))) }}
+    {{- fail "external.tlsSecret needs external.type, and SSL or SASL_SSL as external.protocol" }}
   {{- end }}
   {{- if and .type .host (ne .type "NodePort") (gt (int $values.broker.replicas) 1) (not (contains "{id}" .host)) }}
     {{- fail "external.host must contain {id}; otherwise all brokers advertise the same address" }}
   {{- end }}
 {{- end }}
-{{- range list "controller" "broker" }}
-  {{- $running := (lookup "apps/v1" "StatefulSet" $.Release.Namespace (print $.Release.Name "-" .)).spec | default dict }}
-  {{- $isAttended := dig "template" "spec" "containers" list $running | toJson | contains "\"name\":\"scale\"" }}
-  {{- $wanted := int (get $values .).replicas }}
-  {{- $now := int $running.replicas }}
-  {{- if and $now (not $isAttended) (or (lt $wanted $now) (and (eq . "controller") (ne $wanted $now))) }}
-    {{- fail (printf "cannot change %s.replicas: the %d running pods come from an older chart without scaling support; upgrade with the current replica count first, then scale" . $now) }}
+{{- if $values.controller.volume.count }}
+  {{- fail "controller.volume.count cannot be set: a controller has one volume" }}
+{{- end }}
+{{- if and $values.provisioning.acls (not $values.clients.authorization) }}
+  {{- fail "provisioning.acls needs clients.authorization=true" }}
+{{- end }}
+{{- end }}
+
+{{- define "millrace.checkUsers" -}}
+{{- $taken := list "admin" (print (include "millrace.name" .) "-broker") (print (include "millrace.name" .) "-controller") }}
+{{- range include "millrace.users" . | fromYamlArray }}
+  {{- range list .name (print .namespace "/" .secret) }}
+    {{- if has . $taken }}{{ fail (printf "provisioning.users: %s is used twice, or is the name of a super user" .) }}{{ end }}
+    {{- $taken = append $taken . }}
   {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* Compares a role's values with its running StatefulSet, so that an upgrade does not fail halfway: (list $ ROLE). */}}
+{{- define "millrace.checkChange" -}}
+{{- $root := first . }}
+{{- $role := last . }}
+{{- $own := get $root.Values $role }}
+{{- with lookup "apps/v1" "StatefulSet" $root.Release.Namespace (print (include "millrace.name" $root) "-" $role) }}
+  {{- $isAttended := toJson .spec.template.spec.containers | contains "\"name\":\"scale\"" }}
+  {{- $wanted := int $own.replicas }}
+  {{- $now := int .spec.replicas }}
+  {{- if and $now (not $isAttended) (or (lt $wanted $now) (and (eq $role "controller") (ne $wanted $now))) }}
+    {{- fail (printf "cannot change %s.replicas: the %d running pods come from an older chart without scaling support; upgrade with the current replica count first, then scale" $role $now) }}
+  {{- end }}
+  {{- if and (lt $wanted $now) (eq $wanted (dig "annotations" "millrace/replicas" 0 .metadata | int)) }}
+    {{- fail (printf "%s was scaled to %d outside Helm, and this upgrade would scale it down to %d; set %s.replicas=%d" .metadata.name $now $wanted $role $now) }}
+  {{- end }}
+  {{- $count := $own.volume.count | default 1 | int }}
+  {{- $claims := .spec.volumeClaimTemplates }}
+  {{- $size := (first $claims).spec.resources.requests.storage }}
+  {{- $class := (first $claims).spec.storageClassName | default "" }}
+  {{- if lt $count (len $claims) }}
+    {{- fail (printf "%s.volume.count cannot be lowered from %d: the replicas on the removed volumes would be lost" $role (len $claims)) }}
+  {{- end }}
+  {{- if or (ne $count (len $claims)) (ne $class ($own.volume.storageClass | default "")) (ne (include "millrace.bytes" $size) (include "millrace.bytes" $own.volume.size)) }}
+    {{- fail (printf "%s.volume differs from the StatefulSet (count %d, size %s, storageClass %q), which Kubernetes cannot change. For a larger size, expand the PersistentVolumeClaims first. Then run `kubectl -n %s delete statefulset %s --cascade=orphan`, and upgrade again" $role (len $claims) $size $class .metadata.namespace .metadata.name) }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Converts a quantity to bytes, because Kubernetes stores 1.5Gi as 1536Mi. */}}
+{{- define "millrace.bytes" -}}
+{{- $unit := regexFind "[a-zA-Z]*$" . }}
+{{- $factors := dict "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 }}
+{{- mulf (trimSuffix $unit .) (get $factors $unit | default 1) | int64 }}
 {{- end }}
 
 {{/* Validates the configuration keys set by the user: (list $ KEYS). */}}

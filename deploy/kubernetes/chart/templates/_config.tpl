@@ -11,13 +11,13 @@ BROKERS://{{ $host }}:9091,CLIENTS://{{ $host }}:9092
 {{- $users := list "User:$(ADMIN)" }}
 {{- range list "broker" "controller" }}
   {{- $given := eq $values.tls.source "existing" | ternary (get $values.tls.existing .).subject "" }}
-  {{- $users = append $users (print "User:" ($given | replace "$" "$$" | default (printf "CN=%s-%s" $root.Release.Name .))) }}
+  {{- $users = append $users (print "User:" ($given | replace "$" "$$" | default (printf "CN=%s-%s" (include "millrace.name" $root) .))) }}
 {{- end }}
 {{- range $values.clients.superUsers }}
   {{- $users = append $users (print "User:" (trimPrefix "User:" . | replace "$" "$$")) }}
 {{- end }}
 process.roles: {{ last . }}
-log.dirs: /var/lib/millrace/data
+log.dirs: {{ range include "millrace.volumeSuffixes" . | fromYamlArray }}{{ if . }},{{ end }}/var/lib/millrace{{ . }}/data{{ end }}
 metrics.listener: "[::]:9404"
 controller.listener.names: CONTROLLER
 super.users: {{ uniq $users | join ";" | quote }}
@@ -36,6 +36,8 @@ listeners: CONTROLLER://:9093
 # `locate` supplies the voters. Auto-join is for a pod that returns with a new volume after a scale-down.
 controller.quorum.auto.join.enable: "true"
 listener.security.protocol.map: CONTROLLER:SSL
+# A restarted broker gets its leaderships back within seconds instead of five minutes.
+leader.imbalance.check.interval.seconds: "10"
 {{- else }}
 {{- $protocols := print "CONTROLLER:SSL,BROKERS:SSL,CLIENTS:" $values.clients.protocol }}
 node.id: $(ORDINAL)
@@ -51,6 +53,9 @@ initial.broker.registration.timeout.ms: "2147483647"
 {{- if $values.external.type }}
 listeners: BROKERS://:9091,CLIENTS://:9092,EXTERNAL://:9094
 listener.security.protocol.map: {{ $protocols }},EXTERNAL:{{ $values.external.protocol }}
+{{- if $values.external.tlsSecret }}
+listener.name.external.ssl.keystore.location: /etc/millrace/external-tls
+{{- end }}
 {{- else }}
 listeners: BROKERS://:9091,CLIENTS://:9092
 listener.security.protocol.map: {{ $protocols }}
@@ -102,13 +107,27 @@ advertised.listeners: {{ include "millrace.advertised" $root }}
 
 {{/* Connection settings for the `millrace` CLI inside a pod. */}}
 {{- define "millrace.client" -}}
-- {name: MILLRACE_BOOTSTRAP, value: "{{ .Release.Name }}.$(NAMESPACE).svc.{{ .Values.clusterDomain }}:9091"}
+{{ include "millrace.clientOf" (list . 9091 "SSL") }}
 - {name: MILLRACE_CONTROLLERS, value: {{ include "millrace.controllers" (list . 1) | quote }}}
-- {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: SSL}
+- {name: MILLRACE_SCALE_PORT, value: "9406"}
+{{- end }}
+
+{{/* The settings for one listener of the brokers: (list $ PORT PROTOCOL). */}}
+{{- define "millrace.clientOf" -}}
+- {name: MILLRACE_BOOTSTRAP, value: "{{ include "millrace.bootstrap" (first .) }}:{{ index . 1 }}"}
+- {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: {{ last . }}}
+{{- if hasSuffix "SSL" (last .) }}
 - {name: MILLRACE_CLIENT_SSL_KEYSTORE_TYPE, value: PEM}
 - {name: MILLRACE_CLIENT_SSL_KEYSTORE_LOCATION, value: /etc/millrace/tls}
 - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_TYPE, value: PEM}
 - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_LOCATION, value: /etc/millrace/tls/ca.crt}
+{{- end }}
+{{- end }}
+
+{{- define "millrace.admin" -}}
+{{- $secret := include "millrace.adminSecret" . | quote -}}
+- {name: ADMIN, valueFrom: {secretKeyRef: {name: {{ $secret }}, key: username}}}
+- {name: ADMIN_PASSWORD, valueFrom: {secretKeyRef: {name: {{ $secret }}, key: password}}}
 {{- end }}
 
 {{- define "millrace.environment" -}}
@@ -116,11 +135,6 @@ advertised.listeners: {{ include "millrace.advertised" $root }}
 {{- $admin := include "millrace.adminSecret" $root | quote }}
 {{- include "millrace.identity" . }}
 - {name: ADMIN, valueFrom: {secretKeyRef: {name: {{ $admin }}, key: username}}}
-{{- if eq (last .) "controller" }}
-- {name: ADMIN_PASSWORD, valueFrom: {secretKeyRef: {name: {{ $admin }}, key: password}}}
-- name: MILLRACE_CONF_INITIAL_SCRAM_CREDENTIALS
-  value: SCRAM-SHA-512=[name="$(ADMIN)",password="$(ADMIN_PASSWORD)"]
-{{- end }}
 # With these variables, `kubectl exec POD -- millrace …` needs no options.
 {{ include "millrace.client" $root }}
 {{- with (get $root.Values (last .)).env }}

@@ -1,8 +1,13 @@
 {{/* Names and labels. Templates for one component take (list $ "broker"). */}}
 
+{{/* The name of the cluster, which prefixes the name of every object. */}}
+{{- define "millrace.name" -}}
+{{ .Values.fullnameOverride | default .Release.Name }}
+{{- end }}
+
 {{- define "millrace.selector" -}}
-app.kubernetes.io/name: millrace
-app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/name: {{ (first .).Values.nameOverride | default "millrace" | quote }}
+app.kubernetes.io/instance: {{ include "millrace.name" (first .) | quote }}
 {{- with last . }}
 app.kubernetes.io/component: {{ . }}
 {{- end }}
@@ -11,20 +16,63 @@ app.kubernetes.io/component: {{ . }}
 {{/* Name and labels of an object: (list $ "NAME SUFFIX" "COMPONENT"). */}}
 {{- define "millrace.metadata" -}}
 {{- $root := first . -}}
-name: {{ list $root.Release.Name (index . 1) | compact | join "-" | quote }}
+name: {{ list (include "millrace.name" $root) (index . 1) | compact | join "-" | quote }}
 namespace: {{ $root.Release.Namespace | quote }}
+{{ include "millrace.podMetadata" . }}
+{{- end }}
+
+{{/* The same with more annotations: (list ANNOTATIONS $ "NAME SUFFIX" "COMPONENT"). */}}
+{{- define "millrace.annotated" -}}
+{{- $metadata := include "millrace.metadata" (rest .) | fromYaml }}
+{{- with first . }}{{ $_ := mergeOverwrite $metadata (dict "annotations" (include "millrace.texts" . | fromYaml)) }}{{ end }}
+{{- toYaml $metadata }}
+{{- end }}
+
+{{/* Labels and annotations of a pod or an object. */}}
+{{- define "millrace.podMetadata" -}}
+{{- $values := (first .).Values -}}
 labels:
-  {{- include "millrace.selector" . | nindent 2 }}
+  {{- include "millrace.texts" (merge (include "millrace.selector" . | fromYaml) $values.commonLabels) | nindent 2 }}
+{{- with $values.commonAnnotations }}
+annotations:
+  {{- include "millrace.texts" . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* Formats a map with every value as text, as labels and annotations require. */}}
+{{- define "millrace.texts" -}}
+{{- $texts := dict }}
+{{- range $key, $value := . }}{{ $_ := set $texts $key (include "millrace.text" $value) }}{{ end }}
+{{- toYaml $texts }}
+{{- end }}
+
+{{/* The list of users, each with the name and the namespace of its Secret. */}}
+{{- define "millrace.users" -}}
+{{- range .Values.provisioning.users }}
+- {{ merge dict . (dict "namespace" $.Release.Namespace "secret" (print (include "millrace.name" $) "-user-" (lower .name | replace "_" "-"))) | toJson }}
+{{- end }}
+{{- end }}
+
+{{/* The name suffixes of a role's volumes, as a list: "", "-1", "-2". */}}
+{{- define "millrace.volumeSuffixes" -}}
+{{- range until ((get (first .).Values (last .)).volume.count | default 1 | int) }}
+- "{{ if . }}-{{ . }}{{ end }}"
+{{- end }}
 {{- end }}
 
 {{/* The DNS domain of a role's pods. Kubernetes expands the namespace, so the plain manifests work in any namespace. */}}
 {{- define "millrace.domain" -}}
-{{ (first .).Release.Name }}-{{ last . }}.$(NAMESPACE).svc.{{ (first .).Values.clusterDomain }}
+{{ include "millrace.name" (first .) }}-{{ last . }}.$(NAMESPACE).svc.{{ (first .).Values.clusterDomain }}
+{{- end }}
+
+{{/* The host name of the bootstrap Service. */}}
+{{- define "millrace.bootstrap" -}}
+{{ include "millrace.name" . }}.$(NAMESPACE).svc.{{ .Values.clusterDomain }}
 {{- end }}
 
 {{/* host:port of a controller: (list $ ORDINAL). */}}
 {{- define "millrace.controller" -}}
-{{ (first .).Release.Name }}-controller-{{ last . }}.{{ include "millrace.domain" (list (first .) "controller") }}:9093
+{{ include "millrace.name" (first .) }}-controller-{{ last . }}.{{ include "millrace.domain" (list (first .) "controller") }}:9093
 {{- end }}
 
 {{/* Comma-separated bootstrap controllers: (list $ MINIMUM). Every majority includes one of them. The list is the same for 3 and
@@ -39,7 +87,7 @@ labels:
 
 {{/* The number of brokers that external clients must reach. It includes draining brokers until the next upgrade. */}}
 {{- define "millrace.reachedBrokers" -}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-broker") }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (print (include "millrace.name" .) "-broker") }}
 {{- max .Values.broker.replicas (dig "status" "replicas" 0 $running) }}
 {{- end }}
 
@@ -49,9 +97,9 @@ labels:
 {{- $names := list (printf "*.%s" (include "millrace.domain" .)) }}
 {{- if eq (last .) "broker" }}
   {{- range list "" ".$(NAMESPACE)" ".$(NAMESPACE).svc" (print ".$(NAMESPACE).svc." $root.Values.clusterDomain) }}
-    {{- $names = append $names (print $root.Release.Name .) }}
+    {{- $names = append $names (print (include "millrace.name" $root) .) }}
   {{- end }}
-  {{- if and $root.Values.external.type $root.Values.external.host }}
+  {{- if and $root.Values.external.type $root.Values.external.host (not $root.Values.external.tlsSecret) }}
     {{- range append (until (include "millrace.reachedBrokers" $root | int)) "bootstrap" }}
       {{- $names = append $names (replace "{id}" (toString .) $root.Values.external.host) }}
     {{- end }}
@@ -63,26 +111,26 @@ labels:
 
 {{- define "millrace.tlsSecret" -}}
 {{- $tls := (first .).Values.tls }}
-{{- eq $tls.source "existing" | ternary (get $tls.existing (last .)).secret (printf "%s-%s-tls" (first .).Release.Name (last .)) }}
+{{- eq $tls.source "existing" | ternary (get $tls.existing (last .)).secret (printf "%s-%s-tls" (include "millrace.name" (first .)) (last .)) }}
 {{- end }}
 
 {{- define "millrace.adminSecret" -}}
-{{ .Values.admin.existingSecret | default (print .Release.Name "-admin") }}
+{{ .Values.admin.existingSecret | default (print (include "millrace.name" .) "-admin") }}
 {{- end }}
 
 {{/* Non-empty if external addresses are discovered at run time and added to the generated certificates. */}}
 {{- define "millrace.certifiesAddresses" -}}
-{{- if and .Values.external.type (not .Values.external.host) (eq .Values.tls.source "generated") }}true{{ end }}
+{{- if and .Values.external.type (not .Values.external.host) (not .Values.external.tlsSecret) (eq .Values.tls.source "generated") }}true{{ end }}
 {{- end }}
 
-{{/* Non-empty if a broker queries the Kubernetes API before it starts. */}}
-{{- define "millrace.locates" -}}
-{{- if or .Values.placement.rackFromZone .Values.external.type }}true{{ end }}
+{{/* Non-empty if the secrets pod sets passwords in the cluster. */}}
+{{- define "millrace.setsPasswords" -}}
+{{- if or .Values.provisioning.users (not .Values.admin.existingSecret) }}true{{ end }}
 {{- end }}
 
 {{/* Non-empty if the release generates any Secret. */}}
 {{- define "millrace.keepsSecrets" -}}
-{{- if or (eq .Values.tls.source "generated") (not .Values.admin.existingSecret) }}true{{ end }}
+{{- if or (eq .Values.tls.source "generated") (include "millrace.setsPasswords" .) }}true{{ end }}
 {{- end }}
 
 {{/* Formats a YAML value as text. By default Helm would write a large number as 1e+09. */}}
@@ -92,7 +140,8 @@ labels:
 
 {{/* Fields common to all containers. */}}
 {{- define "millrace.container" -}}
-image: {{ printf "%s:%s" .Values.image.repository (include "millrace.text" (.Values.image.tag | default .Chart.AppVersion)) | quote }}
+{{- $tag := include "millrace.text" (.Values.image.tag | default .Chart.AppVersion) -}}
+image: {{ list (print .Values.image.repository ":" $tag) .Values.image.digest | compact | join "@" | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:

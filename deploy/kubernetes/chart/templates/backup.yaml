@@ -7,8 +7,7 @@ activeDeadlineSeconds: 1800
 template:
   metadata:
     # The NetworkPolicy admits pods with these labels to the controllers.
-    labels:
-      {{- include "millrace.selector" (list . "backup") | nindent 6 }}
+    {{- include "millrace.podMetadata" (list . "backup") | nindent 4 }}
   spec:
     {{- include "millrace.pod" (list . "controller") | nindent 4 }}
     restartPolicy: OnFailure
@@ -39,7 +38,7 @@ template:
           - {name: tls, mountPath: /etc/millrace/tls, readOnly: true}
     volumes:
       - name: backups
-        persistentVolumeClaim: {claimName: {{ $backup.existingClaim | default (print .Release.Name "-backup") | quote }}}
+        persistentVolumeClaim: {claimName: {{ $backup.existingClaim | default (print (include "millrace.name" .) "-backup") | quote }}}
       - name: tls
         secret: {secretName: {{ include "millrace.tlsSecret" (list . "broker") | quote }}}
 {{- end }}
@@ -63,10 +62,8 @@ spec:
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  {{- include "millrace.metadata" $part | nindent 2 }}
-  annotations:
-    # The backups must outlive the release.
-    helm.sh/resource-policy: keep
+  # The backups must outlive the release.
+  {{- include "millrace.annotated" (prepend $part (dict "helm.sh/resource-policy" "keep")) | nindent 2 }}
 spec:
   accessModes: [ReadWriteOnce]
   {{- with .Values.backup.volume.storageClass }}

@@ -1,6 +1,6 @@
 {{- if .Values.drills }}
 {{- $part := list $ "drill" }}
-{{- $name := print .Release.Name "-drill" }}
+{{- $name := print (include "millrace.name" .) "-drill" }}
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -32,8 +32,7 @@ spec:
       {{- include "millrace.selector" $part | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "millrace.selector" $part | nindent 8 }}
+      {{- include "millrace.podMetadata" $part | nindent 6 }}
     spec:
       {{- include "millrace.pod" (list $ "broker") | nindent 6 }}
       serviceAccountName: {{ $name }}

@@ -1,6 +1,6 @@
 {{- if .Values.monitoring.enabled }}
-{{- $metadata := merge (include "millrace.metadata" (list $ "" "monitoring") | fromYaml) (dict "labels" .Values.monitoring.labels) }}
-{{- $ours := printf "namespace=%q,millrace_cluster=%q" .Release.Namespace .Release.Name }}
+{{- $metadata := merge (include "millrace.metadata" (list $ "" "monitoring") | fromYaml) (dict "labels" (include "millrace.texts" .Values.monitoring.labels | fromYaml)) }}
+{{- $ours := printf "namespace=%q,millrace_cluster=%q" .Release.Namespace (include "millrace.name" .) }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -14,11 +14,15 @@ spec:
     - port: metrics
       interval: {{ quote .Values.monitoring.interval }}
       relabelings:
-        - {action: replace, targetLabel: millrace_cluster, replacement: {{ quote .Release.Name }}}
+        - {action: replace, targetLabel: millrace_cluster, replacement: {{ quote (include "millrace.name" .) }}}
         # The labels that Strimzi's dashboards select on.
-        - {action: replace, targetLabel: strimzi_io_cluster, replacement: {{ quote .Release.Name }}}
-        - {action: replace, targetLabel: strimzi_io_name, replacement: {{ .Release.Name }}-kafka}
+        - {action: replace, targetLabel: strimzi_io_cluster, replacement: {{ quote (include "millrace.name" .) }}}
+        - {action: replace, targetLabel: strimzi_io_name, replacement: {{ include "millrace.name" . }}-kafka}
         - {action: replace, targetLabel: kubernetes_pod_name, sourceLabels: [__meta_kubernetes_pod_name]}
+    - port: scale
+      interval: {{ quote .Values.monitoring.interval }}
+      relabelings:
+        - {action: replace, targetLabel: millrace_cluster, replacement: {{ quote (include "millrace.name" .) }}}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -28,15 +32,19 @@ spec:
   groups:
     - name: millrace
       rules:
+        {{- $overdue := eq .Values.tls.source "existing" | ternary (mul 14 86400) (mul .Values.tls.validDays 14400) }}
+        {{- $overdue = mul .Values.monitoring.certificateDays 86400 | default $overdue }}
         {{- range (.Files.Get "monitoring/alerts.yaml" | fromYaml).alerts }}
+        {{- if not (has (print "Millrace" .name) $.Values.monitoring.disabledAlerts) }}
         - alert: Millrace{{ .name }}
-          expr: {{ replace "OURS" $ours .when | replace "RENEWAL_OVERDUE" (mul $.Values.tls.validDays 14400 | toString) | squote }}
+          expr: {{ replace "OURS" $ours .when | replace "RENEWAL_OVERDUE" (toString $overdue) | replace "LAG_MAX" (int64 $.Values.monitoring.consumerLag | toString) | squote }}
           for: {{ .for }}
-          labels: {severity: {{ .severity }}, namespace: {{ quote $.Release.Namespace }}, millrace_cluster: {{ quote $.Release.Name }}}
-          {{- $command := print "kubectl -n " $.Release.Namespace " " .command | replace "RELEASE" $.Release.Name | replace "POD" "{{ $labels.pod }}" }}
+          labels: {severity: {{ .severity }}, namespace: {{ quote $.Release.Namespace }}, millrace_cluster: {{ quote (include "millrace.name" $) }}}
+          {{- $command := print "kubectl -n " $.Release.Namespace " " .command | replace "RELEASE" (include "millrace.name" $) | replace "POD" "{{ $labels.pod }}" }}
           annotations:
             summary: {{ replace "POD" "{{ $labels.pod }}" .summary | quote }}
             description: {{ print "To diagnose, run: " $command | quote }}
+        {{- end }}
         {{- end }}
 {{- $panels := list }}
 {{- $source := dict "type" "prometheus" "uid" "${source}" }}
@@ -56,11 +64,11 @@ spec:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- merge (include "millrace.metadata" (list $ "dashboard" "monitoring") | fromYaml) (dict "labels" .Values.monitoring.dashboardLabels) | toYaml | nindent 2 }}
+  {{- merge (include "millrace.metadata" (list $ "dashboard" "monitoring") | fromYaml) (dict "labels" (include "millrace.texts" .Values.monitoring.dashboardLabels | fromYaml)) | toYaml | nindent 2 }}
 data:
-  {{ .Release.Namespace }}-{{ .Release.Name }}.json: |
+  {{ .Release.Namespace }}-{{ include "millrace.name" . }}.json: |
     {
-      "title": "Millrace: {{ .Release.Namespace }}/{{ .Release.Name }}",
+      "title": "Millrace: {{ .Release.Namespace }}/{{ include "millrace.name" . }}",
       "uid": "millrace-{{ sha256sum $ours | trunc 12 }}",
       "schemaVersion": 39,
       "refresh": "30s",

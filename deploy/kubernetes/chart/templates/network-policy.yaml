@@ -1,8 +1,8 @@
 {{- with .Values.networkPolicy }}
 {{- if .enabled }}
-{{- $open := dict "controller" (dict "9404" .metricsFrom) "broker" (dict "9404" .metricsFrom "9092" .clientsFrom) }}
+{{- $open := dict "controller" (dict "9404" .metricsFrom) "broker" (dict "9404" .metricsFrom "9406" .metricsFrom "9092" .clientsFrom) }}
 {{- if $.Values.external.type }}{{ $_ := set $open.broker "9094" .externalFrom }}{{ end }}
-{{- range $role, $port := dict "controller" 9093 "broker" 9091 }}
+{{- range $role, $ports := dict "controller" (list 9093) "broker" (list 9091 9092 9406) }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -14,7 +14,10 @@ spec:
       {{- include "millrace.selector" (list $ $role) | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: {{ $port }}}]
+    - ports:
+        {{- range $ports }}
+        - port: {{ . }}
+        {{- end }}
       from:
         - podSelector:
             matchLabels:

@@ -1,29 +1,33 @@
-{{- include "millrace.checkValues" . }}
 {{- range $role := list "controller" "broker" }}
 {{- $part := list $ $role }}
 {{- $own := get $.Values $role }}
 {{- $isBroker := eq $role "broker" }}
-{{- $locates := or (not $isBroker) (include "millrace.locates" $) }}
+{{- $volumes := include "millrace.volumeSuffixes" $part | fromYamlArray }}
+{{- $externalTls := and $isBroker $.Values.external.tlsSecret }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  {{- include "millrace.metadata" $part | nindent 2 }}
+  {{- include "millrace.annotated" (prepend $part (dict "millrace/replicas" $own.replicas)) | nindent 2 }}
 spec:
-  serviceName: {{ $.Release.Name }}-{{ $role }}
+  serviceName: {{ include "millrace.name" $ }}-{{ $role }}
   replicas: {{ $own.replicas }}
   # No pod becomes Ready without the others, so they must start together.
   podManagementPolicy: Parallel
   minReadySeconds: {{ $.Values.minReadySeconds }}
+  {{- with $own.updateStrategy }}
+  # The null removes the default rollingUpdate, which Kubernetes rejects with OnDelete.
+  updateStrategy: {{ set (deepCopy .) "rollingUpdate" .rollingUpdate | toJson }}
+  {{- end }}
   selector:
     matchLabels:
       {{- include "millrace.selector" $part | nindent 6 }}
   template:
     metadata:
       labels:
-        {{- merge (include "millrace.selector" $part | fromYaml) $own.podLabels | toYaml | nindent 8 }}
+        {{- merge (include "millrace.selector" $part | fromYaml) $own.podLabels $.Values.commonLabels | include "millrace.texts" | nindent 8 }}
       annotations:
-        {{- merge (dict "kubectl.kubernetes.io/default-container" "kafka") $own.podAnnotations | toYaml | nindent 8 }}
+        {{- merge (dict "kubectl.kubernetes.io/default-container" "kafka") $own.podAnnotations $.Values.commonAnnotations | include "millrace.texts" | nindent 8 }}
         {{- if and $isBroker $.Values.external.type }}
         # A broker discovers its external address at startup, so a change to the Service must restart it.
         millrace/external: {{ pick $.Values.external "type" "firstNodePort" "annotations" | toJson | sha256sum | trunc 16 | quote }}
@@ -38,36 +42,34 @@ spec:
         options: [{name: ndots, value: "2"}, {name: timeout, value: "1"}, {name: attempts, value: "3"}]
       {{- $fellows := dict "matchLabels" (include "millrace.selector" $part | fromYaml) }}
       {{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $fellows }}
+      {{- $kind := print ($.Values.placement.onePerMachine | ternary "required" "preferred") "DuringSchedulingIgnoredDuringExecution" }}
+      {{- $term := $.Values.placement.onePerMachine | ternary $apart (dict "weight" 100 "podAffinityTerm" $apart) }}
+      {{- $affinity := deepCopy ($own.affinity | default dict) }}
+      {{- $terms := prepend (dig "podAntiAffinity" $kind list $affinity) $term }}
       affinity:
-        podAntiAffinity:
-          {{- if $.Values.placement.onePerMachine }}
-          requiredDuringSchedulingIgnoredDuringExecution:
-            {{- list $apart | toYaml | nindent 12 }}
-          {{- else }}
-          preferredDuringSchedulingIgnoredDuringExecution:
-            {{- list (dict "weight" 100 "podAffinityTerm" $apart) | toYaml | nindent 12 }}
-          {{- end }}
+        {{- mergeOverwrite $affinity (dict "podAntiAffinity" (dict $kind $terms)) | toYaml | nindent 8 }}
       topologySpreadConstraints:
         - topologyKey: {{ quote $.Values.placement.zoneLabel }}
           maxSkew: 1
           whenUnsatisfiable: {{ $.Values.placement.whenZonesAreUneven }}
           labelSelector:
             {{- toYaml $fellows | nindent 12 }}
-      serviceAccountName: {{ $.Release.Name }}-{{ $role }}
-      {{- if or $locates $.Values.ownVolumes }}
+        {{- with $own.topologySpreadConstraints }}{{ toYaml . | nindent 8 }}{{ end }}
+      serviceAccountName: {{ include "millrace.name" $ }}-{{ $role }}
       initContainers:
-      {{- end }}
       {{- if $.Values.ownVolumes }}
         - name: own
           {{- $asRoot := dict "runAsNonRoot" false "runAsUser" 0 "capabilities" (dict "add" (list "CHOWN")) }}
           {{- merge (dict "securityContext" $asRoot) (include "millrace.container" $ | fromYaml) | toYaml | nindent 10 }}
-          command: [millrace, kubernetes, own, /volume, --user={{ $.Values.podSecurityContext.runAsUser | default 65532 | int }}]
+          command: [millrace, kubernetes, own, {{ range $volumes }}/volume{{ . }}, {{ end }}--user={{ $.Values.podSecurityContext.runAsUser | default 65532 | int }}]
           resources:
             {{- toYaml $own.resources | nindent 12 }}
           volumeMounts:
-            - {name: data, mountPath: /volume}
+            {{- range $volumes }}
+            - {name: data{{ . }}, mountPath: /volume{{ . }}}
+            {{- end }}
       {{- end }}
-      {{- if $locates }}
+        {{- with $own.extraInitContainers }}{{ toYaml . | nindent 8 }}{{ end }}
         - name: locate
           {{- include "millrace.container" $ | nindent 10 }}
           command: [millrace, kubernetes, locate]
@@ -75,7 +77,14 @@ spec:
             - --pod=$(POD)
             # Not an emptyDir, which would block node drains and the cluster autoscaler.
             - --to=/var/lib/millrace/located.properties
+            {{- if $.Values.dns.steadySeconds }}
+            - --dns-name=$(POD).{{ include "millrace.domain" $part }}
+            - --pod-addresses=$(POD_ADDRESSES)
+            - --dns-steady={{ int $.Values.dns.steadySeconds }}
+            - --dns-timeout={{ int $.Values.dns.timeoutSeconds }}
+            {{- end }}
             {{- if not $isBroker }}
+            - --admin=$(ADMIN)
             - --voter=900{ordinal}@{{ include "millrace.controller" (list $ "{ordinal}") }}
             {{- else }}
             {{- if $.Values.placement.rackFromZone }}
@@ -94,24 +103,26 @@ spec:
             {{- end }}
           env:
             {{- include "millrace.identity" $part | nindent 12 }}
+            - {name: POD_ADDRESSES, valueFrom: {fieldRef: {fieldPath: status.podIPs}}}
+            {{- if not $isBroker }}{{ include "millrace.admin" $ | nindent 12 }}{{ end }}
           resources:
             {{- toYaml $own.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/millrace}
             - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
-      {{- end }}
       containers:
         # Kafka dashboards look up memory and CPU usage by this container name.
         - name: kafka
           {{- include "millrace.container" $ | nindent 10 }}
           command: [millrace-{{ $role }}]
           args:
-            {{- if $locates }}
             - --config=/var/lib/millrace/located.properties
-            {{- end }}
             {{- include "millrace.arguments" $part | trim | nindent 12 }}
           env:
             {{- include "millrace.environment" $part | nindent 12 }}
+          {{- with $own.envFrom }}
+          envFrom: {{ toJson . }}
+          {{- end }}
           ports:
             - {name: metrics, containerPort: 9404}
             {{- if $isBroker }}
@@ -148,8 +159,14 @@ spec:
           resources:
             {{- toYaml $own.resources | nindent 12 }}
           volumeMounts:
-            - {name: data, mountPath: /var/lib/millrace}
+            {{- range $volumes }}
+            - {name: data{{ . }}, mountPath: /var/lib/millrace{{ . }}}
+            {{- end }}
             - {name: tls, mountPath: /etc/millrace/tls, readOnly: true}
+            {{- if $externalTls }}
+            - {name: external-tls, mountPath: /etc/millrace/external-tls, readOnly: true}
+            {{- end }}
+            {{- with $own.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
         - name: scale
           {{- include "millrace.container" $ | nindent 10 }}
           command: [millrace, kubernetes, scale]
@@ -158,6 +175,9 @@ spec:
             - --mark=/var/lib/millrace/scaled-down
             {{- if $isBroker }}
             - --throttle={{ int64 $.Values.scaleDown.throttle }}
+            - --report-port=9406
+          ports:
+            - {name: scale, containerPort: 9406}
             {{- else }}
             - --controller=900$(ORDINAL)
             - --controllers=$(MILLRACE_CONTROLLERS),{{ include "millrace.controller" (list $ "$(ORDINAL)") }}
@@ -171,6 +191,7 @@ spec:
             - {name: data, mountPath: /var/lib/millrace}
             - {name: tls, mountPath: /etc/millrace/tls, readOnly: true}
             - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+        {{- with $own.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
         - name: tls
           secret: {secretName: {{ include "millrace.tlsSecret" $part | quote }}}
@@ -181,10 +202,16 @@ spec:
               - serviceAccountToken: {path: token, expirationSeconds: 3600}
               - configMap: {name: kube-root-ca.crt}
               - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+        {{- with $externalTls }}
+        - name: external-tls
+          secret: {secretName: {{ quote . }}}
+        {{- end }}
+        {{- with $own.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
+    {{- range $volumes }}
     - apiVersion: v1
       kind: PersistentVolumeClaim
-      metadata: {name: data}
+      metadata: {name: data{{ . }}}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with $own.volume.storageClass }}
@@ -192,6 +219,7 @@ spec:
         {{- end }}
         resources:
           requests: {storage: {{ quote $own.volume.size }}}
+    {{- end }}
 {{- if $.Values.disruptionBudgets }}
 ---
 apiVersion: policy/v1

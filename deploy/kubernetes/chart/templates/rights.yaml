@@ -4,13 +4,13 @@
 {{- $readsNodes := dict "controller" false "broker" (or .Values.placement.rackFromZone $findsMachines) }}
 {{- if include "millrace.keepsSecrets" . }}{{ $_ := set $readsNodes "secrets" (and $certifies $findsMachines) }}{{ end }}
 {{- range $who, $reads := $readsNodes }}
-{{- $name := print $.Release.Name "-" $who }}
+{{- $name := print (include "millrace.name" $) "-" $who }}
 {{- $metadata := include "millrace.metadata" (list $ $who) }}
 ---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  {{- $metadata | nindent 2 }}
+  {{- include "millrace.annotated" (list (get $.Values $who | default dict).serviceAccountAnnotations $ $who) | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -22,6 +22,7 @@ rules:
   {{- end }}
   {{- if ne $who "secrets" }}
   - {apiGroups: [apps], resources: [statefulsets], verbs: [get], resourceNames: [{{ $name }}]}
+  - {apiGroups: [""], resources: [events], verbs: [create]}
   {{- end }}
   {{- if eq $who "secrets" }}
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
@@ -30,8 +31,11 @@ rules:
     verbs: [get, update]
     resourceNames:
       {{- range list "admin" "authority" "trust" "controller-tls" "broker-tls" }}
-      - {{ $.Release.Name }}-{{ . }}
+      - {{ include "millrace.name" $ }}-{{ . }}
       {{- end }}
+  {{- if eq $.Values.tls.source "existing" }}
+  - {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: [{{ quote $.Values.tls.existing.broker.secret }}]}
+  {{- end }}
   {{- if $certifies }}
   - {apiGroups: [""], resources: [services], verbs: [list]}
   {{- end }}

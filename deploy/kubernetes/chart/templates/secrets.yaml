@@ -15,17 +15,16 @@ spec:
       {{- include "millrace.selector" $part | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "millrace.selector" $part | nindent 8 }}
+      {{- include "millrace.podMetadata" $part | nindent 6 }}
     spec:
       {{- include "millrace.pod" (list $ "controller") | nindent 6 }}
-      serviceAccountName: {{ .Release.Name }}-secrets
+      serviceAccountName: {{ include "millrace.name" . }}-secrets
       containers:
         - name: secrets
           {{- include "millrace.container" $ | nindent 10 }}
           command: [millrace, kubernetes, secrets]
           args:
-            - --release={{ .Release.Name }}
+            - --release={{ include "millrace.name" . }}
             {{- if not .Values.admin.existingSecret }}
             - --admin=admin
             {{- end }}
@@ -36,13 +35,26 @@ spec:
             {{- end }}
             {{- end }}
             {{- if include "millrace.certifiesAddresses" . }}
-            - --services=app.kubernetes.io/name=millrace,app.kubernetes.io/instance={{ .Release.Name }},app.kubernetes.io/component=external
+            - --services=app.kubernetes.io/name={{ .Values.nameOverride | default "millrace" }},app.kubernetes.io/instance={{ include "millrace.name" . }},app.kubernetes.io/component=external
+            {{- end }}
+            {{- if include "millrace.setsPasswords" . }}
+            - --brokers={{ include "millrace.bootstrap" . }}:9091
+            - {{ print "--broker-secret=" (include "millrace.tlsSecret" (list $ "broker")) | quote }}
+            {{- end }}
+            {{- if .Values.provisioning.users }}
+            - --client-bootstrap={{ include "millrace.bootstrap" . }}:9092
+            - --client-protocol={{ .Values.clients.protocol }}
+            {{- if and (eq .Values.tls.source "generated") (has "SSL" (list .Values.clients.protocol .Values.external.protocol)) }}
+            - --client-certificates
+            {{- end }}
+            {{- range include "millrace.users" . | fromYamlArray }}
+            - {{ printf "--user=%s=%s/%s" .name .namespace .secret | quote }}
+            {{- end }}
             {{- end }}
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
           resources:
-            requests: {cpu: 10m, memory: 16Mi}
-            limits: {cpu: 500m, memory: 64Mi}
+            {{- toYaml .Values.secretsResources | nindent 12 }}
 {{- end }}
 {{- if eq .Values.tls.source "certManager" }}
 {{- range $role := list "controller" "broker" }}
@@ -58,7 +70,7 @@ metadata:
   {{- include "millrace.metadata" (list $ $role) | nindent 2 }}
 spec:
   secretName: {{ include "millrace.tlsSecret" (list $ $role) }}
-  commonName: {{ $.Release.Name }}-{{ $role }}
+  commonName: {{ include "millrace.name" $ }}-{{ $role }}
   {{- toYaml $names | nindent 2 }}
   duration: {{ mul $.Values.tls.validDays 24 }}h0m0s
   usages: [server auth, client auth, digital signature]

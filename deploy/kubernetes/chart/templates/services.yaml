@@ -14,6 +14,9 @@ spec:
   ports:
     - {name: tcp-{{ $role }}, port: {{ $port }}}
     - {name: metrics, port: 9404}
+    {{- if eq $role "broker" }}
+    - {name: scale, port: 9406}
+    {{- end }}
 {{- end }}
 ---
 # The bootstrap Service. Its name resolves to all brokers, so a client can try another when one is down.
@@ -35,23 +38,27 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "millrace.metadata" (list $ (eq $place 0 | ternary "external" (printf "broker-%v-external" $id)) "external") | nindent 2 }}
-  {{- with $external.annotations }}
-  annotations:
-    {{- range $key, $value := . }}
-    {{ quote $key }}: {{ include "millrace.text" $value | replace "{id}" (toString $id) | quote }}
-    {{- end }}
+  {{- $annotations := dict }}
+  {{- range $key, $value := $external.annotations }}
+    {{- $_ := set $annotations $key (include "millrace.text" $value | replace "{id}" (toString $id)) }}
   {{- end }}
+  {{- include "millrace.annotated" (list $annotations $ (eq $place 0 | ternary "external" (printf "broker-%v-external" $id)) "external") | nindent 2 }}
 spec:
   type: {{ $external.type }}
   publishNotReadyAddresses: true
+  {{- if and (ne $external.type "ClusterIP") $external.externalTrafficPolicy }}
+  externalTrafficPolicy: {{ $external.externalTrafficPolicy }}
+  {{- end }}
+  {{- if and (eq $external.type "LoadBalancer") $external.loadBalancerClass }}
+  loadBalancerClass: {{ quote $external.loadBalancerClass }}
+  {{- end }}
   {{- if and (eq $external.type "LoadBalancer") $external.loadBalancerSourceRanges }}
   loadBalancerSourceRanges: {{ toJson $external.loadBalancerSourceRanges }}
   {{- end }}
   selector:
     {{- include "millrace.selector" (list $ "broker") | nindent 4 }}
     {{- if $place }}
-    statefulset.kubernetes.io/pod-name: {{ $.Release.Name }}-broker-{{ $id }}
+    statefulset.kubernetes.io/pod-name: {{ include "millrace.name" $ }}-broker-{{ $id }}
     {{- end }}
   ports:
     - name: tcp-external
