@@ -13,7 +13,7 @@ use crate::{chart, wait};
 const OUTAGE: Duration = Duration::from_secs(30);
 
 /// Waits until the pods are ready and returns them. Each must be new and must not have restarted.
-fn replaced(release: &Release, before: &[Pod]) -> Result<Vec<Pod>> {
+pub fn replaced(release: &Release, before: &[Pod]) -> Result<Vec<Pod>> {
     let after = release.wait_until_ready()?;
     for (before, after) in before.iter().zip(&after) {
         ensure!(

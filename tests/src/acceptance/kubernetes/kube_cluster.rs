@@ -23,6 +23,8 @@ pub struct KubeCluster {
     pub next_image: String,
     /// This program.
     pub tools_image: String,
+    /// The compressed size of `image`.
+    image_bytes: u64,
 }
 
 impl KubeCluster {
@@ -53,9 +55,15 @@ impl KubeCluster {
             tools_image: make("tools", &[std::env::current_exe()?])?,
             next_image: make("next", &programs)?,
             image: make("first", &programs)?,
+            image_bytes: archive.path().metadata()?.len(),
         };
-        let megabytes = at_most("MB", archive.path().metadata()?.len() as f64 / 1e6, &30.0)?;
-        Ok((kube, format!("{megabytes:.1} MB compressed")))
+        Ok((kube, "built and published".to_owned()))
+    }
+
+    /// Checks the size of the image, which only release programs meet.
+    pub fn check_image_size(&self) -> Result<String> {
+        let megabytes = at_most("MB", self.image_bytes as f64 / 1e6, &30.0)?;
+        Ok(format!("{megabytes:.1} MB compressed"))
     }
 }
 

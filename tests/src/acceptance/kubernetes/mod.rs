@@ -2,13 +2,14 @@
 //! their power, so it needs a spare cluster of at least three nodes. `tests/README.md` lists the required variables.
 //!
 //! `kube_cluster` is that cluster, `release` one Millrace installation in it, `pod_client` the load and its verdict,
-//! and `in_pod` the part that runs in a pod. `drills`, `volume_loss`, `scaling` and `variants` hold the checks.
+//! and `in_pod` the part that runs in a pod. The other modules hold the checks.
 
 mod drills;
 pub mod in_pod;
 mod kube_cluster;
 mod pod_client;
 mod release;
+mod rollouts;
 mod scaling;
 mod variants;
 mod volume_loss;
@@ -24,7 +25,8 @@ type Check<On> = (&'static str, fn(&On) -> Result<String>);
 
 /// Checks that run in order on one release.
 const DRILLS: &[Check<Release>] = &[
-    ("rollout restart", drills::restart),
+    ("rollout restart", rollouts::alone),
+    ("rollout with a drain", rollouts::with_drain),
     ("new image", drills::new_image),
     ("drain", drills::drain),
     ("every pod deleted", drills::all_deleted),
@@ -46,6 +48,7 @@ const DRILLS: &[Check<Release>] = &[
 /// Checks that each install their own Helm release.
 const VARIANTS: &[Check<KubeCluster>] = &[
     ("helm: laptop", variants::laptop),
+    ("helm: application", variants::application),
     ("helm: NodePort", variants::node_port),
     ("helm: given Secrets", variants::existing_secrets),
 ];
@@ -59,6 +62,7 @@ pub fn run_suite(report: &mut Report) {
     let Some(kube) = report.setup("image", KubeCluster::prepare) else {
         return;
     };
+    report.check("image size", || kube.check_image_size());
     if (report.is_selected("first record") || DRILLS.iter().any(|(what, _)| report.is_selected(what)))
         && let Some(release) = report.setup("first record", || Release::install(&kube, 3))
     {

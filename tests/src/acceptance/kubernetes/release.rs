@@ -150,6 +150,8 @@ impl Release {
                 "name": "client",
                 "image": self.kube.tools_image,
                 "command": ["show", in_pod::NAME, "stay"],
+                // Without a request, the client gets almost no CPU on a busy worker node.
+                "resources": { "requests": { "cpu": "500m" } },
                 "volumeMounts": [{ "name": "login", "mountPath": in_pod::CREDENTIALS_DIR }],
             }],
             "volumes": [{ "name": "login", "secret": { "secretName": "client" } }],

@@ -76,7 +76,7 @@ pub fn brokers(release: &Release) -> Result<String> {
     ))
 }
 
-/// Two brokers cannot hold three replicas, so the third logs the reason and keeps serving until it is scaled back up.
+/// Two brokers cannot hold three replicas, so the third reports the reason and keeps serving until it is scaled back up.
 pub fn too_few(release: &Release) -> Result<String> {
     scale(release, "controller", 3)?;
     under_load(release, "", |_| {
@@ -90,7 +90,14 @@ pub fn too_few(release: &Release) -> Result<String> {
                 .map(str::to_owned)
                 .context(log)
         })?;
-        release.millrace("status --check")?;
+        until("status and an Event report it, and nothing else is wrong", || {
+            let status: Value = release.millrace("status --json")?.parse()?;
+            ensure!(status["problems"] == status["blocked_scale_downs"], "{status}");
+            let events = release
+                .namespace
+                .kubectl("get events --field-selector reason=ScaleDownBlocked")?;
+            events.find("cannot drain").context("no Event")
+        })?;
         Ok(format!("{output}\nback to {}", scale(release, "broker", 3)?))
     })
 }

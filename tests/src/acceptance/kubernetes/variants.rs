@@ -99,6 +99,53 @@ pub fn laptop(kube: &KubeCluster) -> Result<String> {
     Ok(format!("{first}; kcat writes and reads at localhost:9094"))
 }
 
+/// Runs an application with its own user in another namespace, then replaces the admin Secret and runs `helm test`.
+pub fn application(kube: &KubeCluster) -> Result<String> {
+    let shop = Namespace::create("millrace-show-shop")?;
+    let (release, mut values) = (HelmRelease::in_namespace("users")?, chart::values("laptop.yaml")?);
+    values["clients"] = json!({});
+    values["provisioning"] = json!({
+        "topics": [{ "name": "carts" }],
+        "users": [{ "name": "shop", "namespace": shop.0 }],
+        "acls": [{ "allow": "User:shop", "operations": ["read"], "topic": "orders" }],
+    });
+    let first = release.install(kube, values)?;
+    let namespace = &release.namespace;
+    namespace.kubectl("wait job --all --for=condition=Complete --timeout=240s")?;
+    namespace.kubectl("exec millrace-broker-0 -- millrace topic describe carts")?;
+    let spec = json!({
+        "restartPolicy": "OnFailure",
+        "containers": [{
+            "name": "app",
+            "image": kube.image,
+            "command": ["millrace", "consume", "orders", "--from-beginning", "--exit-at-end"],
+            "env": [{ "name": "MILLRACE_COMMAND_CONFIG", "value": "/kafka/client.properties" }],
+            "volumeMounts": [{ "name": "kafka", "mountPath": "/kafka" }],
+        }],
+        "volumes": [{ "name": "kafka", "secret": { "secretName": "millrace-user-shop" } }],
+    });
+    shop.kubectl_with_input(
+        "create -f -",
+        json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "app" }, "spec": spec }),
+    )?;
+    shop.kubectl("wait pod/app --for=jsonpath={.status.phase}=Succeeded --timeout=240s")?;
+    ensure!(shop.kubectl("logs app")?.contains("hello"));
+    namespace.kubectl("delete secret millrace-admin")?;
+    until("the new admin password is set", || {
+        let log = namespace.kubectl("logs deployment/millrace-secrets")?;
+        log.matches("set the password of admin")
+            .nth(1)
+            .map(drop)
+            .context("not yet")
+    })?;
+    let mut test = chart::tool("helm")?;
+    test.args(["test", "millrace", "--namespace", &namespace.0]);
+    clients::run(test, &[])?;
+    Ok(format!(
+        "{first}; the application reads it; `helm test` passes with a new admin Secret"
+    ))
+}
+
 /// Connects through a NodePort. This machine must be able to reach the cluster's nodes.
 pub fn node_port(kube: &KubeCluster) -> Result<String> {
     let release = HelmRelease::in_namespace("external")?;
@@ -155,7 +202,7 @@ pub fn existing_secrets(kube: &KubeCluster) -> Result<String> {
         ),
         (
             "boss",
-            json!({ "username": "boss", "password": "a,b] =c;$(POD)" }),
+            json!({ "username": "boss", "password": "a,b] =c;$(POD)\",d" }),
         ),
     ] {
         let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": name }, "stringData": texts });
