@@ -165,6 +165,10 @@ placement:
 # Adds PodDisruptionBudgets that allow one broker and one controller to be evicted at a time, until the evicted pod is Ready again.
 disruptionBudgets: true
 
+# A terminating broker or controller keeps serving for up to this long, until it is safe to stop and it gets the restart lease.
+# This sets restart.lease.wait.ms, and is added to the pods' termination grace periods.
+restartLeaseWaitSeconds: 600
+
 # The time that a rollout waits after a pod becomes Ready.
 minReadySeconds: 5
 

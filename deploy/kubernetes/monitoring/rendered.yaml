@@ -123,6 +123,20 @@ spec:
           annotations:
             summary: "Broker {{ $labels.broker }} is fenced. Its pod may be Pending or failing."
             description: "To diagnose, run: kubectl -n millrace describe pod millrace-broker-{{ $labels.broker }}"
+        - alert: MillraceRestartLeaseHeld
+          expr: 'max(millrace_controller_restart_leases{namespace="millrace",millrace_cluster="millrace"}) > 0'
+          for: 30m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "Restart leases have been held for 30 minutes without a break. A restarted node may not have caught up."
+            description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace roll plan"
+        - alert: MillraceRestartBlocked
+          expr: 'max(millrace_controller_restart_lease_waiters{namespace="millrace",millrace_cluster="millrace"}) > 0'
+          for: 300s
+          labels: {severity: critical, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "A terminating node is waiting for the restart lease. It will stop without the lease when the wait times out."
+            description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace roll plan"
         - alert: MillraceScaleDownBlocked
           expr: 'millrace_scale_down_blocked{namespace="millrace",millrace_cluster="millrace"} > 0'
           for: 1m

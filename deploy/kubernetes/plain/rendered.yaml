@@ -415,8 +415,8 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       automountServiceAccountToken: false
-      # Allows time for a scale-down, and five minutes for a broker's controlled shutdown.
-      terminationGracePeriodSeconds: 300
+      # Allows time for a scale-down and for the restart lease, and five minutes for a broker's controlled shutdown.
+      terminationGracePeriodSeconds: 900
       # Nodes use fully qualified names. A lost DNS query is retried after one second instead of five.
       dnsConfig:
         options: [{name: ndots, value: "2"}, {name: timeout, value: "1"}, {name: attempts, value: "3"}]
@@ -526,6 +526,7 @@ spec:
             - "--set=min.insync.replicas=2"
             - "--set=node.id=900$(ORDINAL)"
             - "--set=process.roles=controller"
+            - "--set=restart.lease.wait.ms=600000"
             - "--set=ssl.allow.san.changes=true"
             - "--set=ssl.keystore.location=/etc/millrace/tls"
             - "--set=ssl.keystore.type=PEM"
@@ -679,8 +680,8 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       automountServiceAccountToken: false
-      # Allows time for a scale-down, and five minutes for a broker's controlled shutdown.
-      terminationGracePeriodSeconds: 7530
+      # Allows time for a scale-down and for the restart lease, and five minutes for a broker's controlled shutdown.
+      terminationGracePeriodSeconds: 8130
       # Nodes use fully qualified names. A lost DNS query is retried after one second instead of five.
       dnsConfig:
         options: [{name: ndots, value: "2"}, {name: timeout, value: "1"}, {name: attempts, value: "3"}]
@@ -790,6 +791,7 @@ spec:
             - "--set=node.id=$(ORDINAL)"
             - "--set=offsets.topic.replication.factor=3"
             - "--set=process.roles=broker"
+            - "--set=restart.lease.wait.ms=600000"
             - "--set=sasl.enabled.mechanisms=SCRAM-SHA-512"
             - "--set=ssl.allow.san.changes=true"
             - "--set=ssl.client.auth=required"

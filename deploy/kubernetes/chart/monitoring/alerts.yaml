@@ -1,5 +1,6 @@
 # Alert rules. OURS is the label selector of this cluster. `command` is appended to `kubectl -n NAMESPACE` to diagnose the alert.
 # RENEWAL_OVERDUE is monitoring.certificateDays in seconds, and LAG_MAX is monitoring.consumerLag.
+# HALF_LEASE_WAIT is half of restartLeaseWaitSeconds.
 alerts:
   - name: NoActiveController
     when: (sum(kafka_controller_kafkacontroller_activecontrollercount{OURS}) or vector(0)) != 1
@@ -55,6 +56,18 @@ alerts:
     severity: warning
     summary: Broker {{ $labels.broker }} is fenced. Its pod may be Pending or failing.
     command: describe pod RELEASE-broker-{{ $labels.broker }}
+  - name: RestartLeaseHeld
+    when: max(millrace_controller_restart_leases{OURS}) > 0
+    for: 30m
+    severity: warning
+    summary: Restart leases have been held for 30 minutes without a break. A restarted node may not have caught up.
+    command: exec statefulset/RELEASE-controller -- millrace roll plan
+  - name: RestartBlocked
+    when: max(millrace_controller_restart_lease_waiters{OURS}) > 0
+    for: HALF_LEASE_WAIT
+    severity: critical
+    summary: A terminating node is waiting for the restart lease. It will stop without the lease when the wait times out.
+    command: exec statefulset/RELEASE-controller -- millrace roll plan
   - name: ScaleDownBlocked
     when: millrace_scale_down_blocked{OURS} > 0
     for: 1m

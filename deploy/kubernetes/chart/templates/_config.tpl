@@ -19,6 +19,7 @@ BROKERS://{{ $host }}:9091,CLIENTS://{{ $host }}:9092
 process.roles: {{ last . }}
 log.dirs: {{ range include "millrace.volumeSuffixes" . | fromYamlArray }}{{ if . }},{{ end }}/var/lib/millrace{{ . }}/data{{ end }}
 metrics.listener: "[::]:9404"
+restart.lease.wait.ms: {{ mul $values.restartLeaseWaitSeconds 1000 | quote }}
 controller.listener.names: CONTROLLER
 super.users: {{ uniq $users | join ";" | quote }}
 ssl.keystore.type: PEM

@@ -35,8 +35,8 @@ spec:
     spec:
       {{- include "millrace.pod" $part | nindent 6 }}
       automountServiceAccountToken: false
-      # Allows time for a scale-down, and five minutes for a broker's controlled shutdown.
-      terminationGracePeriodSeconds: {{ $isBroker | ternary (add $.Values.scaleDown.drainSeconds 330) 300 }}
+      # Allows time for a scale-down and for the restart lease, and five minutes for a broker's controlled shutdown.
+      terminationGracePeriodSeconds: {{ $isBroker | ternary (add $.Values.scaleDown.drainSeconds 330) 300 | add $.Values.restartLeaseWaitSeconds }}
       # Nodes use fully qualified names. A lost DNS query is retried after one second instead of five.
       dnsConfig:
         options: [{name: ndots, value: "2"}, {name: timeout, value: "1"}, {name: attempts, value: "3"}]
