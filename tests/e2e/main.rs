@@ -13,6 +13,7 @@ mod clients;
 mod cluster_file;
 mod compaction;
 mod config;
+mod consumer_lag;
 mod cordons;
 mod directories;
 mod drills;

@@ -9,6 +9,7 @@ use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, RuntimeMetrics};
 
+use super::consumer_lag;
 use super::idle::IdleRatio;
 use super::partitions::{self, IsrStatus};
 use crate::node::Node;
@@ -120,6 +121,7 @@ impl ReplicaCounts {
 /// Registers the gauges of a node for its lifetime. Must be called inside the runtime that serves its connections.
 pub fn register_gauges(metrics: &Metrics, node: &Arc<Node>) {
     register_idle_gauges(metrics, node);
+    consumer_lag::register(metrics, node);
     metrics.add_alias(
         LAST_APPLIED,
         "kafka_server_broker_metadata_metrics_last_applied_record_offset",

@@ -3,14 +3,17 @@
 //! ```text
 //!  counters (requests, traffic, purgatory, idle, authentication, cleaner) ◄─ storage, net, handlers: one atomic add
 //!  gauges, health ─► the node's state, read at scrape time
+//!  consumer_lag ─► the coordinators and the partition leaders, queried after a scrape
 //! ```
 //! This module must not be used for a decision.
 
 mod authentication;
 mod cleaner;
+mod consumer_lag;
 mod counters;
 mod gauges;
 mod health;
+mod high_watermarks;
 mod idle;
 mod partitions;
 mod produce_stages;
