@@ -1,5 +1,8 @@
 //! Parses numbers as people write them in files and arguments: with units, `_` between digits, or an exponent.
 
+use std::fmt::Display;
+use std::ops::RangeInclusive;
+
 /// The kind of unit that a number may have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unit {
@@ -101,6 +104,31 @@ pub fn parse_integer(text: &str, unit: Unit) -> Result<i64, String> {
     }
 }
 
+/// Parses a size on the command line. It also accepts `K`, `M`, `G` and `T`, which are powers of 1000 as in Kubernetes.
+///
+/// # Errors
+/// Returns a message with the accepted forms.
+pub fn parse_size(text: &str) -> Result<i64, String> {
+    let size = text.trim().strip_suffix("/s").unwrap_or(text.trim());
+    match size.ends_with(['k', 'K', 'M', 'G', 'T']) {
+        true => parse_integer(&format!("{size}B"), Unit::Bytes),
+        false => parse_integer(size, Unit::Bytes),
+    }
+}
+
+/// Returns the parser for a size option with these limits.
+pub fn size_in<T>(range: RangeInclusive<T>) -> impl Fn(&str) -> Result<T, String> + Clone
+where
+    T: TryFrom<i64> + PartialOrd + Display + Clone,
+{
+    move |text| {
+        let size = T::try_from(parse_size(text)?)
+            .ok()
+            .filter(|size| range.contains(size));
+        size.ok_or_else(|| format!("the size must be from {} to {} bytes", range.start(), range.end()))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -132,6 +160,17 @@ mod tests {
             assert!(parse_integer(text, Unit::Bytes).is_err(), "{text}");
         }
         assert!(parse_integer("1M", Unit::Millis).is_err());
+    }
+
+    #[test]
+    fn size_options_take_units_within_their_limits() {
+        let parse = size_in(1..=3_000_000_u32);
+        for text in ["2500000", "2.5MB", "2.5M", "2500k/s", " 2.5 MB/s "] {
+            assert_eq!(parse(text), Ok(2_500_000), "{text}");
+        }
+        for text in ["0", "-1K", "3MiB", "5G", "2m", "2Mb", "M", "1.000/s"] {
+            assert!(parse(text).is_err(), "{text}");
+        }
     }
 
     proptest! {

@@ -17,6 +17,7 @@ use crate::cluster::quorum::{Quorum, controller_query};
 use crate::config_files::local_sources;
 use crate::error::{CliError, ClientError};
 use crate::parse::{CommaList, flatten_lists};
+use crate::quantity::parse_size;
 
 /// The default broker address.
 const DEFAULT_BOOTSTRAP: (&str, u16) = ("127.0.0.1", 9092);
@@ -246,4 +247,17 @@ pub fn parse_key_value(text: &str) -> Result<(String, String), String> {
         .split_once('=')
         .ok_or_else(|| format!("{text:?} is not KEY=VALUE"))?;
     Ok((key.trim().to_owned(), value.to_owned()))
+}
+
+/// Parses `KEY=VALUE` for a configuration key, and converts a size with a unit to bytes. The broker validates the value.
+///
+/// # Errors
+/// The text has no `=`.
+pub fn parse_config_entry(text: &str) -> Result<(String, String), String> {
+    let (key, value) = parse_key_value(text)?;
+    let is_size = [".bytes", ".buffer.size", ".throttled.rate"]
+        .iter()
+        .any(|part| key.contains(part));
+    let bytes = parse_size(&value).ok().filter(|_| is_size);
+    Ok((key, bytes.map_or(value, |bytes| bytes.to_string())))
 }

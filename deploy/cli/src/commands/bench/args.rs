@@ -7,6 +7,7 @@ use clap::{Args, Subcommand};
 use super::compare::cells::Scenario;
 use crate::commands::options::{Acks, BootstrapArgs};
 use crate::parse::CommaList;
+use crate::quantity::size_in;
 
 /// Options of `bench`.
 #[derive(Debug, Args)]
@@ -74,8 +75,8 @@ pub struct LoadArgs {
     /// them.
     #[arg(long, value_name = "RECORDS", value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
     pub rate: Option<u64>,
-    /// Size of each record's value in bytes.
-    #[arg(long, value_name = "BYTES", default_value_t = 1024, value_parser = clap::value_parser!(u32).range(32..=900_000))]
+    /// Size of each record's value, such as 100 or 1KiB.
+    #[arg(long, value_name = "BYTES", default_value_t = 1024, value_parser = size_in(32..=900_000_u32))]
     pub record_size: u32,
 }
 
@@ -99,7 +100,7 @@ pub struct SinkArgs {
     pub partitions: usize,
     /// Number of times each byte is written.
     pub copies: usize,
-    /// Size of a full batch in bytes.
+    /// Size of a full batch, such as 64KiB.
     pub batch_bytes: usize,
 }
 
@@ -113,7 +114,7 @@ pub struct LoadShapeArgs {
     #[arg(long, value_name = "SECONDS", default_value_t = 8, value_parser = clap::value_parser!(u64).range(0..=3600))]
     pub warm_up: u64,
     /// Size of a full batch in bytes.
-    #[arg(long, value_name = "BYTES", default_value_t = 16_384, value_parser = clap::value_parser!(u32).range(200..=1_000_000))]
+    #[arg(long, value_name = "BYTES", default_value_t = 16_384, value_parser = size_in(200..=1_000_000_u32))]
     pub batch_size: u32,
     /// Time that a record waits for its batch to fill, when the rate is fixed.
     #[arg(long, value_name = "MS", default_value_t = 5.0, value_parser = parse_linger)]

@@ -2,13 +2,13 @@
 
 use clap::Args;
 
-use crate::commands::options::parse_key_value;
+use crate::commands::options::{parse_config_entry, parse_key_value};
 
 /// Configuration changes.
 #[derive(Debug, Args)]
 pub struct ConfigChangeArgs {
-    /// Values to set.
-    #[arg(value_name = "KEY=VALUE", value_parser = parse_key_value)]
+    /// Values to set. A size may have a unit, such as retention.bytes=10GiB.
+    #[arg(value_name = "KEY=VALUE", value_parser = parse_config_entry)]
     pub set: Vec<(String, String)>,
     /// Remove an override, so that the key reverts to its inherited or default value; may be repeated.
     #[arg(long, value_name = "KEY")]

@@ -12,7 +12,7 @@ use crate::cluster::errors::check_write_error;
 use crate::commands::config::suggest::with_suggestion;
 use crate::commands::config::target::ConfigTarget;
 use crate::commands::config::warnings;
-use crate::commands::options::{BootstrapArgs, parse_key_value};
+use crate::commands::options::{BootstrapArgs, parse_config_entry};
 use crate::error::CliError;
 use crate::terminal::table::pluralize;
 use crate::terminal::{Style, eprint, print, print_json};
@@ -32,7 +32,7 @@ pub struct CreateTopicArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     pub replication_factor: Option<i16>,
     /// A topic configuration override; may be repeated.
-    #[arg(long = "config", value_name = "KEY=VALUE", value_parser = parse_key_value)]
+    #[arg(long = "config", value_name = "KEY=VALUE", value_parser = parse_config_entry)]
     pub configs: Vec<(String, String)>,
     /// Succeed even if the topic already exists.
     #[arg(long)]
