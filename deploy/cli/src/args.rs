@@ -131,7 +131,7 @@ pub enum Command {
         #[command(subcommand)]
         command: BrokerCommand,
     },
-    /// Balance partitions across the brokers, and recover a partition that has no leader.
+    /// Move and balance partitions, elect preferred leaders, and recover a partition that has no leader.
     Partition {
         /// The subcommand to run.
         #[command(subcommand)]

@@ -4,6 +4,7 @@ mod diagnosis;
 mod files;
 mod managing;
 mod reading;
+mod reassignments;
 mod session;
 mod tool_output;
 mod transactions;

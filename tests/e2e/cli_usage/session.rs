@@ -43,7 +43,7 @@ pub fn numbers(range: Range<u32>) -> String {
 /// The exit code and output of a command.
 #[derive(Debug)]
 pub struct CommandOutput {
-    code: Option<i32>,
+    pub code: Option<i32>,
     out: String,
     pub err: String,
 }

@@ -39,7 +39,7 @@ pub struct DrainArgs {
     /// Show the planned moves without making them.
     #[arg(long)]
     dry_run: bool,
-    /// Cancel an interrupted drain: the brokers keep their remaining replicas and accept new ones again.
+    /// Cancel a running or interrupted drain: the brokers keep their remaining replicas, and its cordons are removed.
     #[arg(long, conflicts_with = "dry_run")]
     cancel: bool,
 }
@@ -59,25 +59,22 @@ async fn run_drain(args: &DrainArgs, style: Style) -> Result<(), CliError> {
     let (conn_config, mut ids) = (args.bootstrap.conn_config()?, flatten_lists(&args.ids));
     ids.sort_unstable();
     ids.dedup();
-    let state = ClusterState::fetch(&mut Client::connect(&conn_config).await?).await?;
-    let is_known = |id: i32| {
-        state.brokers.contains_key(&id)
-            || state
-                .partitions
-                .values()
-                .any(|placement| placement.has_replica_on(&[id]))
-    };
-    if let Some(id) = ids.iter().find(|id| !is_known(**id)) {
+    let mut client = Client::connect(&conn_config).await?;
+    let state = ClusterState::fetch(&mut client).await?;
+    if let Some(id) = ids
+        .iter()
+        .find(|id| !state.is_member(**id) && !state.is_draining(**id))
+    {
         return Err(CliError::Failed(format!(
             "broker {id} is not registered and has no replicas; run `millrace status` to list the brokers"
         )));
     }
     let id_list = format_ids(&ids);
     let (text, fields) = if args.dry_run {
-        let targets = drain::plan_targets(&state, &ids)?;
+        let plan = drain::validate(&mut client, &state, &ids).await?.plan;
         (
-            proposal::lines(&state, &targets).join("\n"),
-            proposal::json(&state, &targets, false),
+            proposal::lines(&plan.state, &plan.targets).join("\n"),
+            proposal::json(&plan.state, &plan.targets, false),
         )
     } else if args.cancel {
         drain::cancel(&conn_config, &ids).await?;

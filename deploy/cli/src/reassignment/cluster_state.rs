@@ -1,12 +1,15 @@
 //! A snapshot of the placement and size of every replica, as reported by the brokers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
 use wire::messages::describe_log_dirs::DescribeLogDirsResult;
+use wire::messages::list_partition_reassignments::OngoingTopicReassignment;
 use wire::messages::{DescribeLogDirsRequest, ListPartitionReassignmentsRequest};
 
+use super::configs::{self, Overrides};
+use super::markers::Marker;
 use crate::cluster::client::Client;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::describe::{self, BrokerView, CHANGE_TIMEOUT_MS};
@@ -15,6 +18,8 @@ use crate::error::CliError;
 
 /// A broker that does not respond within this time gets no replicas.
 const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The maximum number of attempts to read the replicas while none of them changes.
+const SNAPSHOT_ATTEMPTS: usize = 5;
 
 /// Topic and partition.
 pub type PartitionKey = (String, i32);
@@ -28,6 +33,8 @@ pub struct ClusterState {
     /// A topic that is on a broker's disk but not in `partitions`. Either the caller may not describe it, or it was
     /// just created or deleted.
     pub hidden_topic: Option<String>,
+    /// The cluster-wide configuration overrides, which include the markers.
+    pub overrides: Overrides,
 }
 
 /// The state of one broker.
@@ -36,7 +43,10 @@ pub struct BrokerState {
     pub rack: Option<String>,
     /// `None` if the broker is fenced or unresponsive.
     pub conn_config: Option<ConnectionConfig>,
+    /// False if the broker is unresponsive, cordoned or being drained.
     pub accepts_replicas: bool,
+    /// True if the broker reports no usable log directory without a cordon.
+    pub is_cordoned: bool,
     /// The total free space of its disks, in bytes.
     pub free_bytes: u64,
 }
@@ -51,6 +61,7 @@ pub struct Placement {
     /// The replicas that will be removed when the reassignment completes.
     pub removing_replicas: Vec<i32>,
     pub leader: Option<i32>,
+    pub isr: Vec<i32>,
     /// The log size in bytes on each broker that reports it.
     pub sizes: BTreeMap<i32, u64>,
 }
@@ -71,6 +82,17 @@ impl Placement {
         !self.adding_replicas.is_empty() || !self.removing_replicas.is_empty()
     }
 
+    /// Returns the replicas that remain if the reassignment in progress is cancelled.
+    pub fn original_replicas(&self) -> Vec<i32> {
+        let all = self.target.iter().chain(&self.removing_replicas).copied();
+        all.filter(|id| !self.adding_replicas.contains(id)).collect()
+    }
+
+    /// Returns true if the first replica is the leader.
+    pub fn has_preferred_leader(&self) -> bool {
+        self.leader == self.target.first().copied()
+    }
+
     /// Returns true if one of these brokers has a replica, including one that is being added or removed.
     pub fn has_replica_on(&self, brokers: &[i32]) -> bool {
         self.target
@@ -86,10 +108,7 @@ impl ClusterState {
     /// # Errors
     /// Fails if that broker does not respond or rejects a request.
     pub async fn fetch(client: &mut Client) -> Result<ClusterState, CliError> {
-        let mut state = ClusterState {
-            partitions: fetch_placements(client).await?,
-            ..ClusterState::default()
-        };
+        let mut state = ClusterState::fetch_partitions(client).await?;
         let brokers = describe::describe_cluster(client).await?.brokers;
         let disks = join_all(
             brokers
@@ -100,12 +119,14 @@ impl ClusterState {
         for (broker, reported) in brokers.into_iter().zip(disks) {
             let (conn_config, disks) = reported.unzip();
             let disks = disks.unwrap_or_default();
+            let has_open_disk = disks
+                .iter()
+                .any(|disk| !disk.is_cordoned && !disk.error_code.is_error());
             let broker_state = BrokerState {
                 rack: broker.rack,
                 conn_config,
-                accepts_replicas: disks
-                    .iter()
-                    .any(|disk| !disk.is_cordoned && !disk.error_code.is_error()),
+                accepts_replicas: has_open_disk && !state.is_draining(broker.id),
+                is_cordoned: !has_open_disk && !disks.is_empty(),
                 free_bytes: disks.iter().map(|disk| non_negative(disk.usable_bytes)).sum(),
             };
             state.brokers.insert(broker.id, broker_state);
@@ -127,10 +148,112 @@ impl ClusterState {
         }
         Ok(state)
     }
+
+    /// Fetches the state without the brokers and the log sizes, so that it does not wait for an unresponsive broker.
+    ///
+    /// # Errors
+    /// Fails if the connected broker does not respond or rejects a request.
+    pub async fn fetch_partitions(client: &mut Client) -> Result<ClusterState, CliError> {
+        // Send this first: after its response, the broker has seen all earlier metadata changes.
+        list_reassignments(client).await?;
+        Ok(ClusterState {
+            // A drain deletes its markers last. Reading them first keeps a finished drain from looking cancelled.
+            overrides: configs::cluster_overrides(client).await?,
+            partitions: fetch_placements(client).await?,
+            ..ClusterState::default()
+        })
+    }
+
+    /// Returns the settings for connecting to a broker, if it responds.
+    pub fn conn_config(&self, broker: i32) -> Option<&ConnectionConfig> {
+        self.brokers.get(&broker)?.conn_config.as_ref()
+    }
+
+    /// Returns true if the broker is registered or has a replica.
+    pub fn is_member(&self, broker: i32) -> bool {
+        self.brokers.contains_key(&broker)
+            || self
+                .partitions
+                .values()
+                .any(|placement| placement.has_replica_on(&[broker]))
+    }
+
+    /// Returns the brokers whose drain is running or was interrupted.
+    pub fn draining(&self) -> impl Iterator<Item = i32> {
+        Marker::all(&self.overrides).filter_map(|marker| match marker {
+            Marker::Drain(broker) => Some(broker),
+            _ => None,
+        })
+    }
+
+    /// Returns true if the broker's drain is running or was interrupted.
+    pub fn is_draining(&self, broker: i32) -> bool {
+        self.draining().any(|id| id == broker)
+    }
+
+    /// Returns the partitions that are being reassigned.
+    pub fn reassigning(&self) -> impl Iterator<Item = (&PartitionKey, &Placement)> {
+        self.partitions
+            .iter()
+            .filter(|(_, placement)| placement.is_reassigning())
+    }
+
+    /// Returns true if the partition exists and is being reassigned.
+    pub fn is_reassigning(&self, name: &PartitionKey) -> bool {
+        self.partitions.get(name).is_some_and(Placement::is_reassigning)
+    }
+
+    /// Returns the unresponsive brokers that reassignments are copying to.
+    pub fn unresponsive_targets(&self) -> Vec<i32> {
+        let targets: BTreeSet<&i32> = self
+            .partitions
+            .values()
+            .flat_map(|placement| &placement.adding_replicas)
+            .collect();
+        targets
+            .into_iter()
+            .copied()
+            .filter(|id| self.conn_config(*id).is_none())
+            .collect()
+    }
+
+    /// Returns the partitions that meet a condition.
+    pub fn select(&self, condition: impl Fn(&PartitionKey, &Placement) -> bool) -> Vec<PartitionKey> {
+        let selected = self
+            .partitions
+            .iter()
+            .filter(|(name, placement)| condition(name, placement));
+        selected.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Checks a topic name that the user gave.
+    ///
+    /// # Errors
+    /// Fails if the topic does not exist.
+    pub fn require_topic(&self, topic: &str) -> Result<(), CliError> {
+        match self.partitions.contains_key(&(topic.to_owned(), 0)) {
+            true => Ok(()),
+            false => Err(CliError::Failed(format!(
+                "topic {topic} does not exist; `millrace topic list` lists the topics"
+            ))),
+        }
+    }
+
+    /// Looks up a partition that the user named.
+    ///
+    /// # Errors
+    /// Fails if the partition does not exist.
+    pub fn placement(&self, name @ (topic, index): &PartitionKey) -> Result<&Placement, CliError> {
+        self.require_topic(topic)?;
+        self.partitions.get(name).ok_or_else(|| {
+            CliError::Failed(format!(
+                "{topic} has no partition {index}; `millrace topic describe {topic}` lists its partitions"
+            ))
+        })
+    }
 }
 
-async fn fetch_placements(client: &mut Client) -> Result<BTreeMap<PartitionKey, Placement>, CliError> {
-    // Send this first: after its response, the broker has seen all earlier metadata changes.
+async fn list_reassignments(client: &mut Client) -> Result<Vec<OngoingTopicReassignment>, CliError> {
     let request = ListPartitionReassignmentsRequest {
         timeout_ms: CHANGE_TIMEOUT_MS,
         topics: None,
@@ -141,18 +264,41 @@ async fn fetch_placements(client: &mut Client) -> Result<BTreeMap<PartitionKey, 
         reassignments.error_message.as_deref(),
         "cannot list reassignments",
     )?;
+    Ok(reassignments.topics)
+}
+
+async fn fetch_replicas(client: &mut Client) -> Result<BTreeMap<PartitionKey, Placement>, CliError> {
     let mut all = BTreeMap::new();
     for topic in describe::describe_all_topics(client).await? {
         for item in topic.partitions {
             let placement = Placement {
                 target: item.replicas,
                 leader: item.leader,
+                isr: item.in_sync,
                 ..Placement::default()
             };
             all.insert((topic.name.clone(), item.partition), placement);
         }
     }
-    for topic in reassignments.topics {
+    Ok(all)
+}
+
+/// Reads the replicas before and after the reassignments. A reassignment that started between two requests would
+/// otherwise look like a higher replication factor.
+async fn fetch_placements(client: &mut Client) -> Result<BTreeMap<PartitionKey, Placement>, CliError> {
+    let (mut all, mut reassignments) = (fetch_replicas(client).await?, Vec::new());
+    for _ in 0..SNAPSHOT_ATTEMPTS {
+        reassignments = list_reassignments(client).await?;
+        let before = std::mem::replace(&mut all, fetch_replicas(client).await?);
+        if before
+            .values()
+            .map(|it| &it.target)
+            .eq(all.values().map(|it| &it.target))
+        {
+            break;
+        }
+    }
+    for topic in reassignments {
         for mut item in topic.partitions {
             if let Some(placement) = all.get_mut(&(topic.name.clone(), item.partition_index)) {
                 item.replicas.retain(|id| !item.removing_replicas.contains(id));

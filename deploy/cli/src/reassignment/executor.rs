@@ -7,19 +7,16 @@ use std::time::Duration;
 use clap::Args;
 use host::{Clock as _, OsClock};
 use ids::Moment;
-use wire::ErrorCode;
-use wire::messages::AlterPartitionReassignmentsRequest;
-use wire::messages::alter_partition_reassignments::{ReassignablePartition, ReassignableTopic};
 
 use super::cluster_state::{ClusterState, PartitionKey, Placement};
 use super::plan::TargetAssignments;
+use super::requests;
 use super::throttles::Throttles;
 use crate::cluster::client::Client;
 use crate::cluster::connection_config::ConnectionConfig;
-use crate::cluster::describe::CHANGE_TIMEOUT_MS;
-use crate::cluster::errors::check_write_error;
 use crate::cluster::retry::Retry;
 use crate::error::CliError;
+use crate::quantity::size_in;
 use crate::terminal::eprint;
 use crate::terminal::table::{format_bytes, format_ids, pluralize};
 
@@ -28,19 +25,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The number of consecutive failed rounds tolerated after a successful one. This is enough for a broker restart.
 const FAILURES_MAX: usize = 120;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
-const PARTITIONS_PER_REQUEST: usize = 1_000;
-/// Errors that mean there is nothing left to do for the partition.
-const IGNORED_ERRORS: [ErrorCode; 2] = [
-    ErrorCode::NO_REASSIGNMENT_IN_PROGRESS,
-    ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
-];
 
 /// Options that limit the speed of reassignments.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct ThrottleArgs {
-    /// Replication limit in bytes per second that each broker sends and fetches for the moves. It must exceed the write
-    /// rate of the partitions being moved.
-    #[arg(long, value_name = "BYTES", default_value_t = 50_000_000, value_parser = clap::value_parser!(u64).range(1..1 << 62))]
+    /// Bytes per second that each broker sends and fetches for the moves, such as 10MB or 10MiB/s. It must exceed the
+    /// write rate of the partitions being moved.
+    #[arg(long, value_name = "BYTES", default_value = "50MB", value_parser = size_in(1..=(1_u64 << 62) - 1))]
     pub throttle: u64,
     /// Maximum number of partitions to copy at a time.
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u16).range(1..=500))]
@@ -61,16 +52,14 @@ pub async fn reconcile_until_done(
         let done = async {
             let mut client = Client::connect(&conn_config).await?;
             let state = ClusterState::fetch(&mut client).await?;
-            // Remember all brokers, because the bootstrap broker may be one that is being removed.
-            for address in state
-                .brokers
-                .values()
-                .flat_map(|broker| &broker.conn_config)
+            // Prefer the brokers that stay, because the bootstrap broker may be one that is being removed.
+            let staying = state.brokers.keys().rev().filter(|id| !state.is_draining(**id));
+            for address in staying
+                .filter_map(|id| state.conn_config(*id))
                 .flat_map(|own| &own.brokers)
             {
-                if !conn_config.brokers.contains(address) {
-                    conn_config.brokers.push(address.clone());
-                }
+                conn_config.brokers.retain(|known| known != address);
+                conn_config.brokers.insert(0, address.clone());
             }
             round(&mut client, state).await
         };
@@ -96,7 +85,7 @@ pub struct ReassignmentExecutor {
     limits: ThrottleArgs,
     throttles: Throttles,
     /// The reassignments that it has started or found in progress.
-    pub moved: BTreeSet<PartitionKey>,
+    pub moved: TargetAssignments,
     clock: OsClock,
     reported_at: Option<Moment>,
 }
@@ -107,7 +96,7 @@ impl ReassignmentExecutor {
         ReassignmentExecutor {
             limits,
             throttles: Throttles::default(),
-            moved: BTreeSet::new(),
+            moved: TargetAssignments::new(),
             clock: OsClock::new(),
             reported_at: None,
         }
@@ -123,12 +112,11 @@ impl ReassignmentExecutor {
         client: &mut Client,
         state: &ClusterState,
         pending: TargetAssignments,
-        awaited: impl Fn(&Placement) -> bool,
+        awaited: impl Fn(&PartitionKey, &Placement) -> bool,
     ) -> Result<bool, CliError> {
         let running = state
-            .partitions
-            .iter()
-            .filter(|(_, placement)| placement.is_reassigning() && awaited(placement));
+            .reassigning()
+            .filter(|(name, placement)| awaited(name, placement));
         let running: TargetAssignments = running
             .map(|(name, placement)| (name.clone(), placement.target.clone()))
             .collect();
@@ -146,16 +134,15 @@ impl ReassignmentExecutor {
             pending.into_iter().partition(needs_copy);
         let free = usize::from(self.limits.at_once).saturating_sub(running.len());
         let batch: TargetAssignments = copied.into_iter().take(free).chain(reordered).collect();
+        let active: TargetAssignments = running.into_iter().chain(batch.clone()).collect();
+        let is_finished = |name: &PartitionKey| {
+            self.moved.contains_key(name) && !active.contains_key(name) && !state.is_reassigning(name)
+        };
         self.throttles
-            .set(client, self.limits.throttle, state, &batch)
+            .set(client, self.limits.throttle, state, &active, is_finished)
             .await?;
-        self.moved
-            .extend(running.into_keys().chain(batch.keys().cloned()));
-        reassign(
-            client,
-            batch.into_iter().map(|(name, target)| (name, Some(target))),
-        )
-        .await?;
+        requests::start(client, state, &batch).await?;
+        self.moved.extend(active);
         Ok(false)
     }
 
@@ -175,12 +162,7 @@ impl ReassignmentExecutor {
         self.reported_at = Some(now);
         let left = pluralize(running.len() + pending.len(), "partition");
         let bytes = format_bytes(bytes_to_copy(state, running) + bytes_to_copy(state, pending));
-        let is_offline = |id: &i32| {
-            state
-                .brokers
-                .get(id)
-                .is_none_or(|broker| broker.conn_config.is_none())
-        };
+        let is_offline = |id: &i32| state.conn_config(*id).is_none();
         let offline: BTreeSet<i32> = running.values().flatten().copied().filter(is_offline).collect();
         let offline = match offline.is_empty() {
             true => String::new(),
@@ -206,61 +188,4 @@ pub fn bytes_to_copy(state: &ClusterState, targets: &TargetAssignments) -> u64 {
         new.map(|id| placement.bytes_to_copy(*id))
     });
     missing_bytes.sum()
-}
-
-/// Cancels the selected reassignments in progress. Returns false if there are none.
-///
-/// # Errors
-/// Fails if the broker does not respond or rejects the request.
-pub async fn cancel(
-    client: &mut Client,
-    state: &ClusterState,
-    is_selected: impl Fn(&Placement) -> bool,
-) -> Result<bool, CliError> {
-    let selected = || {
-        state
-            .partitions
-            .iter()
-            .filter(|(_, placement)| placement.is_reassigning() && is_selected(placement))
-    };
-    reassign(client, selected().map(|(name, _)| (name.clone(), None))).await?;
-    Ok(selected().next().is_some())
-}
-
-async fn reassign(
-    client: &mut Client,
-    targets: impl Iterator<Item = (PartitionKey, Option<Vec<i32>>)>,
-) -> Result<(), CliError> {
-    let topics = targets.map(|((name, partition_index), replicas)| ReassignableTopic {
-        name,
-        partitions: vec![ReassignablePartition {
-            partition_index,
-            replicas,
-        }],
-    });
-    for chunk in topics.collect::<Vec<_>>().chunks(PARTITIONS_PER_REQUEST) {
-        let request = AlterPartitionReassignmentsRequest {
-            timeout_ms: CHANGE_TIMEOUT_MS,
-            // Another client may have started a reassignment since the snapshot.
-            allow_replication_factor_change: false,
-            topics: chunk.to_vec(),
-        };
-        let (_, response) = client.call(1, &request).await?;
-        check_write_error(
-            response.error_code,
-            response.error_message.as_deref(),
-            "cannot reassign replicas",
-        )?;
-        for topic in &response.responses {
-            for item in topic
-                .partitions
-                .iter()
-                .filter(|item| !IGNORED_ERRORS.contains(&item.error_code))
-            {
-                let what = format!("{}-{}", topic.name, item.partition_index);
-                check_write_error(item.error_code, item.error_message.as_deref(), &what)?;
-            }
-        }
-    }
-    Ok(())
 }

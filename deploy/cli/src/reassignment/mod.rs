@@ -1,14 +1,23 @@
 //! Moves replicas between brokers, using only standard Kafka requests. All progress is stored in the cluster, so an
 //! interrupted command can simply be run again.
 //!
-//! [`cluster_state`] is the current placement, [`plan`] computes the target, [`throttles`] limits the rate,
-//! [`executor`] applies a plan, [`proposal`] prints one, and [`drain`] empties brokers.
+//! [`cluster_state`] is the current placement, [`plan`] computes the target, and [`proposal`] prints it. [`executor`]
+//! starts reassignments for [`fixed_plan`], which applies one plan, and for [`drain`], which plans again in every
+//! round. [`throttles`] and `cordons` change the configuration, and use `markers` to undo only their own changes.
 
+mod balancer;
 pub mod cluster_state;
+mod configs;
+mod cordons;
 pub mod drain;
+mod drain_plan;
+pub mod election;
 pub mod executor;
+pub mod fixed_plan;
+mod markers;
 pub mod plan;
 pub mod proposal;
+pub mod requests;
 #[cfg(test)]
 mod tests;
 pub mod throttles;

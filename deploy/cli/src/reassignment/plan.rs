@@ -1,21 +1,11 @@
 //! Computes target replica assignments. Pure logic: it does no I/O.
-//!
-//! Nearly empty partitions are balanced by count and the others by size, separately, because a partition that is empty
-//! today may be written to tomorrow. A plan never fills a disk, and avoids reducing the number of racks that a
-//! partition spans.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use super::balancer::Balancer;
 use super::cluster_state::{ClusterState, PartitionKey, Placement};
-use crate::terminal::table::{format_bytes, format_ids};
-
-/// A partition is nearly empty if the average partition is this many times larger.
-const SMALL_DIVISOR: u64 = 16;
-/// Two brokers are balanced if they differ by less than this fraction (1/n) of the larger load.
-const TOLERANCE_DIVISOR: u64 = 20;
-/// This fraction (1/n) of a broker's free disk space is left unused.
-const HEADROOM_DIVISOR: u64 = 10;
+use crate::terminal::table::{format_ids, pluralize};
 
 /// The target replicas of each partition that changes, with the preferred leader first.
 pub type TargetAssignments = BTreeMap<PartitionKey, Vec<i32>>;
@@ -26,18 +16,14 @@ pub type TargetAssignments = BTreeMap<PartitionKey, Vec<i32>>;
 /// Names the first partition that the other brokers cannot hold.
 pub fn drain(state: &ClusterState, leaving: &[i32]) -> Result<TargetAssignments, String> {
     let mut balancer = Balancer::new(state, leaving);
-    if balancer.loads.is_empty() {
+    if balancer.brokers().is_empty() {
         return Err("no other broker accepts replicas; run `millrace status` to list the brokers".to_owned());
     }
     let mut all = largest_first(state);
-    for ((topic, index), placement, replicas) in &mut all {
+    for (name, placement, replicas) in &mut all {
+        let (topic, index) = name;
         while let Some(at) = replicas.iter().position(|id| leaving.contains(id)) {
-            if placement.leader.is_none() {
-                return Err(format!(
-                    "{topic}-{index} has no leader to copy from; run `millrace explain partition \
-                     {topic}-{index}` for the cause"
-                ));
-            }
+            require_leader(name, placement)?;
             let to = balancer.best_broker(placement, replicas, at);
             let to = to.ok_or_else(|| {
                 format!(
@@ -68,6 +54,104 @@ pub fn balance(state: &ClusterState) -> TargetAssignments {
     changed(all)
 }
 
+/// Validates the move of one existing partition to `target`.
+///
+/// # Errors
+/// Explains why the move would be rejected or could not complete.
+pub fn move_partition(
+    state: &ClusterState,
+    name: &PartitionKey,
+    target: &[i32],
+) -> Result<TargetAssignments, String> {
+    let ((topic, index), placement) = (name, &state.partitions[name]);
+    if placement.target != target {
+        require_idle(name, placement)?;
+        require_leader(name, placement)?;
+    }
+    if placement.target.len() != target.len() {
+        return Err(format!(
+            "{topic}-{index} is on {}, so list {}; to change the number of replicas, run `millrace topic \
+             alter {topic} --replication-factor {}`",
+            format_ids(&placement.target),
+            pluralize(placement.target.len(), "broker"),
+            target.len()
+        ));
+    }
+    let balancer = Balancer::new(state, &[]);
+    for (at, id) in target.iter().enumerate() {
+        let problem = match state.brokers.get(id) {
+            _ if target[..at].contains(id) => return Err(format!("broker {id} is listed twice")),
+            _ if placement.target.contains(id) || balancer.has_space(*id, placement) => continue,
+            None => "is not registered",
+            Some(_) if state.is_draining(*id) => "is being drained",
+            Some(broker) if broker.is_cordoned => "is cordoned",
+            Some(broker) if !broker.accepts_replicas => "is not responding",
+            Some(_) => "has too little free disk space",
+        };
+        return Err(format!(
+            "broker {id} {problem}; run `millrace status` to choose another broker"
+        ));
+    }
+    Ok([(name.clone(), target.to_vec())].into())
+}
+
+/// Adds or removes replicas until every partition of the topic has `factor` of them. The result includes the
+/// reassignments to that factor that are already in progress.
+///
+/// # Errors
+/// Names the first partition that cannot be changed.
+pub fn replication_factor(
+    state: &ClusterState,
+    topic: &str,
+    factor: usize,
+) -> Result<TargetAssignments, String> {
+    let (mut balancer, mut targets) = (Balancer::new(state, &[]), TargetAssignments::new());
+    for (name, placement) in state.partitions.iter().filter(|(name, _)| name.0 == topic) {
+        let mut replicas = placement.target.clone();
+        if replicas.len() != factor {
+            require_idle(name, placement)?;
+            require_leader(name, placement)?;
+        } else if !placement.is_reassigning() {
+            continue;
+        }
+        while factor < replicas.len() {
+            balancer.shrink(placement, &mut replicas);
+        }
+        while replicas.len() < factor {
+            balancer.grow(placement, &mut replicas).ok_or_else(|| {
+                format!(
+                    "{topic}-{} can have only {}, because no other broker accepts replicas and has \
+                     enough disk space; start another broker, or run `millrace status` to list the brokers",
+                    name.1,
+                    pluralize(replicas.len(), "replica")
+                )
+            })?;
+        }
+        targets.insert(name.clone(), replicas);
+    }
+    Ok(targets)
+}
+
+fn require_leader((topic, index): &PartitionKey, placement: &Placement) -> Result<(), String> {
+    placement.leader.map(drop).ok_or_else(|| {
+        format!(
+            "{topic}-{index} has no leader to copy from; run `millrace explain partition {topic}-{index}` \
+             for the cause"
+        )
+    })
+}
+
+fn require_idle((topic, index): &PartitionKey, placement: &Placement) -> Result<(), String> {
+    match placement.is_reassigning() {
+        false => Ok(()),
+        true => Err(format!(
+            "{topic}-{index} is being reassigned to {}; wait for that, or run `millrace partition cancel \
+             {topic}-{index}`",
+            format_ids(&placement.target)
+        )),
+    }
+}
+
 type Planned<'a> = Vec<(&'a PartitionKey, &'a Placement, Vec<i32>)>;
 
 fn largest_first(state: &ClusterState) -> Planned<'_> {
@@ -89,144 +173,4 @@ fn changed(all: Planned<'_>) -> TargetAssignments {
     changed
         .map(|(name, _, replicas)| (name.clone(), replicas))
         .collect()
-}
-
-/// Tracks the planned load of the brokers that accept replicas.
-struct Balancer<'a> {
-    picture: &'a ClusterState,
-    /// Partitions up to this size are balanced by count.
-    small_bytes: u64,
-    loads: BTreeMap<i32, BrokerLoad>,
-}
-
-#[derive(Default)]
-struct BrokerLoad {
-    /// The number of small partitions, and the bytes of the others.
-    weights: [u64; 2],
-    leader_count: u64,
-    free_bytes: u64,
-}
-
-impl<'a> Balancer<'a> {
-    fn new(state: &'a ClusterState, leaving: &[i32]) -> Self {
-        let bytes: u64 = state.partitions.values().map(Placement::size).sum();
-        let mut balancer = Balancer {
-            picture: state,
-            small_bytes: bytes / state.partitions.len().max(1) as u64 / SMALL_DIVISOR,
-            loads: BTreeMap::new(),
-        };
-        for (id, broker) in state
-            .brokers
-            .iter()
-            .filter(|(id, broker)| broker.accepts_replicas && !leaving.contains(id))
-        {
-            balancer.loads.entry(*id).or_default().free_bytes =
-                broker.free_bytes - broker.free_bytes / HEADROOM_DIVISOR;
-        }
-        for placement in state.partitions.values() {
-            for (index, id) in placement.target.iter().enumerate() {
-                balancer.add_replica(placement, *id, index == 0);
-            }
-        }
-        balancer
-    }
-
-    /// Returns the partition's class (an index into `weights`) and its weight.
-    fn weight(&self, placement: &Placement) -> (usize, u64) {
-        match placement.size() {
-            size if size <= self.small_bytes => (0, 1),
-            size => (1, size),
-        }
-    }
-
-    fn add_replica(&mut self, placement: &Placement, broker: i32, is_leader: bool) {
-        let (kind, weight) = self.weight(placement);
-        if let Some(load) = self.loads.get_mut(&broker) {
-            load.weights[kind] += weight;
-            load.leader_count += u64::from(is_leader);
-            load.free_bytes = load.free_bytes.saturating_sub(placement.bytes_to_copy(broker));
-        }
-    }
-
-    /// The freed disk space is not counted, because the moves can run in any order.
-    fn move_replica(&mut self, placement: &Placement, replicas: &mut [i32], index: usize, to: i32) {
-        let (kind, weight) = self.weight(placement);
-        if let Some(load) = self.loads.get_mut(&replicas[index]) {
-            load.weights[kind] -= weight;
-            load.leader_count -= u64::from(index == 0);
-        }
-        self.add_replica(placement, to, index == 0);
-        replicas[index] = to;
-    }
-
-    /// Returns the number of other replicas in the broker's rack.
-    fn same_rack_count(&self, broker: i32, replicas: &[i32], index: usize) -> usize {
-        let rack = |id: i32| self.picture.brokers.get(&id)?.rack.as_ref();
-        let others = replicas.iter().filter(|id| **id != replicas[index]);
-        others
-            .filter(|id| rack(broker).is_some() && rack(**id) == rack(broker))
-            .count()
-    }
-
-    /// Returns the best other broker for one replica.
-    fn best_broker(&self, placement: &Placement, replicas: &[i32], index: usize) -> Option<i32> {
-        let (kind, _) = self.weight(placement);
-        let fit = self
-            .loads
-            .iter()
-            .filter(|(id, load)| !replicas.contains(id) && placement.size() <= load.free_bytes);
-        let best =
-            fit.min_by_key(|(id, load)| (self.same_rack_count(**id, replicas, index), load.weights[kind]));
-        best.map(|(id, _)| *id)
-    }
-
-    fn no_placement_reason(&self, placement: &Placement, replicas: &[i32]) -> String {
-        let candidates: Vec<i32> = self.loads.keys().copied().collect();
-        match candidates.iter().all(|id| replicas.contains(id)) {
-            true => format!(
-                "has {} replicas, but the only remaining brokers are {}; start another broker, or \
-                 reduce its replication factor",
-                replicas.len(),
-                format_ids(&candidates)
-            ),
-            false => format!(
-                "needs {}, and no other broker has that much free disk space; start another broker, or \
-                 free up disk space",
-                format_bytes(placement.size())
-            ),
-        }
-    }
-
-    /// Moves the replica that improves the balance most, if any does.
-    fn rebalance_replica(&mut self, placement: &Placement, replicas: &mut [i32]) -> Option<()> {
-        let (kind, weight) = self.weight(placement);
-        let gain = |index: usize| {
-            let (from, to) = (replicas[index], self.best_broker(placement, replicas, index)?);
-            let source_weight = self.loads.get(&from)?.weights[kind];
-            let gap = source_weight.checked_sub(self.loads[&to].weights[kind])?;
-            let is_as_safe =
-                self.same_rack_count(to, replicas, index) <= self.same_rack_count(from, replicas, index);
-            (is_as_safe
-                && weight + weight / TOLERANCE_DIVISOR < gap
-                && source_weight / TOLERANCE_DIVISOR < gap)
-                .then_some((gap, index, to))
-        };
-        let (_, index, to) = (0..replicas.len()).filter_map(gain).max()?;
-        self.move_replica(placement, replicas, index, to);
-        Some(())
-    }
-
-    /// Makes the replica with the fewest leaderships the preferred leader, if that improves the balance.
-    fn rebalance_leader(&mut self, _: &Placement, replicas: &mut [i32]) -> Option<()> {
-        let led = |index: usize| Some((self.loads.get(replicas.get(index)?)?.leader_count, index));
-        let (most, _) = led(0)?;
-        let (_, index) = (1..replicas.len())
-            .filter_map(led)
-            .min()
-            .filter(|(least, _)| least + 1 < most)?;
-        self.loads.get_mut(&replicas[0])?.leader_count -= 1;
-        self.loads.get_mut(&replicas[index])?.leader_count += 1;
-        replicas.swap(0, index);
-        Some(())
-    }
 }

@@ -64,7 +64,7 @@ pub fn lines(state: &ClusterState, targets: &TargetAssignments) -> Vec<String> {
     for (name @ (topic, index), target) in targets.iter().take(LISTED_MAX) {
         lines.push(format!(
             "{topic}-{index}: {} -> {}",
-            format_ids(&state.partitions[name].target),
+            format_ids(&state.partitions[name].original_replicas()),
             format_ids(target)
         ));
     }
@@ -87,7 +87,7 @@ pub fn json(state: &ClusterState, targets: &TargetAssignments, executed: bool) -
     let brokers = summaries(state, targets).into_iter();
     let brokers = brokers.map(|(id, [before, after])| json!({ "id": id, "before": before, "after": after }));
     let partitions = targets.iter().map(|(name @ (topic, index), target)| {
-        json!({ "topic": topic, "partition": index, "from": state.partitions[name].target, "replicas": target })
+        json!({ "topic": topic, "partition": index, "from": state.partitions[name].original_replicas(), "replicas": target })
     });
     json!({
         "version": 1,

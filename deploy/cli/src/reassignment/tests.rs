@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use host::{Entropy, SeededEntropy};
 
-use super::cluster_state::{BrokerState, ClusterState, Placement};
+use super::cluster_state::{BrokerState, ClusterState, PartitionKey, Placement};
+use super::drain_plan::DrainPlan;
 use super::executor::bytes_to_copy;
-use super::plan::{TargetAssignments, balance, drain};
+use super::markers::Marker;
+use super::plan::{TargetAssignments, balance, drain, move_partition, replication_factor};
 
 /// Builds a cluster with broker ids from 0. The first three brokers hold all replicas, and the first leads them.
 fn cluster(brokers: i32, sizes: impl IntoIterator<Item = u64>) -> ClusterState {
@@ -18,6 +20,7 @@ fn cluster(brokers: i32, sizes: impl IntoIterator<Item = u64>) -> ClusterState {
     let placement = |size| Placement {
         target: vec![0, 1, 2],
         leader: Some(0),
+        isr: vec![0, 1, 2],
         sizes: (0..3).map(|id| (id, size)).collect(),
         ..Placement::default()
     };
@@ -27,7 +30,7 @@ fn cluster(brokers: i32, sizes: impl IntoIterator<Item = u64>) -> ClusterState {
             .zip(sizes)
             .map(|(index, size)| (("t".to_owned(), index), placement(size)))
             .collect(),
-        hidden_topic: None,
+        ..ClusterState::default()
     }
 }
 
@@ -129,4 +132,77 @@ fn drain_fails_without_enough_brokers_disk_space_or_a_leader() {
         .values_mut()
         .for_each(|placement| placement.leader = None);
     rejected(&state, &[0], "t-0 has no leader");
+}
+
+fn first() -> PartitionKey {
+    ("t".to_owned(), 0)
+}
+
+/// Builds a cluster in which the drain of broker 2 is copying the only partition to broker 3.
+fn draining_cluster(brokers: i32) -> ClusterState {
+    let mut state = cluster(brokers, [100]);
+    let placement = state.partitions.get_mut(&first()).unwrap();
+    (
+        placement.target,
+        placement.adding_replicas,
+        placement.removing_replicas,
+    ) = (vec![0, 1, 3], vec![3], vec![2]);
+    state.overrides.insert(Marker::Drain(2).set().0, String::new());
+    state
+}
+
+#[test]
+fn a_second_drain_is_accepted_only_if_both_can_finish() {
+    for second in [1, 3] {
+        let error = DrainPlan::new(&draining_cluster(4), &[second], &[]).unwrap_err();
+        assert!(error.to_string().contains("drain 2 --cancel"), "{error}");
+        assert!(DrainPlan::new(&draining_cluster(5), &[second], &[]).is_ok());
+    }
+}
+
+#[test]
+fn a_lost_target_is_replaced_only_if_another_broker_can_take_the_replica() {
+    for (brokers, cancellations, target) in [(4, 0, [0, 1, 3]), (5, 1, [0, 1, 4])] {
+        let mut state = draining_cluster(brokers);
+        state.brokers.get_mut(&3).unwrap().accepts_replicas = false;
+        let plan = DrainPlan::new(&state, &[2], &[3]).unwrap();
+        assert_eq!(plan.cancellations.len(), cancellations);
+        assert_eq!(plan.targets[&first()], target);
+    }
+}
+
+#[test]
+fn a_new_replication_factor_keeps_leaders_and_spreads_over_racks_and_brokers() {
+    let mut state = cluster(6, [100; 2]);
+    for (broker, rack) in state.brokers.values_mut().zip(["a", "b", "a", "b", "c", "c"]) {
+        broker.rack = Some(rack.to_owned());
+    }
+    let planned = |factor| Vec::from_iter(replication_factor(&state, "t", factor).unwrap().into_values());
+    assert_eq!(planned(4), [[0, 1, 2, 4], [0, 1, 2, 5]]);
+    assert_eq!(planned(2), [[0, 1], [0, 1]]);
+    assert!(planned(3).is_empty());
+}
+
+#[test]
+fn a_lower_replication_factor_keeps_the_isr() {
+    let mut state = cluster(3, [100]);
+    let placement = state.partitions.get_mut(&first()).unwrap();
+    (placement.leader, placement.isr) = (Some(2), vec![2]);
+    assert_eq!(replication_factor(&state, "t", 1).unwrap()[&first()], [2]);
+}
+
+#[test]
+fn a_move_that_cannot_complete_is_rejected() {
+    let mut state = cluster(5, [100]);
+    state.brokers.get_mut(&3).unwrap().free_bytes = 100;
+    state.brokers.get_mut(&4).unwrap().accepts_replicas = false;
+    for (last, words) in [
+        (1, "twice"),
+        (3, "disk space"),
+        (4, "not responding"),
+        (9, "not registered"),
+    ] {
+        let reason = move_partition(&state, &first(), &[0, 1, last]).unwrap_err();
+        assert!(reason.contains(words), "{reason}");
+    }
 }

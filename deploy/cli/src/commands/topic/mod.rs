@@ -37,7 +37,7 @@ pub enum TopicCommand {
         /// The topics to describe; by default, all.
         names: Vec<String>,
     },
-    /// Add partitions to a topic. To change its configuration, use `millrace config set`.
+    /// Add partitions to a topic, or change its replication factor. To change its configuration, use `millrace config set`.
     Alter(AlterArgs),
     /// Delete topics and all their records.
     Delete {

@@ -1,0 +1,239 @@
+//! Moves, drains and elections, alone and while other operators act.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tests::cluster::{Cluster, broker};
+use tests::raw::Connection;
+use tests::raw::requests::NewTopic;
+use tests::{queries, wait};
+
+use super::session::{RunningCommand, brokers, run, run_with_input};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+fn create_topic(cluster: &Cluster, name: &str, replicas: &[i32]) {
+    let topic = NewTopic::new(name, 1, 1).assigned(&[(0, replicas)]);
+    queries::create_topic(&cluster.bootstrap(), topic).unwrap();
+}
+
+/// Creates a topic on broker 1 that is too large to be copied with `--throttle 1`.
+fn create_large_topic(cluster: &Cluster, name: &str) {
+    create_topic(cluster, name, &[1]);
+    let records = format!("{}\n", "x".repeat(9_999)).repeat(400);
+    run_with_input(cluster, &format!("produce {name}"), records).success();
+}
+
+fn run_json(cluster: &Cluster, line: &str) -> Value {
+    run(cluster, &format!("{line} --json")).success().parse().unwrap()
+}
+
+#[track_caller]
+fn expect_replicas(cluster: &Cluster, topic: &str, replicas: &[i32]) {
+    wait::until_equal(topic, TIMEOUT, replicas.to_vec(), || {
+        Ok(queries::partitions(&cluster.bootstrap(), topic)?
+            .remove(0)
+            .replicas)
+    })
+    .unwrap();
+}
+
+/// Starts a command that copies `logs` from broker 1 to broker 2 and cannot finish.
+fn start_slowly(cluster: &Cluster, line: &str) -> RunningCommand {
+    let command = RunningCommand::spawn(&cluster.bootstrap(), &format!("{line} --throttle 1"));
+    expect_replicas(cluster, "logs", &[2, 1]);
+    command
+}
+
+fn configs(cluster: &Cluster) -> String {
+    let get = |resource| run(cluster, &format!("config get {resource}")).success();
+    ["brokers", "broker:1", "topic:logs"].map(get).concat()
+}
+
+#[track_caller]
+fn expect_configs(cluster: &Cluster, expected: &str) {
+    wait::until_equal("the configuration", TIMEOUT, expected.to_owned(), || {
+        Ok(configs(cluster))
+    })
+    .unwrap();
+}
+
+#[test]
+fn a_move_is_listed_cancelled_and_resumed_and_keeps_the_operators_throttles() {
+    let cluster = brokers(2).start().unwrap();
+    create_large_topic(&cluster, "logs");
+    create_topic(&cluster, "small", &[2]);
+    run(
+        &cluster,
+        "config set brokers follower.replication.throttled.rate=3MiB/s",
+    )
+    .success();
+    run(
+        &cluster,
+        "config set topic:logs leader.replication.throttled.replicas=0:1",
+    )
+    .success();
+    let original = configs(&cluster);
+    assert!(original.contains("3145728"), "{original}");
+
+    let mut slow = start_slowly(&cluster, "partition move logs-0 --to 2");
+    let listed = &run_json(&cluster, "partition reassignments")["reassignments"][0];
+    assert_eq!(
+        (&listed["adding"], &listed["removing"]),
+        (&json!([2]), &json!([1]))
+    );
+    assert!(Some(0) < listed["bytes_left"].as_u64(), "{listed}");
+    run(&cluster, "partition move logs-0 --to 1").expect_exit(1, "partition cancel logs-0");
+
+    let during = configs(&cluster);
+    run(&cluster, "partition move small-0 --to 1 --throttle 2").success();
+    expect_configs(&cluster, &during);
+
+    run(&cluster, "partition cancel").expect_exit(2, "--all");
+    run(&cluster, "partition cancel logs-1").expect_exit(1, "has no partition 1");
+    assert_eq!(
+        run_json(&cluster, "partition cancel --topic small")["cancelled"],
+        json!([])
+    );
+    assert_eq!(
+        run_json(&cluster, "partition cancel logs-0")["cancelled"][0]["replicas"],
+        json!([1])
+    );
+    slow.finish().expect_exit(1, "cancelled or replaced");
+    expect_configs(&cluster, &original);
+
+    drop(start_slowly(&cluster, "partition move logs-0 --to 2"));
+    run(&cluster, "partition move logs-0 --to 2 --throttle 1GB").success();
+    expect_replicas(&cluster, "logs", &[2]);
+    expect_configs(&cluster, &original);
+}
+
+#[test]
+fn the_replication_factor_changes_and_preferred_leaders_are_elected() {
+    let mut cluster = brokers(2)
+        .set("auto.leader.rebalance.enable", false)
+        .start()
+        .unwrap();
+    create_topic(&cluster, "logs", &[2]);
+    run_with_input(&cluster, "produce logs", "kept\n").success();
+    run(&cluster, "topic alter logs --replication-factor 3 --dry-run").expect_exit(1, "only 2 replicas");
+    let planned = run_json(&cluster, "topic alter logs --replication-factor 2 --dry-run");
+    let executed = run_json(&cluster, "topic alter logs --replication-factor 2");
+    assert_eq!(planned["partitions"], executed["partitions"]);
+    expect_replicas(&cluster, "logs", &[2, 1]);
+
+    cluster.terminate(broker(2)).unwrap();
+    run(&cluster, "partition elect").expect_exit(1, "explain partition logs-0");
+    cluster.start_all().unwrap();
+    queries::wait_for_full_isr(&cluster.bootstrap(), "logs", TIMEOUT).unwrap();
+    let elected = run(&cluster, "partition elect --topic logs").success();
+    assert_eq!(elected, "logs-0: leader 1 -> 2\n1 preferred leader elected.\n");
+
+    cluster.terminate(broker(2)).unwrap();
+    run(&cluster, "topic alter logs --replication-factor 1").expect_exit(0, "acks=all");
+    expect_replicas(&cluster, "logs", &[1]);
+    assert_eq!(
+        run(&cluster, "consume logs --from-beginning --exit-at-end").success(),
+        "kept\n"
+    );
+}
+
+#[test]
+fn cancelling_a_running_drain_restores_the_operators_cordon() {
+    let cluster = brokers(2).directories(2).start().unwrap();
+    create_large_topic(&cluster, "logs");
+    let directory = cluster.directories(broker(1)).unwrap()[0].display().to_string();
+    for (cordon, note) in [(directory.as_str(), ""), ("*", "stays cordoned")] {
+        run(
+            &cluster,
+            &format!("config set broker:1 cordoned.log.dirs={cordon}"),
+        )
+        .success();
+        let original = configs(&cluster);
+        let mut drain = start_slowly(&cluster, "broker drain 1");
+        run(&cluster, "broker drain 2 --dry-run").expect_exit(1, "broker 1 is being drained too");
+
+        run(&cluster, "broker drain 1 --cancel").expect_exit(0, note);
+
+        drain.finish().expect_exit(1, "another command cancelled");
+        expect_replicas(&cluster, "logs", &[1]);
+        expect_configs(&cluster, &original);
+    }
+}
+
+#[test]
+fn simultaneous_drains_go_ahead_as_far_as_brokers_remain() {
+    let cluster = brokers(5).start().unwrap();
+    create_topic(&cluster, "logs", &[4, 5]);
+    let original = configs(&cluster);
+    let drain_together = |ids: [i32; 2]| {
+        let running =
+            ids.map(|id| RunningCommand::spawn(&cluster.bootstrap(), &format!("broker drain {id}")));
+        let mut outputs = running.map(|mut drain| drain.finish());
+        outputs.sort_by_key(|output| output.code);
+        outputs
+    };
+    for output in drain_together([4, 5]) {
+        output.success();
+    }
+
+    let [winner, loser] = drain_together([2, 3]);
+
+    winner.success();
+    loser.expect_exit(1, "cannot drain");
+    expect_configs(&cluster, &original);
+    run(&cluster, "topic create after --replication-factor 2").success();
+}
+
+#[test]
+fn a_drain_without_cordons_replaces_a_dead_target_and_moves_new_partitions() {
+    let mut cluster = brokers(3)
+        .set("initial.feature.levels", "metadata.version=4.1")
+        .start()
+        .unwrap();
+    create_large_topic(&cluster, "logs");
+    run(&cluster, "broker drain 1 --dry-run").expect_exit(0, "cordons need");
+    let mut drain = start_slowly(&cluster, "broker drain 1");
+
+    cluster.kill(broker(2)).unwrap();
+    expect_replicas(&cluster, "logs", &[3, 1]);
+    let late = NewTopic::new("late", 1, 1).assigned(&[(0, &[1])]);
+    let mut connection = Connection::open(&cluster.address(broker(3)).unwrap()).unwrap();
+    connection.create_topics(&[late]).unwrap();
+    let rates = "leader.replication.throttled.rate=1GB follower.replication.throttled.rate=1GB";
+    run(&cluster, &format!("config set brokers {rates}")).success();
+
+    drain.finish().expect_exit(0, "planning again");
+    cluster.terminate(broker(1)).unwrap();
+    expect_replicas(&cluster, "logs", &[3]);
+    expect_replicas(&cluster, "late", &[3]);
+}
+
+#[test]
+fn a_dry_run_fails_like_the_real_run_without_a_permission() {
+    let builder = brokers(2)
+        .set(
+            "authorizer.class.name",
+            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        )
+        .set("allow.everyone.if.no.acl.found", true);
+    let cluster = builder.start().unwrap();
+    create_topic(&cluster, "logs", &[1]);
+    let original = run(&cluster, "config get brokers").success();
+    for (acl, message) in [
+        ("--allow User:alice --to read --topic logs", "cannot describe"),
+        (
+            "--allow User:ANONYMOUS --to describe --topic logs",
+            "TOPIC_AUTHORIZATION_FAILED",
+        ),
+        (
+            "--allow User:ANONYMOUS --to describe,alter-configs,cluster-action --cluster",
+            "cannot reassign",
+        ),
+    ] {
+        run(&cluster, &format!("acl add {acl}")).success();
+        run(&cluster, "broker drain 1 --dry-run").expect_exit(1, message);
+        run(&cluster, "broker drain 1").expect_exit(1, message);
+        assert_eq!(run(&cluster, "config get brokers").success(), original);
+    }
+}
