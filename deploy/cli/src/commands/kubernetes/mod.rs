@@ -4,6 +4,7 @@
 //! `api` is the client and `addresses` interprets its objects. `locate` runs before a node, `scale` as its sidecar,
 //! `secrets` once per cluster, `jobs` and `smoke` in short-lived pods, and `signal` for a drill.
 
+mod absent_voters;
 mod addresses;
 pub(crate) mod api;
 mod blocked;

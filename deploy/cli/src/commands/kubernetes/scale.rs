@@ -15,11 +15,13 @@ use millrace_proto::v1::VoterChange;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream};
 
+use super::absent_voters;
 use super::addresses::{parse_pod_name, replicas_of};
 use super::api::{ApiError, KubeApi};
 use super::blocked::{self, BlockedReason};
 use crate::address::Address;
 use crate::cluster::client::Client;
+use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::controller_set::ControllerQuery;
 use crate::cluster::describe::{self, BrokerView};
 use crate::cluster::retry::Retry;
@@ -96,6 +98,9 @@ pub async fn run(api: &impl KubeApi, args: &ScaleArgs, interrupt: &mut Interrupt
     loop {
         let rejoin = async {
             pod.maybe_rejoin(api).await;
+            if args.controller.is_some() && ordinal == 0 {
+                absent_voters::watch(api, set, || pod.controllers()).await;
+            }
             std::future::pending().await
         };
         let hook = tokio::select! {
@@ -287,14 +292,17 @@ impl Pod<'_> {
         Ok(describe::describe_cluster(&mut client).await?.brokers)
     }
 
-    async fn change_voter(&self, change: VoterChange, id: i32) -> Result<(), CliError> {
-        // Reload each time, because certificates are renewed.
-        let config = self
+    /// Reloads the settings each time, because certificates are renewed.
+    fn controllers(&self) -> Result<ConnectionConfig, CliError> {
+        Ok(self
             .args
             .bootstrap
             .conn_config()?
-            .with_brokers(self.args.controllers.clone());
-        let query = ControllerQuery::new(config);
+            .with_brokers(self.args.controllers.clone()))
+    }
+
+    async fn change_voter(&self, change: VoterChange, id: i32) -> Result<(), CliError> {
+        let query = ControllerQuery::new(self.controllers()?);
         voters::retry_change(Retry::every(POLL_INTERVAL), async || {
             voters::change_via_controllers(&query, change, id, false).await
         })
