@@ -84,6 +84,7 @@ spec:
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: MILLRACE_ROLL_STATE, value: /var/lib/millrace/roll.json}
             - {name: MILLRACE_BOOTSTRAP, value: "millrace.$(NAMESPACE).svc.cluster.local:9091"}
             - {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: SSL}
             - {name: MILLRACE_CLIENT_SSL_KEYSTORE_TYPE, value: PEM}
@@ -97,6 +98,8 @@ spec:
             limits: {cpu: "2", memory: 512Mi}
           volumeMounts:
             - {name: tls, mountPath: /etc/millrace/tls, readOnly: true}
+            - {name: state, mountPath: /var/lib/millrace}
       volumes:
+        - {name: state, emptyDir: {}}
         - name: tls
           secret: {secretName: "millrace-broker-tls"}

@@ -43,13 +43,16 @@ spec:
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: MILLRACE_ROLL_STATE, value: /var/lib/millrace/roll.json}
             {{- include "millrace.client" $ | nindent 12 }}
           resources:
             requests: {cpu: 100m, memory: 64Mi}
             limits: {cpu: "2", memory: 512Mi}
           volumeMounts:
             - {name: tls, mountPath: /etc/millrace/tls, readOnly: true}
+            - {name: state, mountPath: /var/lib/millrace}
       volumes:
+        - {name: state, emptyDir: {}}
         - name: tls
           secret: {secretName: {{ include "millrace.tlsSecret" (list $ "broker") | quote }}}
 {{- end }}
