@@ -164,6 +164,14 @@ fn maintenance_outlasts_a_restart_and_status_shows_it_with_the_lease() -> Result
     })?;
     expect_output(&cluster, "status", 0, "in maintenance")?;
     expect_output(&cluster, "explain broker 3", 0, "in maintenance mode")?;
+    let partitions = tests::queries::partitions(&cluster.address(broker(1))?, "rolled")?;
+    let index = partitions.iter().position(|it| it.replicas[0] == 3).unwrap();
+    expect_output(
+        &cluster,
+        &format!("explain partition rolled-{index}"),
+        0,
+        "`millrace broker maintenance off 3`",
+    )?;
     expect_output(&cluster, "broker maintenance off 3", 0, "leads 4 partitions")?;
     millrace(
         &cluster.bootstrap(),

@@ -267,6 +267,11 @@ impl PartitionExplainer<'_> {
     }
 
     fn preferred_election_hint(&self, preferred: BrokerId) -> String {
+        if self.image.restarts.maintenance.contains(&preferred) {
+            return format!(
+                "broker {preferred} is in maintenance mode; `millrace broker maintenance off {preferred}` ends it"
+            );
+        }
         // A broker in controlled shutdown may still be in the ISR, but cannot be elected.
         if self.replica_unavailability(preferred).is_some() {
             return self.recovery_hint(&[preferred]);

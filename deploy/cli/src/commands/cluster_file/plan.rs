@@ -102,7 +102,7 @@ impl Plan {
             .filter(|(from, to)| from != to)
         {
             self.conflicts.push(format!(
-                "topic {name} has replication factor {from}, not {to}; correct the file, or change the replicas with kafka-reassign-partitions"
+                "topic {name} has replication factor {from}, not {to}; correct the file, or run `millrace topic alter {name} --replication-factor {to}`"
             ));
         }
         let parse = |key: &str, text: &str| catalogue().find(Scope::Topic, key)?.parse(text).ok();
