@@ -88,11 +88,17 @@ fn metrics_used_by_dashboards_and_alerts_have_values() {
     let cluster = Cluster::builder().controllers(3).tls().start().unwrap();
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 100, 1)).unwrap();
     clients::kcat_produce(&cluster.bootstrap(), "orders", "none", b"one\n").unwrap();
+    clients::millrace(
+        &cluster.bootstrap(),
+        "group reset-offsets billing --topic orders --to-earliest --execute",
+    )
+    .unwrap();
     let scrape = wait::until("all have figures", TIMEOUT, || {
         let scrape = scrape_all(&cluster, &[cluster.controllers(), cluster.brokers()].concat())?;
         for name in ABOVE_ZERO {
             ensure!(0.0 < sum(&scrape, &format!("kafka_server_{name}")), "{name}");
         }
+        ensure!(0.0 < sum(&scrape, "millrace_consumer_group_lag"), "no lag yet");
         Ok(scrape)
     })
     .unwrap();
@@ -113,7 +119,10 @@ fn metrics_used_by_dashboards_and_alerts_have_values() {
         let names = text
             .match_indices("{OURS")
             .filter_map(|(at, _)| text[..at].rsplit([' ', '(']).next());
-        let names: Vec<&str> = names.filter(|name| *name != "up").collect();
+        // Prometheus and the pods' `scale` container export the other two.
+        let names: Vec<&str> = names
+            .filter(|name| !["up", "millrace_scale_down_blocked"].contains(name))
+            .collect();
         assert!(10 < names.len());
         names
             .iter()
