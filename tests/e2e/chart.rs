@@ -183,7 +183,6 @@ fn invalid_values_are_rejected_by_name() {
         (json!({ "backup": { "keep": 0 } }), "keep"),
         (json!({ "image": { "digest": "latest" } }), "digest"),
         (json!({ "fullnameOverride": "A b" }), "fullnameOverride"),
-        (json!({ "provisioning": null }), "--reset-then-reuse-values"),
         (
             json!({ "provisioning": { "users": [{ "name": "admin" }] } }),
             "super user",
@@ -341,4 +340,16 @@ fn scaling_between_three_and_five_replaces_no_pod_and_no_node_gets_a_token() {
                 .contains("account")
         );
     }
+}
+
+/// `helm upgrade --reuse-values` omits the defaults that the previous chart version did not have.
+#[test]
+fn missing_defaults_are_added() {
+    assert_eq!(
+        tests::chart::values("defaults.yaml").unwrap(),
+        tests::chart::values("values.yaml").unwrap(),
+        "run deploy/kubernetes/render"
+    );
+    let older = json!({ "provisioning": null, "dns": null, "broker": { "volume": { "count": null } } });
+    assert!(tests::chart::render(&older).unwrap() == tests::chart::render(&json!({})).unwrap());
 }
