@@ -184,3 +184,39 @@ fn maintenance_outlasts_a_restart_and_status_shows_it_with_the_lease() -> Result
         "too few replicas to stay writable during a restart: single-0",
     )
 }
+
+#[test]
+fn a_controller_that_is_removed_while_it_is_down_is_not_reported_as_restarting() -> Result<()> {
+    let mut cluster = Cluster::builder()
+        .controllers(3)
+        .brokers(1)
+        .set("restart.lease.wait.ms", 600_000)
+        .prepare()?;
+    let servers: Result<Vec<_>> = cluster
+        .controllers()
+        .into_iter()
+        .map(|id| cluster.address(id))
+        .collect();
+    let servers = servers?.join(",");
+    for id in cluster.controllers() {
+        cluster.configure(id, &[("controller.quorum.bootstrap.servers", &servers)])?;
+    }
+    cluster.start_all()?;
+    let active = quorum::active(&cluster)?;
+    let removed = cluster
+        .controllers()
+        .into_iter()
+        .find(|id| *id != active)
+        .unwrap();
+    let is_restarting =
+        |cluster: &Cluster| Ok(millrace(&cluster.bootstrap(), "status")?.contains("is restarting"));
+    wait::until("all voters are in sync", TIMEOUT, || {
+        millrace(&cluster.bootstrap(), "roll check")
+    })?;
+    cluster.terminate(removed)?;
+    wait::until_equal("the lease is reported", TIMEOUT, true, || is_restarting(&cluster))?;
+    millrace(&cluster.bootstrap(), &format!("controller remove {removed}"))?;
+    wait::until_equal("the lease is reported", TIMEOUT, false, || {
+        is_restarting(&cluster)
+    })
+}

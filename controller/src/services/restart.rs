@@ -6,6 +6,7 @@ use controller_core::command::{AcquireRestartLease, Command, Reply};
 use ids::BrokerId;
 use metadata::batch::Provenance;
 use metadata::principal::Principal;
+use metadata::restart::ClusterNode;
 use millrace_proto::v1::{self, LeaseRequest, MaintenanceRequest, RefusalKind, RestartReply};
 use tonic::{Request, Response, Status};
 
@@ -83,10 +84,13 @@ pub async fn decide_lease(
 /// Returns the holders of leases, and then the nodes that wait for one.
 pub(super) fn restarting_nodes(context: &ServiceContext) -> Vec<v1::RestartingNode> {
     let (image, waiters) = (context.published.image(), context.lease_waiters.lock());
+    // A controller that was removed while it was down is not expected back.
+    let voters = context.quorum.voter_health().voters;
     let holders = image
         .restarts
         .leases
         .iter()
+        .filter(|(node, _)| !matches!(node, ClusterNode::Controller(id) if !voters.contains(id)))
         .map(|(node, lease)| (*node, false, lease.purpose()));
     let nodes = holders.chain(waiters.iter().map(|it| (it.node, true, it.reason.as_str())));
     nodes
