@@ -169,6 +169,12 @@ pub enum DeletionFailure {
 pub trait InlineLane: Send + Sync {
     /// Handles the event if that is quick, and otherwise returns it.
     fn try_handle_inline(&self, event: Event) -> Option<Event>;
+
+    /// The same, but waits for the lane's lock, so that the outcome does not depend on the worker's timing.
+    #[cfg(test)]
+    fn lock_and_handle_inline(&self, event: Event) -> Option<Event> {
+        self.try_handle_inline(event)
+    }
 }
 
 /// A handle for sending events to a lane.

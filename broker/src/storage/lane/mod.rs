@@ -81,7 +81,21 @@ struct LaneState {
 
 impl InlineLane for Lane {
     fn try_handle_inline(&self, event: Event) -> Option<Event> {
-        let (Some(partition), Some(mut state)) = (event.partition(), self.state.try_lock()) else {
+        match self.state.try_lock() {
+            Some(state) => self.handle_if_quick(state, event),
+            None => Some(event),
+        }
+    }
+
+    #[cfg(test)]
+    fn lock_and_handle_inline(&self, event: Event) -> Option<Event> {
+        self.handle_if_quick(self.state.lock(), event)
+    }
+}
+
+impl Lane {
+    fn handle_if_quick(&self, mut state: MutexGuard<'_, LaneState>, event: Event) -> Option<Event> {
+        let Some(partition) = event.partition() else {
             return Some(event);
         };
         let Some(local) = state
@@ -111,9 +125,7 @@ impl InlineLane for Lane {
         self.record_busy_time(&mut state, start);
         None
     }
-}
 
-impl Lane {
     fn new(index: usize, shared: &Arc<LaneContext>) -> Arc<Lane> {
         let (handle, queue) = LaneHandle::channel();
         Arc::new_cyclic(|lane: &Weak<Lane>| {

@@ -46,7 +46,9 @@ fn following(flush_messages: &str) -> Follower {
 /// Appends the batches and returns true if a network thread would have done so inline.
 fn is_handled_inline(follower: &Follower, from: i64, batches: Bytes) -> bool {
     let (event, outcome) = fetched(from, batches);
-    let left = follower.lane.inline_lane().unwrap().try_handle_inline(event);
+    // The worker responds before it returns the partition to the lane. An event for the whole lane waits for that.
+    follower.checkpoint_offsets();
+    let left = follower.lane.inline_lane().unwrap().lock_and_handle_inline(event);
     let is_taken = left.is_none();
     left.into_iter().for_each(|event| follower.lane.send(event));
     assert!(matches!(outcome.blocking_recv(), Ok(LogWriteOutcome::Done(_))));
