@@ -85,7 +85,12 @@ const ABOVE_ZERO: &[&str] = &[
 
 #[test]
 fn metrics_used_by_dashboards_and_alerts_have_values() {
-    let cluster = Cluster::builder().controllers(3).tls().start().unwrap();
+    let cluster = Cluster::builder()
+        .controllers(3)
+        .set("offsets.topic.replication.factor", 1)
+        .tls()
+        .start()
+        .unwrap();
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 100, 1)).unwrap();
     clients::kcat_produce(&cluster.bootstrap(), "orders", "none", b"one\n").unwrap();
     clients::millrace(
