@@ -31,7 +31,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 pub struct ThrottleArgs {
     /// Bytes per second that each broker sends and fetches for the moves, such as 10MB or 10MiB/s. It must exceed the
     /// write rate of the partitions being moved.
-    #[arg(long, value_name = "BYTES", default_value = "50MB", value_parser = size_in(1..=(1_u64 << 62) - 1))]
+    #[arg(long, value_name = "BYTES", default_value = "50000000", value_parser = size_in(1..=(1_u64 << 62) - 1))]
     pub throttle: u64,
     /// Maximum number of partitions to copy at a time.
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u16).range(1..=500))]
