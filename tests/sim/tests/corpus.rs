@@ -646,3 +646,11 @@ fn a_lost_reassignment_drops_no_replica_that_has_a_log() {
         assert_passes(seed, &Constraints::default());
     }
 }
+
+/// The invariant took the fencing of a broker that had failed during its wait for the lease for a graceful restart.
+#[test]
+fn a_failure_during_the_wait_for_a_lease_is_not_a_graceful_restart() {
+    for seed in [15_843_013, 15_843_219] {
+        assert_passes_with_leases(seed, &Constraints::default());
+    }
+}

@@ -64,7 +64,10 @@ impl GracefulRestartsKeepMinIsr {
             .brokers
             .iter()
             .filter(|(_, broker)| broker.is_active());
-        let is_guarded = batch.provenance.reason.contains("controlled shutdown")
+        let reason = &batch.provenance.reason;
+        // A broker that fails while it waits for the lease is already gone when it is fenced.
+        let is_guarded = reason.contains("controlled shutdown")
+            && !reason.contains("exited without")
             && RequiredLevel::FOR_RESTARTS.is_met(&self.before)
             && !active.all(|(id, broker)| self.stopping.contains_key(&(*id, broker.epoch)));
         batch.records.iter().filter_map(move |record| match record {
