@@ -182,6 +182,7 @@ fn normalize(line: &str) -> String {
             "ClusterId:",
             "LeaderEpoch:",
             "HighWatermark:",
+            "\"directoryId\":",
         ]
         .contains(&words[at - 1])
         {
