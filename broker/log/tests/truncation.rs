@@ -302,6 +302,25 @@ fn time_retention_can_delete_every_record() {
     assert_eq!(append(&mut log, &batch_at(NOW.0)).first_offset, Offset(20));
 }
 
+/// Regression: segments that could not be renamed stayed on disk. The next start loaded them, and consumers skipped the
+/// gap after them without an error.
+#[test]
+fn deleted_segments_stay_deleted_if_the_directory_has_no_room_for_new_names() {
+    let (disk, mut log) = new_log(small_segments());
+    for _ in 0..40 {
+        append(&mut log, &sized_batch(1, 100));
+    }
+    publish_all(&mut log);
+    for (start, is_full) in [(10, true), (30, false)] {
+        disk.set_inodes_exhausted(is_full);
+        log.increment_log_start(Offset(start)).unwrap();
+        log.delete_old_segments(NOW).unwrap();
+    }
+
+    let (log, _) = reopen(&disk, small_segments(), unclean_options(0));
+    assert_eq!((log.log_start(), log.log_end()), (Offset(30), Offset(40)));
+}
+
 /// Operators delete records to free space, so deletion must not need space itself.
 #[test]
 fn records_can_be_deleted_on_a_full_disk() {

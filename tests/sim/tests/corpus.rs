@@ -654,3 +654,12 @@ fn a_failure_during_the_wait_for_a_lease_is_not_a_graceful_restart() {
         assert_passes_with_leases(seed, &Constraints::default());
     }
 }
+
+/// Retention could not rename segments on a full disk. They came back after a restart, and the leader kept reporting its
+/// old log start offset, so a follower never caught up.
+#[test]
+fn retention_completes_on_a_full_disk() {
+    for seed in [15_844_285, 15_844_749] {
+        assert_passes_with_leases(seed, &Constraints::default());
+    }
+}

@@ -9,7 +9,7 @@ use host::WallMs;
 use super::retention_policy::{DeletionReason, RetentionLimits, deletable_segments};
 use super::{DirState, Log};
 use crate::errors::{LogFault, ReadError};
-use crate::files::{DELETED, file_name, with_suffix};
+use crate::files::{DELETED, file_name, remove_if_exists, with_suffix};
 use crate::segment::Segment;
 use ids::Offset;
 
@@ -29,7 +29,7 @@ impl Log {
     /// is deleted during a compaction pass.
     ///
     /// # Errors
-    /// I/O errors.
+    /// I/O errors. The log start offset may have moved all the same.
     pub fn delete_old_segments(&mut self, now: WallMs) -> Result<Vec<DeletedSegment>, LogFault> {
         if self.cleaner_state.is_being_cleaned() {
             return Ok(Vec::new());
@@ -79,7 +79,7 @@ impl Log {
         Ok(deleted)
     }
 
-    /// Renames the files of a deleted segment. Readers with open handles are unaffected.
+    /// Renames the files of a deleted segment, or removes them on a full disk. Readers with open handles are unaffected.
     fn rename_segment_files(&mut self, segment: &Segment) -> Result<Vec<PathBuf>, LogFault> {
         self.unsynced.dir_state = DirState::Changed;
         let snapshot = self.dir.join(file_name(segment.base, ".snapshot"));
@@ -92,7 +92,11 @@ impl Log {
             match self.host.disk.rename(&path, &deleted) {
                 Ok(()) => renamed.push(deleted),
                 Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}
-                Err(e) => return Err(LogFault::io("rename", &path)(e)),
+                Err(e) => match LogFault::io("rename", &path)(e) {
+                    // A new name needs space. A file that stayed would return at the next start, with a gap after it.
+                    fault if fault.is_retriable() => remove_if_exists(&*self.host.disk, &path)?,
+                    fault => return Err(fault),
+                },
             }
         }
         Ok(renamed)

@@ -68,11 +68,14 @@ impl LocalPartition {
         if self.is_offline() {
             return;
         }
-        let now = shared.wall();
-        match self.log.delete_old_segments(now) {
+        let start = self.log.log_start();
+        let deleted = self.log.delete_old_segments(shared.wall());
+        if start < self.log.log_start() {
+            self.on_log_start_moved(shared, LogStart(self.log.log_start()));
+        }
+        match deleted {
             Ok(deleted) if deleted.is_empty() => {}
             Ok(deleted) => {
-                self.on_log_start_moved(shared, LogStart(self.log.log_start()));
                 info!(partition = %self.handle.name, segments = deleted.len(), log_start = self.log.log_start().0,
                     "deleting old segments");
                 let paths = deleted.into_iter().flat_map(|segment| segment.paths).collect();

@@ -35,14 +35,14 @@ impl Broker {
         out: &mut Vec<Output>,
     ) -> Result<(), LogFault> {
         let local = self.partitions.get_mut(&partition).expect("the caller has it");
-        let deleted = local.log.delete_old_segments(Self::wall(at))?;
-        if deleted.is_empty() {
-            return Ok(());
+        let start = local.log.log_start();
+        let deleted = local.log.delete_old_segments(Self::wall(at));
+        if start < local.log.log_start() {
+            out.push(Output::Mark(Mark::SegmentsExpired));
+            let effects = local.replica.on_log_start_moved(LogStart(local.log.log_start()));
+            self.apply_effects(at, partition, effects, out);
         }
-        out.push(Output::Mark(Mark::SegmentsExpired));
-        let effects = local.replica.on_log_start_moved(LogStart(local.log.log_start()));
-        self.apply_effects(at, partition, effects, out);
-        for path in deleted.iter().flat_map(|segment| &segment.paths) {
+        for path in deleted?.iter().flat_map(|segment| &segment.paths) {
             // The next start removes a file that stays.
             drop(self.dirs.host().disk.remove_file(path));
         }
