@@ -20,6 +20,5 @@ broker:
 placement: {onePerMachine: false, rackFromZone: false}
 disruptionBudgets: false
 minReadySeconds: 0
-dns: {steadySeconds: 0}
 clients: {protocol: PLAINTEXT, authorization: false}
 external: {type: ClusterIP, protocol: PLAINTEXT, host: localhost}

@@ -743,6 +743,7 @@ spec:
             # Not an emptyDir, which would block node drains and the cluster autoscaler.
             - --to=/var/lib/millrace/located.properties
             - --dns-name=$(POD).millrace-broker.$(NAMESPACE).svc.cluster.local
+            - --bootstrap-name=millrace.$(NAMESPACE).svc.cluster.local
             - --pod-addresses=$(POD_ADDRESSES)
             - --dns-steady=2
             - --dns-timeout=120

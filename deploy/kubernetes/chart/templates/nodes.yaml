@@ -79,6 +79,9 @@ spec:
             - --to=/var/lib/millrace/located.properties
             {{- if $.Values.dns.steadySeconds }}
             - --dns-name=$(POD).{{ include "millrace.domain" $part }}
+            {{- if $isBroker }}
+            - --bootstrap-name={{ include "millrace.bootstrap" $ }}
+            {{- end }}
             - --pod-addresses=$(POD_ADDRESSES)
             - --dns-steady={{ int $.Values.dns.steadySeconds }}
             - --dns-timeout={{ int $.Values.dns.timeoutSeconds }}

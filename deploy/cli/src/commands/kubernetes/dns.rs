@@ -23,6 +23,9 @@ pub struct DnsArgs {
     /// Wait until this fully qualified name resolves to --pod-addresses.
     #[arg(long, value_name = "HOST", requires = "pod_addresses")]
     dns_name: Option<String>,
+    /// Also wait until this fully qualified name resolves to any address.
+    #[arg(long, value_name = "HOST", requires = "dns_name")]
+    bootstrap_name: Option<String>,
     /// The pod's IP addresses.
     #[arg(long, value_name = "IP", value_delimiter = ',')]
     pod_addresses: Vec<IpAddr>,
@@ -37,12 +40,7 @@ pub struct DnsArgs {
 /// Returns when the pod's name resolves steadily, or after the timeout.
 pub async fn wait(args: &DnsArgs) {
     let Some(name) = &args.dns_name else { return };
-    // With the final dot, the resolver skips the pod's own entry in /etc/hosts.
-    let absolute = format!("{}.", name.trim_end_matches('.'));
-    let lookup = async || match net::resolve(&absolute, 0, LOOKUP_TIMEOUT).await {
-        Ok(found) => Ok(found.iter().map(|it| it.ip()).collect()),
-        Err(error) => Err(error.to_string()),
-    };
+    let lookup = async || lookup_names(name, args.bootstrap_name.as_deref(), resolve).await;
     tokio::time::sleep(PUBLISH_DELAY).await;
     let retry = Retry::every(Duration::from_secs(1) / LOOKUPS_PER_SECOND)
         .with_timeout(Duration::from_secs(args.dns_timeout.into()));
@@ -53,6 +51,29 @@ pub async fn wait(args: &DnsArgs) {
             "warning: starting although {reason}; check the cluster DNS"
         )),
     }
+}
+
+async fn resolve(name: &str) -> Result<Vec<IpAddr>, String> {
+    // With the final dot, the resolver skips the pod's own entry in /etc/hosts.
+    let absolute = format!("{}.", name.trim_end_matches('.'));
+    match net::resolve(&absolute, 0, LOOKUP_TIMEOUT).await {
+        Ok(found) => Ok(found.iter().map(|it| it.ip()).collect()),
+        Err(error) => Err(format!("{name} does not resolve: {error}")),
+    }
+}
+
+/// Returns the addresses of the pod's name, provided that the bootstrap name resolves too. A client that looked that
+/// name up before any broker pod existed has left "no such name" in the DNS cache.
+async fn lookup_names(
+    pod: &str,
+    bootstrap: Option<&str>,
+    resolve: impl AsyncFn(&str) -> Result<Vec<IpAddr>, String>,
+) -> Result<Vec<IpAddr>, String> {
+    let addresses = resolve(pod).await?;
+    if let Some(bootstrap) = bootstrap {
+        resolve(bootstrap).await?;
+    }
+    Ok(addresses)
 }
 
 /// Waits for `needed` consecutive lookups that return only the pod's addresses.
@@ -67,7 +88,7 @@ async fn until_steady(
         let problem = match lookup().await {
             Ok(found) => (found.iter().find(|it| !own.contains(it)))
                 .map(|other| format!("the pod's name still resolves to {other}")),
-            Err(reason) => Some(format!("the pod's name does not resolve: {reason}")),
+            Err(reason) => Some(reason),
         };
         match problem {
             None => streak += 1,
@@ -102,6 +123,25 @@ mod tests {
     #[tokio::test]
     async fn a_stale_or_failed_lookup_restarts_the_count() {
         assert_eq!(remaining("nnonn-nnno").await, Ok("o"));
+    }
+
+    /// Regression: a new cluster was Ready while the DNS cache still had "no such name" for its bootstrap Service.
+    #[tokio::test]
+    async fn a_lookup_fails_until_the_bootstrap_name_resolves() {
+        let own = vec![IpAddr::from([192, 0, 2, 2])];
+        let resolve = async |name: &str| match name {
+            "pod" => Ok(own.clone()),
+            "published" => Ok(vec![IpAddr::from([192, 0, 2, 3])]),
+            other => Err(other.to_owned()),
+        };
+        assert_eq!(
+            lookup_names("pod", Some("missing"), &resolve).await,
+            Err("missing".to_owned())
+        );
+        assert_eq!(
+            lookup_names("pod", Some("published"), &resolve).await.as_ref(),
+            Ok(&own)
+        );
     }
 
     #[tokio::test]
