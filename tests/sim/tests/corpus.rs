@@ -663,3 +663,9 @@ fn retention_completes_on_a_full_disk() {
         assert_passes_with_leases(seed, &Constraints::default());
     }
 }
+
+/// Cancelling the reassignment of a leaderless partition elected its first replica, although another had more records.
+#[test]
+fn a_cancelled_reassignment_elects_the_best_log() {
+    assert_passes_with_leases(15_845_171, &Constraints::default());
+}

@@ -380,7 +380,10 @@ impl<'a> PartitionChangeBuilder<'a> {
             (Some(_), Some(_)) => Some(None),
             (None, Some(known)) => is_empty(known).then_some(None),
             (None, None) if self.elr_enabled => {
-                let led = self.before.leader.filter(|id| !is_empty(*id));
+                let led = self
+                    .before
+                    .leader
+                    .filter(|id| !is_empty(*id) && self.replicas.contains(id));
                 led.map(Some)
             }
             _ => None,

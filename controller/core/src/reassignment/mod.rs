@@ -12,7 +12,7 @@ use crate::command::{AlterPartitionReassignments, Reassignment, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::directories::DirectoryAssigner;
 use crate::election_config::{
-    ElectionConfig, ElectionConfigCache, UNCLEAN_LEADER_ELECTION_ENABLE, UncleanPolicy,
+    ElectionConfig, ElectionConfigCache, UNCLEAN_LEADER_ELECTION_ENABLE, UncleanPolicy, is_elr_enabled,
 };
 use crate::leaders::election::PartitionChangeBuilder;
 use crate::refusal::{PartitionName, Refusal};
@@ -119,17 +119,23 @@ fn cancel(
     image: &Image,
     config: ElectionConfig,
 ) -> Result<Option<PartitionChanged>, Refusal> {
-    // The remaining replicas are still followers and have sent no log reports.
-    let change = PartitionChangeBuilder::new(id, current, image, config).ranking(current.replicas.clone());
-    let changed = change.cancel_reassignment().build();
-    let elects = matches!(
-        changed.as_ref().and_then(|it| it.leader),
+    let change = PartitionChangeBuilder::new(id, current, image, config).cancel_reassignment();
+    if current.isr.iter().any(|id| !current.adding_replicas.contains(id)) {
+        return Ok(change.build());
+    }
+    let with_first_replica = change.clone().ranking(current.replicas.clone()).build();
+    let can_elect = matches!(
+        with_first_replica.as_ref().and_then(|it| it.leader),
         Some(LeaderChange::To(_))
     );
-    if current.isr.iter().any(|id| !current.adding_replicas.contains(id))
-        || (config.unclean == UncleanPolicy::Allowed && elects)
-    {
-        return Ok(changed);
+    if config.unclean == UncleanPolicy::Allowed && can_elect {
+        // The partition stays leaderless until the logs are compared. That needs an empty ISR, which only the ELR allows.
+        let can_wait = is_elr_enabled(image) || current.isr.is_empty();
+        return Ok(if can_wait {
+            change.build()
+        } else {
+            with_first_replica
+        });
     }
     Err(Refusal::InvalidReplicaAssignment(format!(
         "cannot cancel the reassignment: none of the original replicas is in the ISR; wait until one \
