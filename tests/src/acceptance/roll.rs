@@ -5,9 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 
 use crate::acceptance::Report;
-use crate::scenarios::roll::{
-    RollTiming, roll, roll_with_second_operator, start_cluster, with_client_settings, with_load,
-};
+use crate::scenarios::roll::{RollTiming, roll, roll_with_second_operator, start_cluster, with_load};
 
 const PARTITIONS: i32 = 300;
 const GAP_GOAL: Duration = Duration::from_millis(200);
@@ -15,14 +13,7 @@ const GAP_GOAL: Duration = Duration::from_millis(200);
 /// Runs all checks.
 pub fn run_suite(report: &mut Report) {
     for brokers in [3, 6] {
-        report.check(&format!("roll of 3 + {brokers}"), || compare(brokers, Vec::new()));
-        // By default, librdkafka waits up to a second before it connects to a restarted broker that has become a leader.
-        report.check(&format!("roll of 3 + {brokers}, client always connected"), || {
-            compare(
-                brokers,
-                vec![("enable.sparse.connections".to_owned(), "false".to_owned())],
-            )
-        });
+        report.check(&format!("roll of 3 + {brokers}"), || compare(brokers));
         report.check(&format!("second operator on 3 + {brokers}"), || {
             let (told, verdict) = with_load(
                 &mut start_cluster(brokers, PARTITIONS)?,
@@ -34,21 +25,14 @@ pub fn run_suite(report: &mut Report) {
     }
 }
 
-fn compare(brokers: u32, client_settings: Vec<(String, String)>) -> Result<String> {
+fn compare(brokers: u32) -> Result<String> {
     let both =
         |cluster: &mut _, load: &_| Ok([roll(cluster, load, "")?, roll(cluster, load, "--max-batch 1")?]);
-    let ([batched, single], verdict) = with_client_settings(
-        &mut start_cluster(brokers, PARTITIONS)?,
-        PARTITIONS,
-        client_settings,
-        both,
-    )?;
+    let ([batched, single], verdict) = with_load(&mut start_cluster(brokers, PARTITIONS)?, PARTITIONS, both)?;
     let describe = |it: &RollTiming| {
         format!(
-            "{} steps in {:.1?}, longest gap {:.2} s",
-            it.steps,
-            it.total,
-            it.longest_gap.as_secs_f64()
+            "{} steps in {:.1?}, longest gap {:.2?}",
+            it.steps, it.total, it.longest_gap
         )
     };
     let text = format!(

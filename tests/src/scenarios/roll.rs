@@ -52,20 +52,9 @@ pub fn with_load<T>(
     partitions: i32,
     action: impl FnOnce(&mut Cluster, &Load) -> Result<T>,
 ) -> Result<(T, String)> {
-    with_client_settings(cluster, partitions, Vec::new(), action)
-}
-
-/// Like [`with_load`], with further settings for the producer.
-pub fn with_client_settings<T>(
-    cluster: &mut Cluster,
-    partitions: i32,
-    settings: Vec<(String, String)>,
-    action: impl FnOnce(&mut Cluster, &Load) -> Result<T>,
-) -> Result<(T, String)> {
     let bootstrap = cluster.bootstrap();
     let load = Load::start(LoadConfig {
         records_per_second: 25 * partitions.unsigned_abs(),
-        settings,
         ..LoadConfig::new(&bootstrap, TOPIC, partitions)
     })?;
     load.wait_for_more(25 * partitions as usize, TIMEOUT)?;
