@@ -13,11 +13,13 @@ use super::connection_config::ConnectionConfig;
 use super::errors::check_error;
 use super::retry::{RETRY_BACKOFF, Retry};
 use crate::error::CliError;
+use crate::terminal::progress::WaitReporter;
 
 /// Timeout for creating or deleting the topic.
 const TOPIC_TIMEOUT: Duration = Duration::from_secs(30);
-/// The further time for each replica to join the ISR. Brokers on two busy cores can need minutes for thousands of logs.
-const TIMEOUT_PER_REPLICA: Duration = Duration::from_millis(30);
+/// Timeout for its replicas to join the ISR. Brokers apply metadata in order, so even a small topic can wait minutes
+/// behind one with thousands of partitions.
+const REPLICATION_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Creates a topic named after `command` and returns its name.
 ///
@@ -58,18 +60,18 @@ pub async fn create(
         check_error(result.error_code, result.error_message.as_deref(), &name)?;
     }
     let mut cluster = Cluster::connect(conn_config).await?;
-    let poll = async || is_fully_replicated(&mut cluster, &name, partitions).await;
-    let retry = Retry::every(RETRY_BACKOFF).with_timeout(replication_timeout(partitions, replication_factor));
+    let mut progress = WaitReporter::start();
+    let poll = async || {
+        progress.maybe_report(&format!("the replicas of {name} are not all in the ISR"));
+        is_fully_replicated(&mut cluster, &name, partitions).await
+    };
+    let retry = Retry::every(RETRY_BACKOFF).with_timeout(REPLICATION_TIMEOUT);
     match retry.poll_while(poll, |is_replicated| !is_replicated).await {
         true => Ok(name),
         false => Err(CliError::Failed(format!(
             "timed out waiting for all replicas of topic {name} to join the ISR"
         ))),
     }
-}
-
-fn replication_timeout(partitions: i32, replication_factor: i16) -> Duration {
-    TOPIC_TIMEOUT + TIMEOUT_PER_REPLICA * partitions.unsigned_abs() * replication_factor.unsigned_abs().into()
 }
 
 /// Returns true if every partition has a leader and a full ISR.
@@ -106,16 +108,4 @@ pub async fn delete(conn_config: &ConnectionConfig, name: &str) -> Result<(), Cl
         check_error(result.error_code, result.error_message.as_deref(), name)?;
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Regression: `bench compare` gave up on its topic of 3,000 partitions after 30 seconds.
-    #[test]
-    fn only_large_topics_get_much_more_time() {
-        assert!(replication_timeout(12, 3) < Duration::from_secs(35));
-        assert!(Duration::from_secs(240) < replication_timeout(3_000, 3));
-    }
 }
