@@ -9,11 +9,11 @@ use bytes::Bytes;
 use host::Entropy;
 use ids::Term;
 use openraft::async_runtime::WatchReceiver;
-use openraft::errors::{ClientWriteError, ForwardReason};
+use openraft::errors::{ClientWriteError, Fatal, ForwardReason};
 use openraft::impls::ProgressResponder;
-use openraft::{Config, SnapshotPolicy};
+use openraft::{Config, RaftState, SnapshotPolicy};
 use parking_lot::Mutex;
-use tokio::sync::{RwLock, RwLockReadGuard, mpsc};
+use tokio::sync::{RwLock, RwLockReadGuard, mpsc, oneshot};
 
 use super::election::backoff::ElectionBackoff;
 use super::election::vote_guard::VoteGuard;
@@ -233,6 +233,20 @@ impl RaftNode {
             }
             metrics.changed().await.ok()?;
         }
+    }
+
+    /// Reads the state of the Raft core. The caller may be cancelled: openraft's `with_raft_state` would log an error
+    /// then, and a leader cancels every heartbeat that times out.
+    pub(super) async fn read_raft_state<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&RaftState<TypeConfig>) -> T + Send + 'static,
+    ) -> Result<T, Fatal<TypeConfig>> {
+        let (reply_tx, reply_rx) = oneshot::channel();
+        let request = self
+            .raft
+            .external_request(move |state| drop(reply_tx.send(read(state))));
+        request.await?;
+        reply_rx.await.map_err(|_| Fatal::Stopped)
     }
 
     /// Returns a guard to hold while another controller's call is in the Raft core, or `None` once this node is

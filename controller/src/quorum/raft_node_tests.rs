@@ -286,6 +286,23 @@ async fn stopping_member_finishes_in_flight_calls_and_accepts_no_more() {
     assert!(quorum.running_guard().await.is_none());
 }
 
+/// Regression: a follower logged an error for each heartbeat that its leader had cancelled.
+#[tokio::test]
+async fn cancelled_read_of_the_raft_state_logs_no_error() {
+    let cluster = TestQuorum::start().await;
+    let (at, _) = cluster.leader().await;
+    let quorum = &cluster.members[at].as_ref().unwrap().quorum;
+    let log = tempfile::NamedTempFile::new().unwrap();
+    // The runtime has one thread, so the Raft core logs to this subscriber too.
+    let errors = tracing_subscriber::fmt().with_max_level(tracing::Level::ERROR);
+    let _guard = tracing::subscriber::set_default(errors.with_writer(log.reopen().unwrap()).finish());
+
+    assert!(futures::FutureExt::now_or_never(quorum.read_raft_state(|_| ())).is_none());
+    quorum.read_raft_state(|_| ()).await.unwrap();
+
+    assert_eq!(std::fs::read_to_string(log.path()).unwrap(), "");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn restarted_member_catches_up() {
     let mut cluster = TestQuorum::start().await;

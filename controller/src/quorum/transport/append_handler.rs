@@ -65,8 +65,7 @@ impl RaftNode {
             return response;
         }
         let is_renewed = self
-            .raft
-            .with_raft_state(move |state| {
+            .read_raft_state(move |state| {
                 *state.vote_ref() == vote && Some(arrived) <= state.vote_last_modified()
             })
             .await?;
