@@ -34,3 +34,4 @@ pub mod services;
 pub mod settings;
 mod snapshot_chunks;
 mod startup_recovery;
+mod tasks;

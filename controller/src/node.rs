@@ -43,6 +43,7 @@ use crate::security::Security;
 use crate::services::{self, ControllerAcceptor, KafkaSettings, ServiceContext};
 use crate::settings;
 use crate::startup_recovery::{DirectoryContents, LOG_DIR, RecoveryError, StartupRecovery};
+use crate::tasks::{abort_and_join, spawn_critical};
 
 /// The time that a stopping leader waits for another controller to take over.
 const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_millis(250);
@@ -249,8 +250,13 @@ impl ControllerServer {
         if tokio::time::timeout(DRAIN_TIMEOUT, drain).await.is_err() {
             tracing::debug!("in-flight calls were aborted at shutdown");
         }
-        self.tasks.iter().for_each(JoinHandle::abort);
+        abort_and_join(self.tasks).await;
         self.quorum.stop().await;
+    }
+
+    /// Stops the tasks after a failure, without a graceful shutdown.
+    pub async fn abort(self) {
+        abort_and_join(self.tasks).await;
     }
 }
 
@@ -525,25 +531,6 @@ async fn resign_while_disk_full(quorum: Arc<RaftNode>, mut space: watch::Receive
         }
         tokio::time::sleep(DISK_FULL_BACKOFF).await;
     }
-}
-
-/// Spawns a task and reports when it exits, including by a panic.
-fn spawn_critical(
-    name: &'static str,
-    exit_tx: mpsc::UnboundedSender<String>,
-    task: impl Future<Output = ()> + Send + 'static,
-) -> JoinHandle<()> {
-    struct ExitGuard(&'static str, mpsc::UnboundedSender<String>);
-    impl Drop for ExitGuard {
-        fn drop(&mut self) {
-            // The receiver is gone during a graceful shutdown.
-            let _ = self.1.send(format!("{} exited", self.0));
-        }
-    }
-    tokio::spawn(async move {
-        let _guard = ExitGuard(name, exit_tx);
-        task.await;
-    })
 }
 
 async fn serve(

@@ -66,6 +66,7 @@ async fn run_until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig
     let exit = tokio::select! {
         reason = node.wait_for_failure() => {
             tracing::error!(why = reason, "fatal error; the controller is exiting");
+            node.abort().await;
             return ExitReason::Failed(reason);
         }
         () = signals.wait_for_stop() => ExitReason::Stopped,
