@@ -17,7 +17,7 @@ pub mod rollback;
 pub mod status;
 mod unreachable;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -66,7 +66,7 @@ pub struct ControllerClient {
 struct State {
     channels: HashMap<String, Channel>,
     /// Addresses that controllers reported for each other.
-    addresses: HashMap<ControllerId, String>,
+    addresses: BTreeMap<ControllerId, String>,
     /// The addresses of voters that are not in the configuration.
     discovered: Vec<String>,
     /// The address of the last known active controller.
@@ -125,11 +125,18 @@ impl ControllerClient {
         }
     }
 
+    /// Includes the addresses of active controllers. Only the metadata stream reports the voters, so after all
+    /// controllers have moved, a redirect may be the only source of an address at which that stream can be opened.
     fn round_robin(&self, state: &mut State) -> String {
-        let chosen = state.next_index % (self.configured.len() + state.discovered.len());
+        let mut all: Vec<&String> = self.configured.iter().chain(&state.discovered).collect();
+        for address in state.addresses.values() {
+            if !all.contains(&address) {
+                all.push(address);
+            }
+        }
+        let chosen = all[state.next_index % all.len()].clone();
         state.next_index = state.next_index.wrapping_add(1);
-        let mut all = self.configured.iter().chain(&state.discovered);
-        all.nth(chosen).cloned().unwrap_or_default()
+        chosen
     }
 
     /// Returns the configured and the discovered addresses.
@@ -140,7 +147,11 @@ impl ControllerClient {
     /// Records the current voters, because all configured controllers may eventually be replaced.
     pub fn update_voters(&self, voters: &[v1::ControllerAddress]) {
         let addresses = voters.iter().map(|voter| &voter.address);
-        self.state.lock().discovered = addresses
+        let mut state = self.state.lock();
+        state
+            .addresses
+            .retain(|id, _| voters.iter().any(|voter| voter.id == id.0));
+        state.discovered = addresses
             .filter(|address| !self.configured.contains(address))
             .cloned()
             .collect();
@@ -277,6 +288,22 @@ mod tests {
         assert_eq!(
             [controllers.any_except("c:1"), controllers.any_except("c:1")],
             ["c:2", "c:2"]
+        );
+    }
+
+    /// Regression: after all controllers had moved, the broker forwarded commands but never got metadata again.
+    #[test]
+    fn metadata_stream_tries_an_address_that_only_a_redirect_named() {
+        let controllers = controllers();
+        controllers.forget_active("c:1", Some(&named("moved:1")));
+        controllers.update_voters(&[named("c:2")]);
+        let tried = || [(); 3].map(|()| controllers.any_except(""));
+        assert_eq!(tried(), ["c:1", "c:2", "moved:1"]);
+
+        controllers.update_voters(&[]);
+        assert!(
+            !tried().contains(&"moved:1".to_owned()),
+            "a removed controller is not tried"
         );
     }
 
