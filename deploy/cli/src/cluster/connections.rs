@@ -14,11 +14,16 @@ use wire::{ApiVersion, ErrorCode, Request};
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
 use super::errors::check_error;
+use super::retry::{RETRY_BACKOFF, Retry};
 use crate::address::Address;
 use crate::error::{CliError, ClientError};
 
 /// The time to wait for one broker before also sending the request to another.
 const HEDGE_DELAY: Duration = Duration::from_millis(500);
+
+/// How often an unknown topic is looked up again. Brokers learn of a new topic within milliseconds of each other, and a
+/// mistyped name should still fail quickly.
+const UNKNOWN_TOPIC_RETRIES: usize = 20;
 
 /// A topic and the leaders of its partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -97,6 +102,27 @@ impl Cluster {
     /// No broker responds, or the topic does not exist.
     pub async fn topic(&mut self, name: &str) -> Result<TopicLeaders, CliError> {
         let response = self.metadata(&[name]).await?;
+        self.leaders_in(name, &response)
+    }
+
+    /// Like [`Cluster::topic`], but retries for about two seconds if the topic is unknown. The broker may not have
+    /// applied the creation of a topic that another broker or a controller has already confirmed.
+    ///
+    /// # Errors
+    /// No broker responds, or the topic does not exist.
+    pub async fn wait_for_topic(&mut self, name: &str) -> Result<TopicLeaders, CliError> {
+        let mut retry = Retry::every(RETRY_BACKOFF).max_retries(UNKNOWN_TOPIC_RETRIES);
+        loop {
+            let response = self.metadata(&[name]).await?;
+            let code = response.topics.first().map(|topic| topic.error_code);
+            if code != Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) || retry.is_exhausted() {
+                return self.leaders_in(name, &response);
+            }
+            retry.backoff().await;
+        }
+    }
+
+    fn leaders_in(&self, name: &str, response: &MetadataResponse) -> Result<TopicLeaders, CliError> {
         let topic = response.topics.first();
         let topic = topic
             .ok_or_else(|| CliError::Failed(format!("{name}: the broker returned an empty response")))?;

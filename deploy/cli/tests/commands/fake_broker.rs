@@ -32,7 +32,8 @@ use wire::messages::{
     DescribeConfigsRequest, DescribeConfigsResponse, DescribeGroupsResponse, DescribeLogDirsResponse,
     DescribeQuorumResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, FetchRequest,
     FindCoordinatorResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-    ListOffsetsRequest, MetadataResponse, ProduceRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
+    ListOffsetsRequest, MetadataRequest, MetadataResponse, ProduceRequest, SaslAuthenticateRequest,
+    SaslHandshakeRequest,
 };
 use wire::{ApiKey, ErrorCode, Message, Reader, RequestHeader, frame};
 
@@ -162,7 +163,7 @@ fn handle_request(
             note(names.join(" "));
             reply(header, &delete_topics(&names))
         }
-        ApiKey::Metadata => reply(header, &metadata_response(apis, port)),
+        ApiKey::Metadata => handle_metadata(header, reader, metadata_response(apis, port), request_log),
         ApiKey::DescribeTopicPartitions => {
             let request_log = DescribeTopicPartitionsRequest::decode(version, reader).unwrap();
             note(format!(
@@ -192,6 +193,30 @@ fn handle_request(
         _ if apis.contains(&ApiKey::OffsetCommit) => handle_group_request(header, reader, note),
         _ => handle_data_request(header, reader),
     }
+}
+
+/// The topic `late` is unknown to the first two requests for it, and the topic `missing` to all.
+fn handle_metadata(
+    header: &RequestHeader,
+    reader: &mut Reader,
+    mut response: MetadataResponse,
+    request_log: &Mutex<Vec<String>>,
+) -> Bytes {
+    let request = MetadataRequest::decode(header.api_version, reader).unwrap();
+    let mut names = request
+        .topics
+        .into_iter()
+        .flatten()
+        .filter_map(|topic| topic.name);
+    if let Some(name) = names.find(|name| name == "late" || name == "missing") {
+        let mut request_log = request_log.lock().unwrap();
+        request_log.push(format!("Metadata {name}"));
+        if name == "missing" || request_log.len() <= 2 {
+            response.topics[0].error_code = ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
+        }
+        response.topics[0].name = Some(name);
+    }
+    reply(header, &response)
 }
 
 fn quorum_timeout() -> DescribeQuorumResponse {

@@ -292,3 +292,23 @@ fn one_line() -> Stdio {
     std::io::Write::write_all(&mut writer, b"v\n").unwrap();
     reader.into()
 }
+
+/// A command that ran right after the creation of its topic failed if its broker had not applied the creation yet.
+#[tokio::test]
+async fn produce_and_consume_wait_for_a_new_topic_and_reject_a_missing_one() {
+    for command in ["produce", "consume"] {
+        let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata]).await;
+
+        // The error about the partition shows that the command has found the topic.
+        let late = broker.command(&[command, "late", "--partition", "9"]).await;
+        let missing = broker.command(&[command, "missing"]).await;
+
+        assert!(err(&late).contains("late has no partition 9"), "{}", err(&late));
+        assert_eq!(missing.status.code(), Some(1));
+        assert!(
+            err(&missing).contains("missing: UNKNOWN_TOPIC_OR_PARTITION"),
+            "{}",
+            err(&missing)
+        );
+    }
+}

@@ -126,7 +126,7 @@ async fn connect(
     reason: &mut &str,
 ) -> Result<(Cluster, TopicLeaders, Option<IdempotentProducer>), CliError> {
     let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
-    let topic = cluster.topic(&args.topic).await?;
+    let topic = cluster.wait_for_topic(&args.topic).await?;
     if let Some(only) = args.partition {
         topic.check_partition(only)?;
     }
