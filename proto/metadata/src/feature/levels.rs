@@ -11,6 +11,9 @@ pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
 /// At level 2, each transaction has its own producer epoch, and brokers add partitions on behalf of clients.
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 
+/// At level 1, brokers serve consumer groups with the server-side rebalance protocol, and write their records (G-27).
+pub const GROUP_VERSION: &str = "group.version";
+
 /// The feature that gates records that Kafka or the first Millrace release lacks. [`super::RequiredLevel`] lists them.
 pub const MILLRACE_VERSION: &str = "millrace.version";
 
@@ -31,7 +34,7 @@ pub type SupportedFeatures = Vec<(String, LevelRange)>;
 
 /// Kafka features that Millrace does not support, with their highest levels.
 const UNSUPPORTED: &[(&str, i16)] = &[
-    ("group.version", 1),
+    (GROUP_VERSION, 1),
     (KRAFT_VERSION, 1),
     ("share.version", 2),
     ("streams.version", 1),
