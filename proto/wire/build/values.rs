@@ -94,7 +94,8 @@ pub fn read(field: &Field, message: &Message) -> String {
     match (&field.item, null) {
         (Item::String, Some(null)) => format!("r.string_or_null(\"{name}\", flex, {null})?"),
         (Item::Struct(of), Some(null)) => {
-            format!("r.struct_or_null(\"{name}\", {null}, |r| {of}::read(v, r))?")
+            let marker = null_marker(field);
+            format!("r.struct_or_null(\"{name}\", {null}, {marker}, |r| {of}::read(v, r))?")
         }
         (item, _) => format!("{}?", read_item(item, name)),
     }
@@ -133,10 +134,16 @@ pub fn write(field: &Field, message: &Message) -> String {
     match (&field.item, null) {
         (Item::String, Some(null)) => format!("w.string_or_null(\"{name}\", flex, {null}, &{expr})"),
         (Item::Struct(_), Some(null)) => {
-            format!("w.struct_or_null(\"{name}\", {null}, &{expr}, |w, item| item.write(v, w))")
+            let marker = null_marker(field);
+            format!("w.struct_or_null(\"{name}\", {null}, {marker}, &{expr}, |w, item| item.write(v, w))")
         }
         (item, _) => write_item(item, name, &expr, Ownership::Owned),
     }
+}
+
+/// Returns the byte that stands for a null struct. Kafka uses another one in a tagged field.
+fn null_marker(field: &Field) -> i8 {
+    if field.tag.is_some() { 0 } else { -1 }
 }
 
 /// Distinguishes an expression that is a value from one that is a reference.

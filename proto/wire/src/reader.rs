@@ -353,18 +353,19 @@ impl Reader {
         self.allow(field, null, value)
     }
 
-    /// Reads a nullable struct. A negative leading byte means null.
+    /// Reads a nullable struct. A leading byte of `null_marker` or less means null.
     pub(crate) fn struct_or_null<T>(
         &mut self,
         field: &'static str,
         null: bool,
+        null_marker: i8,
         read: impl FnOnce(&mut Reader) -> Result<T, DecodeError>,
     ) -> Result<Option<T>, DecodeError> {
         // Where the version does not allow null there is no such byte.
         if !null {
             return read(self).map(Some);
         }
-        if self.i8(field)? < 0 {
+        if self.i8(field)? <= null_marker {
             Ok(None)
         } else {
             read(self).map(Some)

@@ -307,6 +307,7 @@ impl Writer {
         &mut self,
         field: &'static str,
         null: bool,
+        null_marker: i8,
         value: &Option<T>,
         write: impl FnOnce(&mut Writer, &T),
     ) {
@@ -317,7 +318,7 @@ impl Writer {
                 }
                 write(self, value);
             }
-            None if null => self.i8(-1),
+            None if null => self.i8(null_marker),
             None => self.null(field),
         }
     }

@@ -65,6 +65,7 @@ fn to_response(group: &str, found: GroupDescription) -> DescribedGroup {
         client_host: member.client.host,
         member_metadata: member.metadata,
         member_assignment: member.assignment,
+        ..Default::default()
     };
     DescribedGroup {
         group_id: group.to_owned(),

@@ -46,7 +46,13 @@ fn every_version_of_a_record_is_read_and_written_back_to_the_same_bytes() {
     compare::<OffsetCommitKey>(&kinds);
     compare::<GroupMetadataKey>(&kinds);
     compare::<TransactionLogKey>(&kinds);
-    assert_eq!(kinds.len(), 3, "every kind is compared");
+    compare::<internal_topics::ConsumerGroupMetadataKey>(&kinds);
+    compare::<internal_topics::ConsumerGroupMemberMetadataKey>(&kinds);
+    compare::<internal_topics::ConsumerGroupTargetAssignmentMetadataKey>(&kinds);
+    compare::<internal_topics::ConsumerGroupTargetAssignmentMemberKey>(&kinds);
+    compare::<internal_topics::ConsumerGroupCurrentMemberAssignmentKey>(&kinds);
+    compare::<internal_topics::ConsumerGroupRegularExpressionKey>(&kinds);
+    assert_eq!(kinds.len(), 9, "every kind is compared");
 }
 
 #[test]

@@ -108,7 +108,7 @@ impl Sampler<'_> {
             return;
         }
         match &field.item {
-            Item::Struct(_) if null => self.out.push(0xff),
+            Item::Struct(_) if null => self.out.push(if field.tag.is_some() { 0 } else { 0xff }),
             Item::String if null && !self.flex => self.out.extend([0xff, 0xff]),
             Item::String | Item::Bytes | Item::Records if null => self.length(None),
             Item::Struct(_) if may_be_null => {
