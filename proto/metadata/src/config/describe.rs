@@ -328,7 +328,7 @@ fn static_value(key: &Key, node: &NodeConfig) -> Value {
 
 /// Returns the values of a broker key, followed by those of its fallback keys. As in Kafka, entries that would precede
 /// the key itself are omitted.
-fn broker_synonyms(key: &Key, layers: &ConfigLayers<'_>) -> Vec<Synonym> {
+pub(super) fn broker_synonyms(key: &Key, layers: &ConfigLayers<'_>) -> Vec<Synonym> {
     let mut chain: Vec<&Key> = vec![key];
     chain.extend(
         key.synonyms

@@ -1,8 +1,7 @@
-//! Validation and description of group and client metrics configuration (R4.1, R4.23). The values are stored and
-//! described, but the protocols that would use them are not supported.
+//! Validation and description of group and client metrics configuration (R4.1, R4.23).
 
 use super::catalogue::{Key, Scope, catalogue};
-use super::describe::{ConfigDescription, ConfigLayer, ConfigSource, Synonym};
+use super::describe::{ConfigDescription, ConfigLayer, ConfigLayers, ConfigSource, Synonym, broker_synonyms};
 use super::error::{ConfigError, ConfigErrorKind};
 use super::node::NodeConfig;
 use super::value::Value;
@@ -124,25 +123,27 @@ pub fn match_patterns<'a>(key: &str, text: &'a str) -> impl Iterator<Item = &'a 
     items.filter_map(|item| Some(item.split_once('=')?.1.trim()))
 }
 
-/// Describes every key of a group, sorted by name. A key without an override falls back to the broker's key for all
-/// groups.
-pub fn describe_group(overrides: &dyn ConfigLayer, node: &NodeConfig) -> Vec<ConfigDescription> {
+/// Describes every key of a group, sorted by name. A key without an override inherits the broker's key for all groups.
+pub fn describe_group(overrides: &dyn ConfigLayer, broker: &ConfigLayers<'_>) -> Vec<ConfigDescription> {
     let listed = catalogue()
         .keys(Scope::Group)
         .filter(|key| !key.internal || overrides.raw_value(key.name).is_some());
     let described = listed.map(|key| {
-        let (name, value) = match key.synonyms.first() {
-            Some((name, _)) => (*name, node.value(name)),
-            None => (key.name, key.default_value()),
-        };
-        let fallback = Synonym {
-            name: name.to_owned(),
-            value: value.text(),
-            source: node
-                .raw_value(name)
-                .map_or(ConfigSource::Default, |_| ConfigSource::Static),
-        };
-        describe_group_key(key, overrides, ConfigSource::Group, Some(fallback))
+        let broker_key = key
+            .synonyms
+            .first()
+            .and_then(|(name, _)| catalogue().find(Scope::Node, name));
+        let mut inherited = broker_key
+            .map(|broker_key| broker_synonyms(broker_key, broker))
+            .unwrap_or_default();
+        if inherited.is_empty() {
+            inherited.push(Synonym {
+                name: broker_key.unwrap_or(key).name.to_owned(),
+                value: key.default_value().text(),
+                source: ConfigSource::Default,
+            });
+        }
+        describe_group_key(key, overrides, ConfigSource::Group, inherited)
     });
     described.collect()
 }
@@ -150,7 +151,7 @@ pub fn describe_group(overrides: &dyn ConfigLayer, node: &NodeConfig) -> Vec<Con
 /// Describes every key of a subscription, sorted by name.
 pub fn describe_subscription(overrides: &dyn ConfigLayer) -> Vec<ConfigDescription> {
     let keys = catalogue().keys(Scope::ClientMetrics);
-    keys.map(|key| describe_group_key(key, overrides, ConfigSource::ClientMetrics, None))
+    keys.map(|key| describe_group_key(key, overrides, ConfigSource::ClientMetrics, Vec::new()))
         .collect()
 }
 
@@ -158,7 +159,7 @@ fn describe_group_key(
     key: &Key,
     overrides: &dyn ConfigLayer,
     source: ConfigSource,
-    fallback: Option<Synonym>,
+    inherited: Vec<Synonym>,
 ) -> ConfigDescription {
     let provided = overrides.raw_value(key.name).map(|text| Synonym {
         name: key.name.to_owned(),
@@ -167,7 +168,7 @@ fn describe_group_key(
             .map_or(Some(text.to_owned()), |value| value.text()),
         source,
     });
-    let synonyms: Vec<Synonym> = provided.into_iter().chain(fallback).collect();
+    let synonyms: Vec<Synonym> = provided.into_iter().chain(inherited).collect();
     let value = synonyms
         .first()
         .map_or_else(|| key.default_value().text(), |first| first.value.clone());

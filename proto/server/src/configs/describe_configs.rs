@@ -126,7 +126,12 @@ fn describe_resource(
         _ if name.is_empty() => Err(ResourceError::invalid("the resource name must not be empty")),
         GROUP => Ok(describe_group(
             &overrides(&ConfigResource::Group(name.to_owned())),
-            ctx.node().config,
+            &ConfigLayers {
+                topic: &(),
+                node_dynamic: &broker_config,
+                cluster: &cluster,
+                node: ctx.node().config,
+            },
         )),
         _ => Ok(describe_subscription(&overrides(&ConfigResource::ClientMetrics(
             name.to_owned(),
