@@ -42,4 +42,10 @@ metadata::define_mutants! {
     AbortedOffsetsCount = "aborted_offsets_count",
     /// A group coordinator ignores the failure of a write that is queued behind another, and never responds (breaks G-2).
     FailedWriteStaysQueued = "failed_write_stays_queued",
+    /// A member of a consumer group gets a partition that another member still owns (breaks G-35).
+    PartitionAssignedBeforeRelease = "partition_assigned_before_release",
+    /// A partition counts as released as soon as its owner is told to revoke it (breaks G-35).
+    RevocationNotAwaited = "revocation_not_awaited",
+    /// A member of a consumer group gets its assignment before the record is committed (breaks G-2).
+    AssignmentSentBeforeCommit = "assignment_sent_before_commit",
 }

@@ -8,6 +8,9 @@ use wire::internal_topics::{
     self, GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue, RecordKey,
 };
 
+use crate::consumer_groups;
+use crate::error::RecordDecodeError;
+
 /// The version for offset values. Only the older version below has a field for an explicit expiry time.
 const OFFSET_VERSION: i16 = 4;
 const OFFSET_VERSION_WITH_EXPIRY: i16 = 1;
@@ -23,6 +26,7 @@ const NONE: i64 = -1;
 /// A string is too long for its field.
 pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
     match record {
+        Record::Consumer { group, record } => consumer_groups::encode(group, record),
         Record::Group { group, value } => {
             let key = GroupMetadataKey {
                 group: group.as_str().to_owned(),
@@ -58,7 +62,7 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
 ///
 /// # Errors
 /// The bytes are malformed or have a newer version.
-pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Record>, wire::DecodeError> {
+pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Record>, RecordDecodeError> {
     match internal_topics::kind_of(key) {
         Some(LEGACY_OFFSET_KIND | OffsetCommitKey::KIND) => {
             let key: OffsetCommitKey = internal_topics::decode_key(key.clone())?;
@@ -82,7 +86,7 @@ pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Record>, wire:
                 value: value.map(group_from_wire),
             }))
         }
-        _ => Ok(None),
+        _ => consumer_groups::decode(key, value),
     }
 }
 
@@ -159,8 +163,16 @@ fn group_from_wire(value: GroupMetadataValue) -> GroupValue {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use std::sync::Arc;
+
+    use broker_core::group::{
+        ClassicMetadata, ClientInfo, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata,
+        MemberState, Protocol, ResolvedRegex, TargetEpoch,
+    };
     use ids::{TopicId, Uuid};
+
+    use super::*;
+    use crate::partitions::partition_ids;
 
     fn round_trip(record: Record) {
         let (key, value) = encode(&record).unwrap();
@@ -217,6 +229,65 @@ mod tests {
             group: "g".into(),
             value: None,
         });
+    }
+
+    #[test]
+    fn consumer_group_records_round_trip() {
+        let partitions = || partition_ids(Uuid(9), &[0, 2]).chain(partition_ids(Uuid(11), &[1]));
+        let member = MemberMetadata {
+            instance: Some("i".into()),
+            rack: Some("r".into()),
+            client: ClientInfo {
+                id: "c".into(),
+                host: "/h".into(),
+            },
+            topic_names: Arc::new(["a".into(), "b".into()].into()),
+            regex: Some("a.*".into()),
+            rebalance_timeout_ms: 7,
+            assignor: Some("range".into()),
+            classic: Some(ClassicMetadata {
+                session_timeout_ms: 8,
+                protocols: vec![Protocol {
+                    name: "range".into(),
+                    metadata: Bytes::from_static(b"s"),
+                }],
+            }),
+        };
+        let current = CurrentAssignment {
+            epoch: Generation(5),
+            previous_epoch: Generation(4),
+            state: MemberState::UnrevokedPartitions,
+            assigned: partitions().zip((2..).map(Generation)).collect(),
+            pending_revocation: partition_ids(Uuid(9), &[1]).zip([Generation(3)]).collect(),
+        };
+        let matches = ResolvedRegex {
+            topics: Arc::clone(&member.topic_names),
+            version: 3,
+            timestamp_ms: 4,
+        };
+        let records = [
+            ConsumerRecord::Metadata(Some(GroupEpoch {
+                epoch: Generation(5),
+                metadata_hash: -7,
+            })),
+            ConsumerRecord::Metadata(None),
+            ConsumerRecord::TargetMetadata(Some(TargetEpoch {
+                epoch: Generation(4),
+                timestamp_ms: 6,
+            })),
+            ConsumerRecord::Member("m".into(), Some(Box::new(member))),
+            ConsumerRecord::Member("m".into(), Some(Box::default())),
+            ConsumerRecord::Target("m".into(), Some(Arc::new(partitions().collect()))),
+            ConsumerRecord::Current("m".into(), Some(current)),
+            ConsumerRecord::Current("m".into(), None),
+            ConsumerRecord::Regex("a.*".into(), Some(matches)),
+        ];
+        for record in records {
+            round_trip(Record::Consumer {
+                group: "g".into(),
+                record,
+            });
+        }
     }
 
     #[test]

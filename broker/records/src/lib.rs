@@ -3,6 +3,8 @@
 //! This module must not decide what is written.
 #![deny(clippy::unwrap_used)]
 
+mod consumer_groups;
+mod error;
 mod groups;
 mod partitions;
 mod transactions;
@@ -11,18 +13,8 @@ use broker_core::coordinator::{CoordinatorType, Record};
 use bytes::Bytes;
 use wire::EncodeError;
 
-pub use self::partitions::{group_by_topic, topic_partitions};
-
-/// A record is malformed or has a newer version.
-#[derive(Debug, thiserror::Error)]
-pub enum RecordDecodeError {
-    /// The bytes do not match the schema.
-    #[error(transparent)]
-    Malformed(#[from] wire::DecodeError),
-    /// The record has an unknown transaction state.
-    #[error("unknown transaction state {0}")]
-    UnknownState(i8),
-}
+pub use self::error::RecordDecodeError;
+pub use self::partitions::{group_by_topic, group_by_topic_id, partition_ids, topic_partitions};
 
 /// Encodes a record's key and value.
 ///

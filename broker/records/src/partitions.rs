@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use broker_core::shard::TopicName;
 use broker_core::transaction::TopicPartition;
+use ids::{PartitionId, PartitionIndex, TopicId, Uuid};
 
 /// Groups partitions by topic, as the wire format does.
 pub fn group_by_topic<'a>(
@@ -26,4 +27,26 @@ pub fn topic_partitions<'a>(
 ) -> impl Iterator<Item = TopicPartition> + use<'a> {
     let topic = TopicName::from(topic);
     indexes.iter().map(move |index| (topic.clone(), *index))
+}
+
+/// Groups sorted partitions by topic ID, as the wire format does.
+pub fn group_by_topic_id<'a>(
+    partitions: impl IntoIterator<Item = &'a PartitionId>,
+) -> Vec<(TopicId, Vec<i32>)> {
+    let mut topics: Vec<(TopicId, Vec<i32>)> = Vec::new();
+    for partition in partitions {
+        match topics.last_mut().filter(|(topic, _)| *topic == partition.topic) {
+            Some((_, indexes)) => indexes.push(partition.index.0),
+            None => topics.push((partition.topic, vec![partition.index.0])),
+        }
+    }
+    topics
+}
+
+/// Expands the partition indexes of a topic ID from the wire format.
+pub fn partition_ids(topic: Uuid, indexes: &[i32]) -> impl Iterator<Item = PartitionId> {
+    indexes.iter().map(move |index| PartitionId {
+        topic: TopicId(topic),
+        index: PartitionIndex(*index),
+    })
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
 use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply, Request, Shard};
+use broker_core::group::{self, ComputedAssignment, GroupListing};
 use broker_core::shard::{WriteId, WriteOutcome};
 use broker_core::transaction::{MarkerRequest, MarkerResult};
 use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
@@ -22,6 +23,16 @@ pub struct ShardListing {
     pub replies: Vec<Reply>,
     /// Set if a shard is unavailable, which makes the listing incomplete.
     pub unavailable: Option<CoordinatorUnavailable>,
+}
+
+impl ShardListing {
+    /// Returns the groups of a listing of group shards.
+    pub fn into_groups(self) -> impl Iterator<Item = GroupListing> {
+        self.replies.into_iter().flat_map(|reply| match reply {
+            Reply::Group(group::Reply::List(groups)) => groups,
+            _ => Vec::new(),
+        })
+    }
 }
 
 /// The broker services that a coordinator needs. None of them blocks.
@@ -85,4 +96,5 @@ pub enum CoordinatorReport {
     Loaded(Option<Shard>),
     Written(Vec<WriteId>, WriteOutcome),
     MarkersWritten(MarkerResult),
+    Assigned(ComputedAssignment),
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use broker_core::coordinator::{
     CoordinatorContext, CoordinatorType, CoordinatorUnavailable, Effect, Reply, Request, WriteEntry,
 };
-use broker_core::group::ExpiredOffsets;
+use broker_core::group::{ExpiredOffsets, GroupNotice, GroupType};
 use broker_core::produce::Acks;
 use broker_core::shard::{BatchLimit, Now, ReplyId, WriteError, WriteId, WriteOutcome};
 use broker_core::transaction::{TxnNotice, TxnResult};
@@ -64,12 +64,18 @@ impl CoordinatorRuntime {
         let effects = match report {
             CoordinatorReport::Loaded(shard) => self.context.on_loaded(shard, now),
             CoordinatorReport::Written(writes, outcome) => {
+                // A committed write may start the group's next one.
+                self.context.set_batch_limit(self.batch_limit());
                 let written = |write| self.context.on_write_completed(write, outcome, now);
                 writes.into_iter().flat_map(written).collect()
             }
             CoordinatorReport::MarkersWritten(marker_result) => {
                 self.prepare_step(None);
                 self.context.on_markers_written(marker_result, now)
+            }
+            CoordinatorReport::Assigned(computed) => {
+                self.prepare_step(None);
+                self.context.on_assigned(computed, now)
             }
         };
         self.apply_effects(effects);
@@ -98,12 +104,10 @@ impl CoordinatorRuntime {
     /// Gives the coordinator the inputs that can change between its steps.
     fn prepare_step(&mut self, request: Option<&Request>) {
         self.context.set_batch_limit(self.batch_limit());
-        if self.kind == CoordinatorType::Transactions {
-            self.context
-                .provide_producer_id(&self.services.image(), request, || {
-                    self.services.next_producer_id()
-                });
-        }
+        let image = self.services.image();
+        self.context.set_image(&image);
+        self.context
+            .provide_producer_id(&image, request, || self.services.next_producer_id());
     }
 
     /// Applies the coordinator's effects. Writes are queued until the next flush.
@@ -125,13 +129,37 @@ impl CoordinatorRuntime {
                     offsets,
                     group_deleted: with_group,
                 }) => {
-                    self.metrics.offset_expirations.inc_by(offsets as u64);
+                    self.metrics.groups.offset_expirations.inc_by(offsets as u64);
                     info!(
                         group = group.as_str(),
                         offsets, with_group, "committed offsets expired and were deleted"
                     );
                 }
+                Effect::Assign(job) => {
+                    let coordinator = self.coordinator.clone();
+                    tokio::task::spawn_blocking(move || {
+                        coordinator.report(CoordinatorReport::Assigned(job.run()))
+                    });
+                }
+                Effect::GroupNotice(group, notice) => self.record_group_notice(group.as_str(), notice),
                 Effect::Notice(notice) => self.record_notice(notice),
+            }
+        }
+    }
+
+    fn record_group_notice(&self, group: &str, notice: GroupNotice) {
+        let metrics = &self.metrics.groups;
+        match notice {
+            GroupNotice::Rebalanced(GroupType::Classic) => metrics.classic_rebalances.inc(),
+            GroupNotice::Rebalanced(GroupType::Consumer) => metrics.consumer_rebalances.inc(),
+            GroupNotice::OffsetsCommitted(count) => metrics.offset_commits.inc_by(count as u64),
+            GroupNotice::Migrated(to) => info!(group, "the group now has the type {}", to.name()),
+            GroupNotice::MemberFenced(member, reason) => {
+                info!(
+                    group,
+                    member = member.as_str(),
+                    "removed a member from its group, because {reason}"
+                );
             }
         }
     }

@@ -5,9 +5,12 @@
 use std::time::Duration;
 
 use broker_core::coordinator::{CoordinatorType, Settings};
+use broker_core::group::{Assignor, ConsumerSettings, GroupConfig};
 use broker_core::{group, transaction};
+use ids::BrokerId;
 use metadata::config::NodeConfig;
 use millrace_proto::v1;
+use tracing::warn;
 
 /// Reads the shard settings from the node config.
 pub fn shard_settings(config: &NodeConfig) -> Settings {
@@ -22,6 +25,7 @@ pub fn shard_settings(config: &NodeConfig) -> Settings {
             60 * config.integer("offsets.retention.minutes").unsigned_abs(),
         ),
         expiry_interval: config.millis("offsets.retention.check.interval.ms"),
+        consumer: consumer_settings(config),
     };
     let transactions = transaction::Settings {
         timeout_ms_max: config_i32(config, "transaction.max.timeout.ms"),
@@ -31,6 +35,57 @@ pub fn shard_settings(config: &NodeConfig) -> Settings {
         defer_timeout: config.millis("add.partitions.to.txn.retry.backoff.max.ms"),
     };
     Settings { groups, transactions }
+}
+
+fn consumer_settings(config: &NodeConfig) -> ConsumerSettings {
+    let names = config.list("group.consumer.assignors");
+    let mut assignors = names.iter().filter_map(|name| find_assignor(name));
+    let policy = config
+        .text("group.consumer.migration.policy")
+        .unwrap_or_default()
+        .to_ascii_lowercase();
+    let defaults = ConsumerSettings::DEFAULT;
+    let (default_assignor, other_assignor) = match assignors.next() {
+        Some(first) => (first, assignors.find(|other| *other != first)),
+        None => (defaults.default_assignor, defaults.other_assignor),
+    };
+    ConsumerSettings {
+        broker: BrokerId(config.node_id().0),
+        defaults: GroupConfig {
+            session_timeout: config.millis("group.consumer.session.timeout.ms"),
+            heartbeat_interval: config.millis("group.consumer.heartbeat.interval.ms"),
+            assignment_interval: config.millis("group.consumer.assignment.interval.ms"),
+            offloads_assignor: config.boolean("group.consumer.assignor.offload.enable"),
+        },
+        members_max: usize::try_from(config.integer("group.consumer.max.size")).unwrap_or(0),
+        default_assignor,
+        other_assignor,
+        allows_upgrade: matches!(policy.as_str(), "upgrade" | "bidirectional"),
+        allows_downgrade: matches!(policy.as_str(), "downgrade" | "bidirectional"),
+        regex_refresh_interval: config.millis("group.consumer.regex.refresh.interval.ms"),
+        ..defaults
+    }
+}
+
+/// Finds an assignor by its name or by the name of Kafka's class.
+fn find_assignor(name: &str) -> Option<Assignor> {
+    match name {
+        "uniform" | "org.apache.kafka.coordinator.group.assignor.UniformAssignor" => Some(Assignor::Uniform),
+        "range" | "org.apache.kafka.coordinator.group.assignor.RangeAssignor" => Some(Assignor::Range),
+        _ => None,
+    }
+}
+
+/// Logs the assignors that are Java plugins. They are no error, because earlier releases started with them.
+pub fn warn_of_unknown_assignors(config: &NodeConfig) {
+    for name in config.list("group.consumer.assignors") {
+        if find_assignor(&name).is_none() {
+            warn!(
+                name,
+                "ignoring an entry of group.consumer.assignors; the supported assignors are uniform and range"
+            );
+        }
+    }
 }
 
 /// Returns the number of bytes to read at a time while loading.

@@ -57,8 +57,9 @@ use self::configs::{describe_client_quotas, list_config_resources};
 use self::context::{ConnectionContext, RequestContext};
 use self::decode::RawRequest;
 use self::groups::{
-    delete_groups, describe_groups, find_coordinator, heartbeat, join_group, leave_group, list_groups,
-    offset_commit, offset_delete, offset_fetch, sync_group, txn_offset_commit,
+    consumer_group_describe, consumer_group_heartbeat, delete_groups, describe_groups, find_coordinator,
+    heartbeat, join_group, leave_group, list_groups, offset_commit, offset_delete, offset_fetch, sync_group,
+    txn_offset_commit,
 };
 use self::records::{delete_records, fetch, list_offsets, offset_for_leader_epoch, produce};
 use self::response::{HandlerResult, HandlerState, respond};
@@ -131,6 +132,8 @@ const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::UnregisterBroker, |asked| asked.run_async(unregister_broker::handle)),
     (ApiKey::DescribeTransactions, |asked| asked.run_async(describe_transactions::handle)),
     (ApiKey::ListTransactions, |asked| asked.run_async(list_transactions::handle)),
+    (ApiKey::ConsumerGroupHeartbeat, |asked| asked.run_async(consumer_group_heartbeat::handle)),
+    (ApiKey::ConsumerGroupDescribe, |asked| asked.run_async(consumer_group_describe::handle)),
     (ApiKey::ListConfigResources, |asked| asked.run_sync(list_config_resources::handle)),
     (ApiKey::DescribeTopicPartitions, |asked| asked.run_sync_or_close(RequestContext::has_no_live_brokers, describe_topic_partitions::handle)),
     (ApiKey::AddRaftVoter, |asked| asked.run_async(voters::add)),
@@ -167,6 +170,7 @@ pub fn has_large_response(api: ApiKey) -> bool {
         ApiKey::Metadata
             | ApiKey::OffsetFetch
             | ApiKey::DescribeGroups
+            | ApiKey::ConsumerGroupDescribe
             | ApiKey::ListGroups
             | ApiKey::DescribeProducers
             | ApiKey::DescribeTransactions

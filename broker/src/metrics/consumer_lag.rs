@@ -1,4 +1,4 @@
-//! Consumer lag by group and topic, for the groups that this broker coordinates.
+//! Measures the groups that this broker coordinates: their number, and consumer lag by group and topic.
 //!
 //! A scrape reports the latest measurement and starts the next one in the background. This module must not make a
 //! scrape wait, or do any work without a scrape.
@@ -8,13 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::coordinator::{CoordinatorType, Reply, Request, local_coordinator_partition};
-use broker_core::group::{self, FetchedTopic, GroupId, OffsetFetch, OffsetStability};
+use broker_core::group::{self, FetchedTopic, GroupId, GroupListing, OffsetFetch, OffsetStability};
 use ids::{Moment, Offset, PartitionId, PartitionIndex};
 use metadata::image::Image;
 use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
+use super::groups::GroupCounts;
 use super::high_watermarks::{self, HighWatermarks};
 use crate::node::Node;
 
@@ -51,6 +52,7 @@ struct Measurement {
 #[derive(Default)]
 struct LagCache {
     latest: Measurement,
+    groups: GroupCounts,
     measured_at: Option<Moment>,
     is_measuring: bool,
 }
@@ -67,6 +69,7 @@ pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
             cache.latest = Measurement::default();
         }
         cache.latest.collect(&node, collected);
+        cache.groups.collect(collected);
         if INTERVAL_MIN <= age && !cache.is_measuring {
             cache.is_measuring = true;
             runtime.spawn(measure(node, Arc::clone(&shared)));
@@ -76,7 +79,13 @@ pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
 
 async fn measure(node: Arc<Node>, cache: Arc<Mutex<LagCache>>) {
     let image = Arc::clone(&node.published.load().image);
-    let offsets = committed_offsets(&node, &image).await;
+    let listing = node
+        .coordinators
+        .list(&image, node.id, CoordinatorType::Groups)
+        .await;
+    let groups: Vec<_> = listing.into_groups().collect();
+    cache.lock().groups = GroupCounts::new(&groups);
+    let offsets = committed_offsets(&node, &image, groups).await;
     let partitions = offsets
         .iter()
         .flat_map(|topic| &topic.committed)
@@ -84,42 +93,29 @@ async fn measure(node: Arc<Node>, cache: Arc<Mutex<LagCache>>) {
         .collect();
     let high_watermarks = high_watermarks::query(&node, &image, partitions).await;
     let latest = Measurement::new(offsets, &high_watermarks);
-    *cache.lock() = LagCache {
-        latest,
-        measured_at: Some(node.now()),
-        is_measuring: false,
-    };
+    let mut cache = cache.lock();
+    (cache.latest, cache.measured_at, cache.is_measuring) = (latest, Some(node.now()), false);
 }
 
 /// Fetches one group at a time, so that heartbeats and commits never queue behind a large request.
-async fn committed_offsets(node: &Node, image: &Image) -> Vec<TopicOffsets> {
+async fn committed_offsets(node: &Node, image: &Image, groups: Vec<GroupListing>) -> Vec<TopicOffsets> {
     let mut offsets = Vec::new();
-    for reply in node
-        .coordinators
-        .list(image, node.id, CoordinatorType::Groups)
-        .await
-        .replies
-    {
-        let Reply::Group(group::Reply::List(listings)) = reply else {
-            continue;
-        };
-        for group in listings.into_iter().map(|listing| listing.group) {
-            let partition =
-                local_coordinator_partition(image, node.id, CoordinatorType::Groups, group.as_str());
-            let request = Request::Group(group::Request::Fetch(OffsetFetch {
-                group: group.clone(),
-                topics: None,
-                stability: OffsetStability::Any,
-            }));
-            if let Ok(Reply::Group(group::Reply::Fetch(topics))) =
-                node.coordinators.call(partition, request).await
-            {
-                offsets.extend(
-                    topics
-                        .into_iter()
-                        .filter_map(|topic| TopicOffsets::new(image, &group, topic)),
-                );
-            }
+    for GroupListing { group, .. } in groups {
+        let partition = local_coordinator_partition(image, node.id, CoordinatorType::Groups, group.as_str());
+        let request = Request::Group(group::Request::Fetch(OffsetFetch {
+            group: group.clone(),
+            topics: None,
+            stability: OffsetStability::Any,
+            member: None,
+        }));
+        if let Ok(Reply::Group(group::Reply::Fetch(Ok(topics)))) =
+            node.coordinators.call(partition, request).await
+        {
+            offsets.extend(
+                topics
+                    .into_iter()
+                    .filter_map(|topic| TopicOffsets::new(image, &group, topic)),
+            );
         }
     }
     offsets

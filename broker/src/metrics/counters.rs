@@ -8,6 +8,7 @@ use host::Clock;
 use observe::{Counter, DenialLog, LatencyHistogram, Metrics, RejectedConnections};
 
 use super::cleaner::CleanerMetrics;
+use super::groups::GroupMetrics;
 use super::idle::BusyTime;
 use super::purgatory::PurgatoryMetrics;
 use super::requests::RequestMetrics;
@@ -44,8 +45,7 @@ pub struct BrokerMetrics {
     pub committed_truncated: Counter,
     /// Partitions that fetch requests read.
     pub partition_reads: Counter,
-    /// Committed offsets that expired.
-    pub offset_expirations: Counter,
+    pub groups: GroupMetrics,
 }
 
 /// ISR change counters.
@@ -111,10 +111,7 @@ impl BrokerMetrics {
                 "millrace_broker_fetch_partition_reads_total",
                 "Number of times a fetch request read a partition. A fetch session skips its idle partitions.",
             ),
-            offset_expirations: metrics.counter(
-                "kafka_server_group_coordinator_metrics_offset_expiration_count_total",
-                "Committed offsets that expired.",
-            ),
+            groups: GroupMetrics::new(&metrics),
             metrics,
         })
     }

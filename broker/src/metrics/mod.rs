@@ -12,6 +12,7 @@ mod cleaner;
 mod consumer_lag;
 mod counters;
 mod gauges;
+mod groups;
 mod health;
 mod high_watermarks;
 mod idle;

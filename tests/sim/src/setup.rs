@@ -101,6 +101,7 @@ const COORDINATORS: Settings = Settings {
         offset_metadata_units_max: 4096,
         offsets_retention: Duration::from_secs(7 * 24 * 3600),
         expiry_interval: Duration::from_secs(600),
+        consumer: group::ConsumerSettings::DEFAULT,
     },
     transactions: transaction::Settings {
         timeout_ms_max: 60_000,

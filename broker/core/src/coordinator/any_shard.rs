@@ -43,6 +43,9 @@ impl Shard {
     }
 
     /// Replays a record from the log. `producer` is set if the record was written in a transaction.
+    ///
+    /// # Panics
+    /// The record belongs to the other coordinator type.
     pub fn replay(&mut self, record: Record, producer: Option<ProducerId>) {
         match (self, record, producer) {
             (Self::Groups(shard), Record::Group(record), None) => shard.replay(record),
@@ -50,7 +53,9 @@ impl Shard {
                 shard.replay_txn_offset(producer, record)
             }
             (Self::Transactions(shard), Record::Transaction(record), _) => shard.replay(record),
-            _ => {}
+            (Self::Groups(_), Record::Transaction(_), _) | (Self::Transactions(_), Record::Group(_), _) => {
+                panic!("a record must be decoded for the type of its shard")
+            }
         }
     }
 
@@ -113,6 +118,10 @@ pub enum Effect {
     WriteMarkers(MarkerRequest),
     /// Log that a group's offsets have expired.
     Expired(group::ExpiredOffsets),
+    /// Run the job off the coordinator's lane, and report its result.
+    Assign(Box<group::AssignmentJob>),
+    /// Log and count an event of a group.
+    GroupNotice(group::GroupId, group::GroupNotice),
     /// Log a transaction event.
     Notice(TxnNotice),
 }
@@ -135,6 +144,8 @@ impl From<group::Effect> for Effect {
             }
             group::Effect::Reply { to, reply } => Self::Reply(to, Reply::Group(reply)),
             group::Effect::Expired(expired) => Self::Expired(expired),
+            group::Effect::Assign(job) => Self::Assign(job),
+            group::Effect::Notice(group, notice) => Self::GroupNotice(group, notice),
         }
     }
 }

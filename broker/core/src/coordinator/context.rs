@@ -97,11 +97,13 @@ impl CoordinatorContext {
         let effects = match &mut shard {
             Shard::Groups(shard) => {
                 shard.resolve_topic_ids(image);
-                shard.on_loaded(at);
+                shard.set_image(image);
+                let mut effects = shard.on_loaded(at);
                 let is_deleted =
                     |topic: &TopicId| deleted.contains(topic) || !image.topics.contains_key(topic);
                 let deleted = shard.topics().into_iter().filter(is_deleted).collect();
-                convert_effects(shard.step(group::Event::TopicsDeleted(deleted), at))
+                effects.extend(shard.step(group::Event::TopicsDeleted(deleted), at));
+                convert_effects(effects)
             }
             Shard::Transactions(shard) => {
                 shard.provide_producer_id(TransactionVersion::finalized(image), None, || None);
@@ -132,6 +134,22 @@ impl CoordinatorContext {
     pub fn set_batch_limit(&mut self, limit: BatchLimit) {
         if let Some(shard) = self.shard() {
             shard.set_batch_limit(limit);
+        }
+    }
+
+    /// Calls [`group::Shard::set_image`]. Call it before each step.
+    pub fn set_image(&mut self, image: &Arc<Image>) {
+        if let Some(Shard::Groups(shard)) = self.shard() {
+            shard.set_image(image);
+        }
+    }
+
+    /// Handles the result of an assignment job started in this leader epoch.
+    #[must_use]
+    pub fn on_assigned(&mut self, computed: group::ComputedAssignment, at: Now) -> Vec<Effect> {
+        match self.shard() {
+            Some(Shard::Groups(shard)) => convert_effects(shard.step(group::Event::Assigned(computed), at)),
+            Some(Shard::Transactions(_)) | None => Vec::new(),
         }
     }
 

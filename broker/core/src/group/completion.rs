@@ -3,6 +3,7 @@
 //! Committed writes take effect in log order. A request never waits longer than its write's timeout, even behind an
 //! earlier write that cannot be committed.
 
+use super::any_group::Group;
 use super::context::{AfterWrite, Effect, PendingWrite, WriteStatus, WriteWaiters};
 use super::offsets;
 use super::refusal::Refusal;
@@ -24,6 +25,13 @@ enum EarlierWrites {
 impl Shard {
     /// Handles an OffsetFetch. One that requires stable offsets waits for the writes in flight.
     pub(super) fn fetch(&mut self, out: &mut Vec<Effect>, to: ReplyId, fetch: OffsetFetch) {
+        let consumer = self.groups.get_mut(&fetch.group).and_then(Group::consumer);
+        if let (Some(consumer), Some((member, epoch))) = (consumer, &fetch.member)
+            && let Err(reason) = consumer.validate_offset_fetch(member, *epoch)
+        {
+            let reply = Reply::Fetch(Err(reason));
+            return out.push(Effect::Reply { to, reply });
+        }
         let last = self.services.writes.queue.back_mut();
         match last.filter(|_| fetch.stability == OffsetStability::RequireStable) {
             None => self.fetch_now(out, to, fetch, EarlierWrites::Completed),
@@ -39,7 +47,11 @@ impl Shard {
             self.services.txn_offsets.contains(key)
                 || (earlier == EarlierWrites::Stalled && self.services.writes.changes_offset(key))
         };
-        let reply = Reply::Fetch(offsets::fetch(self.groups.get(&fetch.group), is_unstable, fetch));
+        let reply = Reply::Fetch(Ok(offsets::fetch(
+            self.groups.get(&fetch.group),
+            is_unstable,
+            fetch,
+        )));
         out.push(Effect::Reply { to, reply });
     }
 
@@ -56,6 +68,10 @@ impl Shard {
         let Some(write) = writes.get(id) else {
             return;
         };
+        let failed_queue = write
+            .queued_by
+            .clone()
+            .filter(|_| outcome != WriteOutcome::Committed);
         match outcome {
             WriteOutcome::Committed => write.status = WriteStatus::Committed,
             WriteOutcome::TimedOut if write.status == WriteStatus::InFlight => {
@@ -72,6 +88,9 @@ impl Shard {
                 writes.queue.retain(|write| write.id != id);
                 self.fail_waiters(out, at, waiters, reason);
             }
+        }
+        if let Some(group) = failed_queue {
+            self.on_queued_write(out, at, &group, outcome);
         }
         let is_committed = |write: &mut PendingWrite| write.status == WriteStatus::Committed;
         while let Some(write) = self.services.writes.queue.pop_front_if(is_committed) {
@@ -96,6 +115,9 @@ impl Shard {
         for (to, fetch) in write.waiters.fetches {
             self.fetch_now(out, to, fetch, EarlierWrites::Completed);
         }
+        if let Some(group) = write.queued_by {
+            self.on_queued_write(out, at, &group, WriteOutcome::Committed);
+        }
     }
 
     fn run_after_write(
@@ -119,7 +141,7 @@ impl Shard {
             | AfterWrite::Assigned { group, .. }
             | AfterWrite::StaticMemberReplaced { group, .. } => group.clone(),
         };
-        let Some(group) = self.groups.get_mut(&name) else {
+        let Some(group) = self.groups.get_mut(&name).and_then(Group::classic) else {
             return;
         };
         match (after_write, result) {
@@ -160,9 +182,7 @@ impl Shard {
                 group.revert_static_member(&mut ctx, &instance, *old_member, &new_member_id, reason);
             }
         }
-        if group.is_removable() {
-            self.groups.remove(&name);
-        }
+        self.remove_if_unused(&name);
     }
 }
 

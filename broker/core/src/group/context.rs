@@ -1,40 +1,25 @@
 //! The events, effects and in-flight writes of a group shard, and the context in which a group handles an event.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ids::TopicId;
+use ids::{MetadataOffset, TopicId};
+use metadata::image::Image;
 
+use super::assignor::{AssignmentJob, ComputedAssignment};
 use super::classic::ClassicGroupMember;
 use super::record::Record;
 use super::refusal::Refusal;
-use super::reply::{JoinGroupError, Reply};
+use super::reply::{GroupType, JoinGroupError, Reply};
 use super::request::{OffsetFetch, Request, TxnCommit};
+use super::settings::Settings;
 use super::txn_offsets::PendingTxnOffsets;
 use super::types::{Generation, GroupId, InstanceId, MemberId, Now, OffsetKey, ReplyId, WriteId};
+use super::write_queue::WriteQueue;
 use crate::shard::{BatchLimit, Timers, WriteOutcome};
 use crate::transaction::TxnMarker;
-
-/// The configuration of the group coordinator.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(alias = "GroupCoordinatorConfig")]
-pub struct Settings {
-    /// `group.initial.rebalance.delay.ms`
-    pub initial_rebalance_delay: Duration,
-    /// `group.min.session.timeout.ms`
-    pub session_timeout_ms_min: i32,
-    /// `group.max.session.timeout.ms`
-    pub session_timeout_ms_max: i32,
-    /// `group.max.size`
-    pub members_max: usize,
-    /// `offset.metadata.max.bytes`, which counts UTF-16 units (G-47).
-    pub offset_metadata_units_max: usize,
-    /// `offsets.retention.minutes`
-    pub offsets_retention: Duration,
-    /// `offsets.retention.check.interval.ms`; greater than zero.
-    pub expiry_interval: Duration,
-}
 
 /// An input to a group shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,6 +28,8 @@ pub enum Event {
     /// A write completed or timed out.
     WriteCompleted(WriteId, WriteOutcome),
     TopicsDeleted(BTreeSet<TopicId>),
+    /// The shell has run an [`Effect::Assign`].
+    Assigned(ComputedAssignment),
     /// Timers may be due. Sent only when no earlier event is queued.
     Tick,
 }
@@ -63,6 +50,22 @@ pub enum Effect {
     },
     /// Log that offsets have expired.
     Expired(ExpiredOffsets),
+    /// Run the job off the coordinator's lane, and report its result.
+    Assign(Box<AssignmentJob>),
+    Notice(GroupId, GroupNotice),
+}
+
+/// Something that happened to a group, for the log and the metrics.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum GroupNotice {
+    /// A classic group has a new generation, or a consumer group a new group epoch.
+    Rebalanced(GroupType),
+    /// This many offsets are being committed.
+    OffsetsCommitted(usize),
+    /// A group with members has changed to this type.
+    Migrated(GroupType),
+    /// A member of a consumer group was removed for this reason.
+    MemberFenced(MemberId, &'static str),
 }
 
 /// The expired offsets of a group, for which tombstones are being written.
@@ -93,6 +96,12 @@ pub(super) enum Timer {
     Join(GroupId),
     /// The deadline for SyncGroup requests.
     Sync(GroupId),
+    /// The deadline for a member of a consumer group to revoke partitions, or to rejoin or sync if it is classic.
+    Rebalance(GroupId, MemberId),
+    /// The end of a consumer group's assignment interval.
+    Assignment(GroupId),
+    /// The end of the backoff after a write from a group's [`WriteQueue`] failed.
+    RetryWrite(GroupId),
     /// The periodic check for expired offsets and groups.
     Expiry,
 }
@@ -131,6 +140,8 @@ pub(super) struct PendingWrite {
     pub transactional: Option<TxnWrite>,
     pub status: WriteStatus,
     pub waiters: WriteWaiters,
+    /// The group whose [`WriteQueue`] the records come from.
+    pub queued_by: Option<GroupId>,
 }
 
 /// The progress of a write. A failed write is removed at once.
@@ -177,6 +188,7 @@ impl PendingWrites {
                 after_write,
                 ..WriteWaiters::default()
             },
+            queued_by: None,
         });
         self.last_id
     }
@@ -208,6 +220,13 @@ pub(super) struct ShardServices {
     pub timers: Timers<Timer>,
     pub txn_offsets: PendingTxnOffsets,
     pub writes: PendingWrites,
+    /// The groups that have queued records.
+    pub write_queues: BTreeMap<GroupId, WriteQueue>,
+    pub image: Arc<Image>,
+    /// The end offset of the first image that had the current set of topics.
+    pub topics_changed_at: MetadataOffset,
+    /// The ID of the last assignment job.
+    pub last_job: u64,
 }
 
 impl ShardServices {
@@ -219,6 +238,10 @@ impl ShardServices {
             timers: &mut self.timers,
             txn_offsets: &self.txn_offsets,
             writes: &mut self.writes,
+            write_queues: &mut self.write_queues,
+            image: &self.image,
+            topics_changed_at: self.topics_changed_at,
+            last_job: &mut self.last_job,
             effects: out,
             at,
             last_write: None,
@@ -233,6 +256,10 @@ pub(super) struct GroupContext<'a> {
     pub timers: &'a mut Timers<Timer>,
     pub txn_offsets: &'a PendingTxnOffsets,
     pub writes: &'a mut PendingWrites,
+    pub write_queues: &'a mut BTreeMap<GroupId, WriteQueue>,
+    pub image: &'a Arc<Image>,
+    pub topics_changed_at: MetadataOffset,
+    pub last_job: &'a mut u64,
     pub effects: &'a mut Vec<Effect>,
     pub at: Now,
     /// The last write made for this event.
@@ -243,6 +270,24 @@ impl GroupContext<'_> {
     /// Sends a reply.
     pub fn reply(&mut self, to: ReplyId, reply: Reply) {
         self.effects.push(Effect::Reply { to, reply });
+    }
+
+    /// Reports an event of a group.
+    pub fn notify(&mut self, group: &GroupId, notice: GroupNotice) {
+        self.effects.push(Effect::Notice(group.clone(), notice));
+    }
+
+    /// Returns the time until a timer is due, if it is set.
+    pub fn time_left(&self, timer: &Timer) -> Option<Duration> {
+        self.timers
+            .deadline(timer)
+            .map(|deadline| deadline.since(self.at.now))
+    }
+
+    /// Returns an error while the queued records of a group cannot be written.
+    pub fn check_writable(&self, group: &GroupId) -> Result<(), Refusal> {
+        let error = self.write_queues.get(group).and_then(|queue| queue.error);
+        error.map_or(Ok(()), |error| Err(Refusal::WriteFailed(error)))
     }
 
     /// Rejects a JoinGroup request. `member` is the member ID in the response.

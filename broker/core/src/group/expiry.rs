@@ -6,11 +6,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::classic::{ClassicGroup, GroupState};
+use super::any_group::{Group, OffsetUsage};
 use super::context::Timer;
 use super::context::{Effect, ExpiredOffsets, GroupContext};
 use super::record::{OffsetValue, Record};
-use super::subscription;
 use super::tombstones::{self, PendingOffsets};
 use super::types::GroupId;
 
@@ -21,25 +20,33 @@ pub(super) fn schedule_expiration(ctx: &mut GroupContext<'_>) {
 }
 
 /// Writes tombstones for expired offsets and groups. If a write fails, the next check finds them again.
-pub(super) fn expire_offsets<'a>(ctx: &mut GroupContext<'_>, groups: impl Iterator<Item = &'a ClassicGroup>) {
+pub(super) fn expire_offsets<'a>(ctx: &mut GroupContext<'_>, groups: impl Iterator<Item = &'a mut Group>) {
     let pending = tombstones::pending(ctx);
     let records = ctx.writes.queue.iter().flat_map(|write| &write.records);
     let pending_groups = pending.keys().map(|(group, ..)| group);
     let busy: BTreeSet<GroupId> = records
         .map(Record::group)
         .chain(pending_groups)
+        .chain(ctx.write_queues.keys())
         .cloned()
         .collect();
     let mut all = Vec::new();
     for group in groups {
-        let expired = expired_offsets(ctx, group, &pending);
+        let Some(usage) = group.offset_usage() else {
+            continue;
+        };
+        let expired = expired_offsets(ctx, group, &usage, &pending);
         let offsets = expired.len();
-        let is_last = offsets == group.offsets.len() && has_no_members(group) && !busy.contains(&group.id);
+        let is_last =
+            offsets == group.offsets.len() && usage.empty_since_ms.is_some() && !busy.contains(&group.id);
         if offsets == 0 && !is_last {
             continue;
         }
         all.extend(expired);
-        all.extend(is_last.then(|| tombstones::for_group(group.id.clone())));
+        if is_last {
+            group.reset_to_classic(ctx);
+            all.push(tombstones::for_group(group.id.clone()));
+        }
         ctx.effects.push(Effect::Expired(ExpiredOffsets {
             group: group.id.clone(),
             offsets,
@@ -50,18 +57,15 @@ pub(super) fn expire_offsets<'a>(ctx: &mut GroupContext<'_>, groups: impl Iterat
     schedule_expiration(ctx);
 }
 
-/// Returns true if the group has no members and no pending member IDs.
-fn has_no_members(group: &ClassicGroup) -> bool {
-    group.state == GroupState::Empty && group.pending_join_members.is_empty()
-}
-
-fn expired_offsets(ctx: &GroupContext<'_>, group: &ClassicGroup, pending: &PendingOffsets) -> Vec<Record> {
-    let Some((subscribed, unused_since_ms)) = subscription_state(group) else {
-        return Vec::new();
-    };
+fn expired_offsets(
+    ctx: &GroupContext<'_>,
+    group: &Group,
+    usage: &OffsetUsage<'_>,
+    pending: &PendingOffsets,
+) -> Vec<Record> {
     let expired = group.offsets.iter().filter(|((topic, _), value)| {
-        expiration_ms(value, unused_since_ms, ctx.settings.offsets_retention) <= ctx.at.wall_ms
-            && !subscribed.contains(topic.as_str().as_bytes())
+        expiration_ms(value, usage.empty_since_ms, ctx.settings.offsets_retention) <= ctx.at.wall_ms
+            && !usage.subscribed.contains(topic.as_str().as_bytes())
     });
     expired
         .map(|((topic, partition), _)| (group.id.clone(), topic.clone(), *partition))
@@ -69,18 +73,6 @@ fn expired_offsets(ctx: &GroupContext<'_>, group: &ClassicGroup, pending: &Pendi
         .filter(|key| !pending.contains_key(key))
         .map(tombstones::for_offset)
         .collect()
-}
-
-/// Returns the subscribed topics and, for an empty group, the time when it became empty. Returns `None` if any offset
-/// may be in use: during a rebalance, or if the subscriptions cannot be parsed (G-26).
-fn subscription_state(group: &ClassicGroup) -> Option<(BTreeSet<&[u8]>, Option<i64>)> {
-    if has_no_members(group) {
-        return Some((BTreeSet::new(), Some(group.state_timestamp_ms)));
-    }
-    if group.state == GroupState::Stable && group.protocol_type == subscription::CONSUMER_PROTOCOL_TYPE {
-        return Some((subscription::subscribed_topics(group)?, None));
-    }
-    None
 }
 
 /// Returns when an unused offset expires. An offset committed to an empty group, such as a reset, gets the full

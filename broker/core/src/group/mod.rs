@@ -1,7 +1,8 @@
-//! The group coordinator: classic groups and committed offsets of one partition of `__consumer_offsets`.
+//! The group coordinator: classic groups, consumer groups and committed offsets of one partition of `__consumer_offsets`.
 //!
 //! A [`Shard`] takes a [`Request`] or a write outcome, updates group membership, and returns what to append and what to
-//! reply. Membership changes stay in memory until a rebalance ends. Offsets take effect in log order once their record
+//! reply. A classic group stores its members when a rebalance ends, and a consumer group stores every change before it
+//! responds. Offsets take effect in log order once their record
 //! is committed, so no client reads an offset that could be lost. Transactional offsets stay pending until their marker
 //! is committed too. A new coordinator rebuilds everything with [`Shard::replay`].
 //!
@@ -12,36 +13,55 @@
 //! ```
 //! This module must not know Kafka's requests, error codes or versions, use randomness, or read a clock.
 
-mod admin;
+mod any_group;
+mod assignor;
 mod classic;
 mod completion;
+mod consumer;
+mod consumer_protocol;
+mod consumer_record;
+mod consumer_reply;
 mod context;
+mod delete;
 mod expiry;
+mod membership;
 mod offsets;
+mod queued_writes;
 mod record;
 mod refusal;
 mod replay;
 mod reply;
 mod request;
+mod settings;
 mod shard;
-mod subscription;
 #[cfg(test)]
 pub(crate) mod tests;
 mod tombstones;
 mod txn_offsets;
 mod types;
+mod write_queue;
 
+pub use assignor::{AssignmentJob, Assignor, ComputedAssignment};
 pub use classic::GroupState;
-pub use context::{Effect, Event, ExpiredOffsets, Settings, TxnWrite};
+pub use consumer_record::{
+    AssignedPartitions, ClassicMetadata, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata,
+    MemberState, ResolvedRegex, TargetEpoch,
+};
+pub use consumer_reply::{
+    ConsumerGroupDescription, ConsumerGroupState, ConsumerMemberDescription, HeartbeatResult,
+};
+pub use context::{Effect, Event, ExpiredOffsets, GroupNotice, TxnWrite};
 pub use record::{GroupValue, MemberValue, OffsetValue, Record};
 pub use refusal::Refusal;
 pub use reply::{
-    DescribedMember, FetchedTopic, GroupDescription, GroupListing, JoinGroupError, JoinGroupResult,
-    JoinedMember, Reply, SyncGroupResult,
+    DescribedMember, FetchedTopic, GroupDescription, GroupListing, GroupType, JoinGroupError,
+    JoinGroupResult, JoinedMember, Reply, SyncGroupResult,
 };
 pub use request::{
-    ClientInfo, CommittedOffset, GroupHeartbeat, JoinCapabilities, JoinGroup, LeaveGroup, OffsetCommit,
-    OffsetFetch, OffsetFetchTopic, OffsetStability, Protocol, Request, SyncGroup, TxnCommit,
+    ClientInfo, CommittedOffset, ConsumerHeartbeat, GroupHeartbeat, JoinCapabilities, JoinGroup, LeaveGroup,
+    OffsetCommit, OffsetFetch, OffsetFetchTopic, OffsetStability, Protocol, RegexMatches, Request, SyncGroup,
+    TxnCommit,
 };
+pub use settings::{ConsumerSettings, GroupConfig, Settings};
 pub use shard::Shard;
-pub use types::{Generation, GroupId, InstanceId, MemberId, TopicName};
+pub use types::{Epoch, Generation, GroupId, InstanceId, MemberId, Partitions, TopicName};

@@ -4,40 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ids::TopicId;
 
-use super::classic::{ClassicGroup, GroupState};
-use super::context::{AfterWrite, GroupContext, Settings, TxnWrite};
+use super::any_group::Group;
+use super::context::{AfterWrite, GroupContext, GroupNotice, TxnWrite};
 use super::record::{OffsetValue, Record};
 use super::refusal::Refusal;
 use super::reply::{FetchedTopic, Reply};
 use super::request::{CommittedOffset, OffsetCommit, OffsetFetch, OffsetStability, TxnCommit};
+use super::settings::Settings;
+use super::tombstones;
 use super::types::{GroupId, OffsetKey, ReplyId, TopicName};
-use super::{subscription, tombstones};
-
-impl ClassicGroup {
-    /// Validates a commit (G-45). A transactional commit needs no member ID and does not wait for a rebalance (G-49).
-    pub(super) fn validate_offset_commit(
-        &self,
-        commit: &OffsetCommit,
-        txn_commit: Option<TxnCommit>,
-    ) -> Result<(), Refusal> {
-        let has_generation = 0 <= commit.generation.0;
-        if !has_generation && self.state == GroupState::Empty {
-            return Ok(());
-        }
-        if has_generation || !commit.member.is_empty() || commit.instance.is_some() {
-            self.validate_member(&commit.member, commit.instance.as_ref())?;
-            if commit.generation != self.generation {
-                return Err(Refusal::IllegalGeneration);
-            }
-        } else if txn_commit.is_none() {
-            return Err(Refusal::UnknownMember);
-        }
-        if self.state == GroupState::CompletingRebalance && txn_commit.is_none() {
-            return Err(Refusal::RebalanceInProgress);
-        }
-        Ok(())
-    }
-}
 
 /// Writes a validated commit. Offsets whose metadata is too long are rejected individually (G-47).
 pub(super) fn commit(
@@ -66,6 +41,7 @@ pub(super) fn commit(
         }
     }
     if !records.is_empty() {
+        ctx.notify(&commit.group, GroupNotice::OffsetsCommitted(records.len()));
         ctx.append_in_txn(txn_commit.map(TxnWrite::Offsets), records, AfterWrite::Nothing);
     }
     ctx.reply_when_written(to, Reply::Commit(Ok(results)));
@@ -100,7 +76,7 @@ fn offset_record(
 
 /// Returns the committed offsets of a group, which need not exist (G-50, G-51).
 pub(super) fn fetch(
-    group: Option<&ClassicGroup>,
+    group: Option<&Group>,
     is_unstable: impl Fn(&OffsetKey) -> bool,
     fetch: OffsetFetch,
 ) -> Vec<FetchedTopic> {
@@ -119,7 +95,7 @@ pub(super) fn fetch(
     topics
 }
 
-fn committed_offsets(group: Option<&ClassicGroup>, fetch: OffsetFetch) -> Vec<FetchedTopic> {
+fn committed_offsets(group: Option<&Group>, fetch: OffsetFetch) -> Vec<FetchedTopic> {
     let none = BTreeMap::new();
     let offsets = group.map_or(&none, |group| &group.offsets);
     let Some(topics) = fetch.topics else {
@@ -160,13 +136,10 @@ fn all_offsets(offsets: &BTreeMap<(TopicName, i32), OffsetValue>) -> Vec<Fetched
 /// Deletes offsets of topics that no member subscribes to (G-53), including in-flight commits.
 pub(super) fn delete(
     ctx: &mut GroupContext<'_>,
-    group: &ClassicGroup,
+    group: &Group,
     partitions: Vec<(TopicName, i32)>,
 ) -> Result<Vec<Result<(), Refusal>>, Refusal> {
-    if group.state != GroupState::Empty && group.protocol_type != subscription::CONSUMER_PROTOCOL_TYPE {
-        return Err(Refusal::NonEmptyGroup);
-    }
-    let (subscribed, pending) = (subscription::subscribed_topics(group), tombstones::pending(ctx));
+    let (subscribed, pending) = (group.subscribed_topics()?, tombstones::pending(ctx));
     let mut removed = BTreeSet::new();
     let check = |topic_partition: (TopicName, i32)| {
         if subscribed
@@ -190,7 +163,7 @@ pub(super) fn delete(
 /// same key, and a later tombstone would delete it.
 pub(super) fn delete_topic_offsets<'a>(
     ctx: &mut GroupContext<'_>,
-    groups: impl Iterator<Item = &'a ClassicGroup>,
+    groups: impl Iterator<Item = &'a Group>,
     removed: &BTreeSet<TopicId>,
 ) {
     let is_deleted = |value: &OffsetValue| value.topic.is_some_and(|topic| removed.contains(&topic));

@@ -3,16 +3,19 @@
 use bytes::Bytes;
 use ids::TopicId;
 
+use super::consumer_record::ConsumerRecord;
 use super::types::{Generation, GroupId, InstanceId, MemberId, TopicName};
 
 /// One record of a partition of `__consumer_offsets`. A value of `None` is a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
-    /// A group with its members.
+    /// A classic group with its members.
     Group {
         group: GroupId,
         value: Option<GroupValue>,
     },
+    /// A part of a consumer group.
+    Consumer { group: GroupId, record: ConsumerRecord },
     /// A committed offset.
     Offset {
         group: GroupId,
@@ -26,8 +29,47 @@ impl Record {
     /// Returns the ID of the record's group.
     #[must_use]
     pub fn group(&self) -> &GroupId {
-        let (Self::Group { group, .. } | Self::Offset { group, .. }) = self;
+        let (Self::Group { group, .. } | Self::Consumer { group, .. } | Self::Offset { group, .. }) = self;
         group
+    }
+
+    /// Returns true if the record stores the epoch of a consumer group.
+    pub(super) fn is_group_epoch(&self) -> bool {
+        matches!(
+            self,
+            Self::Consumer {
+                record: ConsumerRecord::Metadata(Some(_)),
+                ..
+            }
+        )
+    }
+
+    /// Returns an upper bound of the size of the encoded key and value.
+    pub(super) fn size_bytes(&self) -> usize {
+        const FIXED_BYTES: usize = 64;
+        let member_bytes = |member: &MemberValue| {
+            let instance = member.instance.as_ref().map_or("", InstanceId::as_str);
+            let texts = [
+                member.member.as_str(),
+                instance,
+                &member.client_id,
+                &member.client_host,
+            ];
+            24 + texts.map(str::len).iter().sum::<usize>()
+                + member.subscription.len()
+                + member.assignment.len()
+        };
+        let rest = match self {
+            Self::Group { value, .. } => {
+                let members = value.iter().flat_map(|value| &value.members);
+                4 * FIXED_BYTES + members.map(member_bytes).sum::<usize>()
+            }
+            Self::Consumer { record, .. } => record.size_bytes(),
+            Self::Offset { topic, value, .. } => {
+                FIXED_BYTES + topic.as_str().len() + value.as_ref().map_or(0, |value| value.metadata.len())
+            }
+        };
+        self.group().as_str().len() + rest
     }
 }
 

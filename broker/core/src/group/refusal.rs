@@ -43,6 +43,31 @@ pub enum Refusal {
     /// `offset.metadata.max.bytes` (G-47).
     #[error("the offset metadata exceeds offset.metadata.max.bytes")]
     MetadataTooLarge,
+    /// A field of a ConsumerGroupHeartbeat request is invalid (G-28).
+    #[error("{0}")]
+    InvalidRequest(&'static str),
+    #[error("the assignor is not listed in group.consumer.assignors")]
+    UnsupportedAssignor,
+    #[error("the subscribed topic regex is not a valid regular expression")]
+    InvalidRegex,
+    /// The classic group cannot become a consumer group (G-40).
+    #[error("the group is a classic group and cannot be upgraded, because {0}")]
+    UpgradeNotPossible(&'static str),
+    /// `group.consumer.max.size` (G-30).
+    #[error("the group has reached group.consumer.max.size")]
+    ConsumerGroupFull,
+    /// A heartbeat has the wrong member epoch (G-31).
+    #[error("the member epoch is fenced; the member must give up its partitions and rejoin")]
+    FencedMemberEpoch,
+    /// An offset request has the wrong member epoch (G-46, G-52).
+    #[error("the member epoch is stale")]
+    StaleMemberEpoch,
+    /// G-32.
+    #[error("another member with this group.instance.id has not left the group")]
+    UnreleasedInstance,
+    /// G-46.
+    #[error("a member of a consumer group must use OffsetCommit version 9 or later")]
+    MemberEpochUnsupported,
     /// The request's records were not written (G-2).
     #[error(transparent)]
     WriteFailed(WriteError),

@@ -1,12 +1,13 @@
 //! Applies records to groups: when a new leader loads the log, and when a write is committed.
 
-use std::collections::BTreeMap;
-
 use ids::{ProducerId, TopicId, Uuid};
 use metadata::image::Image;
 
+use super::any_group::{Group, Membership};
 use super::classic::{ClassicGroup, ClassicGroupMember, GroupState};
-use super::context::TxnWrite;
+use super::consumer::LoadedGroup;
+use super::consumer_record::ConsumerRecord;
+use super::context::{Effect, TxnWrite};
 use super::expiry;
 use super::record::{GroupValue, MemberValue, OffsetValue, Record};
 use super::request::{ClientInfo, Protocol};
@@ -23,26 +24,26 @@ impl Shard {
             Record::Offset { .. } if is_selected(Mutant::OffsetsNotLoaded) => {}
             Record::Offset { .. } => self.replay_offset(record, 0),
             Record::Group { group, value: None } => {
-                let kept = self
-                    .groups
-                    .get_mut(&group)
-                    .map(|current| std::mem::take(&mut current.offsets));
-                self.groups.remove(&group);
-                let has_txn_offsets = self.services.txn_offsets.keys_for_group(&group).next().is_some();
-                if let Some(offsets) = kept.filter(|offsets| has_txn_offsets || !offsets.is_empty()) {
-                    let mut simple = ClassicGroup::new(group.clone(), 0);
-                    simple.offsets = offsets;
-                    simple.is_persisted = true;
-                    self.groups.insert(group, simple);
+                self.loading.classic.remove(&group);
+                if let Some(current) = self.groups.get_mut(&group) {
+                    current.membership = Group::new(group.clone(), 0).membership;
                 }
+                self.on_group_deleted(&group);
             }
             Record::Group {
                 group,
                 value: Some(value),
             } => {
-                let offsets = self.groups.remove(&group).map(|current| current.offsets);
-                let restored = group_from_record(group.clone(), value, offsets.unwrap_or_default());
-                self.groups.insert(group, restored);
+                self.loading.classic.insert(group.clone());
+                let classic = Box::new(group_from_record(group.clone(), value));
+                self.get_or_create_persisted_group(group, 0).membership = Membership::Classic(classic);
+            }
+            Record::Consumer { group, record } => {
+                let loaded = self.loading.consumer.entry(group.clone()).or_default();
+                loaded.replay(record);
+                if *loaded == LoadedGroup::default() {
+                    self.loading.consumer.remove(&group);
+                }
             }
         }
     }
@@ -66,15 +67,32 @@ impl Shard {
 
     /// Finishes loading. Members get a full session timeout to reconnect (G-24). Offsets do not expire immediately
     /// either, because members that were joining left no record.
-    pub fn on_loaded(&mut self, at: Now) {
+    #[must_use]
+    pub fn on_loaded(&mut self, at: Now) -> Vec<Effect> {
         let mut out = Vec::new();
         let mut ctx = self.services.context(&mut out, at);
-        for group in self.groups.values() {
-            for member in group.members.keys() {
-                group.reschedule_heartbeat(&mut ctx, member);
+        for classic in self.groups.values_mut().filter_map(Group::classic) {
+            for member in classic.members.keys() {
+                classic.reschedule_heartbeat(&mut ctx, member);
             }
         }
+        let loading = std::mem::take(&mut self.loading);
+        for (id, mut loaded) in loading.consumer {
+            // The classic record decides the type of a group whose migration was interrupted.
+            if !loading.classic.contains(&id)
+                && let Some(consumer) = loaded.take_group(&mut ctx, &id)
+            {
+                let group = self
+                    .groups
+                    .entry(id.clone())
+                    .or_insert_with(|| Group::new(id.clone(), at.wall_ms));
+                group.membership = Membership::Consumer(Box::new(consumer));
+                group.is_persisted = true;
+            }
+            ctx.enqueue(&id, loaded.into_tombstones(&id));
+        }
         expiry::schedule_expiration(&mut ctx);
+        out
     }
 
     /// Fills in missing topic IDs. An offset with an explicit expiry time is stored without one (G-48). It gets the ID
@@ -116,22 +134,34 @@ impl Shard {
             Record::Group {
                 group,
                 value: Some(_),
+            }
+            | Record::Consumer {
+                group,
+                record: ConsumerRecord::Metadata(Some(_)),
             } => {
                 if let Some(current) = self.groups.get_mut(&group) {
                     current.is_persisted = true;
                 }
             }
-            Record::Group { group, value: None } => {
-                let Some(current) = self.groups.get_mut(&group) else {
-                    return;
-                };
-                // A member may have joined since, or offsets may have been committed.
-                current.is_persisted = !current.offsets.is_empty()
-                    || self.services.txn_offsets.keys_for_group(&group).next().is_some();
-                if current.state == GroupState::Empty && !current.is_persisted {
-                    self.groups.remove(&group);
-                }
-            }
+            Record::Group { group, value: None } => self.on_group_deleted(&group),
+            Record::Consumer { .. } => {}
+        }
+    }
+
+    /// Applies the tombstone of a classic group. A member may have joined since, or offsets may have been committed.
+    fn on_group_deleted(&mut self, id: &GroupId) {
+        // The upgrade to a consumer group writes this tombstone too.
+        let Some(group) = self
+            .groups
+            .get_mut(id)
+            .filter(|group| matches!(group.membership, Membership::Classic(_)))
+        else {
+            return;
+        };
+        group.is_persisted =
+            !group.offsets.is_empty() || self.services.txn_offsets.keys_for_group(id).next().is_some();
+        if group.is_empty() && !group.is_persisted {
+            self.groups.remove(id);
         }
     }
 
@@ -161,9 +191,9 @@ impl Shard {
     }
 
     /// Returns a group that has a record in the log, creating a simple (offsets-only) group if needed.
-    fn get_or_create_persisted_group(&mut self, group: GroupId, wall_ms: i64) -> &mut ClassicGroup {
+    fn get_or_create_persisted_group(&mut self, group: GroupId, wall_ms: i64) -> &mut Group {
         let current = self.groups.entry(group.clone());
-        let current = current.or_insert_with(|| ClassicGroup::new(group, wall_ms));
+        let current = current.or_insert_with(|| Group::new(group, wall_ms));
         current.is_persisted = true;
         current
     }
@@ -177,15 +207,11 @@ fn into_offset_entry(record: Record) -> Option<(OffsetKey, Option<OffsetValue>)>
             partition,
             value,
         } => Some(((group, topic, partition), value)),
-        Record::Group { .. } => None,
+        Record::Group { .. } | Record::Consumer { .. } => None,
     }
 }
 
-fn group_from_record(
-    id: GroupId,
-    value: GroupValue,
-    offsets: BTreeMap<(super::TopicName, i32), OffsetValue>,
-) -> ClassicGroup {
+fn group_from_record(id: GroupId, value: GroupValue) -> ClassicGroup {
     let mut group = ClassicGroup::new(id, value.state_timestamp_ms.unwrap_or(0));
     group.state = if value.members.is_empty() {
         GroupState::Empty
@@ -211,8 +237,6 @@ fn group_from_record(
         .leader
         .filter(is_member)
         .or_else(|| group.members.keys().next().cloned());
-    group.is_persisted = true;
-    group.offsets = offsets;
     group
 }
 

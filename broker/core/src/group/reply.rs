@@ -1,10 +1,12 @@
 //! The replies of a group shard: Kafka's responses without their wire format.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use bytes::Bytes;
 
 use super::classic::GroupState;
+use super::consumer_reply::{ConsumerGroupDescription, HeartbeatResult};
 use super::record::OffsetValue;
 use super::refusal::Refusal;
 use super::request::ClientInfo;
@@ -68,6 +70,10 @@ pub struct GroupDescription {
     /// Empty unless the group is stable.
     pub protocol: String,
     pub members: Vec<DescribedMember>,
+    /// The time since the last change of state.
+    pub in_state_for: Duration,
+    /// The time until the current phase of the rebalance ends.
+    pub rebalance_timeout_left: Option<Duration>,
 }
 
 /// A member in a DescribeGroups response.
@@ -79,14 +85,37 @@ pub struct DescribedMember {
     /// Empty unless the group is stable.
     pub metadata: Bytes,
     pub assignment: Bytes,
+    /// True if the rebalance waits for this member's JoinGroup, or for its SyncGroup as the leader.
+    pub blocks_rebalance: bool,
+    pub session_timeout_left: Option<Duration>,
 }
 
 /// A group in a ListGroups response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupListing {
     pub group: GroupId,
+    pub group_type: GroupType,
     pub protocol_type: String,
-    pub state: GroupState,
+    /// Kafka's name for the state (G-5).
+    pub state: &'static str,
+}
+
+/// The rebalance protocol of a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum GroupType {
+    Classic,
+    Consumer,
+}
+
+impl GroupType {
+    /// Returns Kafka's name for the type (G-57).
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Classic => "classic",
+            Self::Consumer => "consumer",
+        }
+    }
 }
 
 /// The reply of a group shard to a request.
@@ -101,8 +130,12 @@ pub enum Reply {
     Commit(Result<Vec<Result<(), Refusal>>, Refusal>),
     /// Sent once the offsets that the marker commits can be fetched (BC-106).
     CompleteTxn(Result<(), Refusal>),
-    Fetch(Vec<FetchedTopic>),
-    /// `None` if the group does not exist.
+    Fetch(Result<Vec<FetchedTopic>, Refusal>),
+    ConsumerHeartbeat(Result<HeartbeatResult, Refusal>),
+    /// `None` if there is no consumer group with this ID.
+    ConsumerDescribe(Option<ConsumerGroupDescription>),
+    RegexesResolved,
+    /// `None` if there is no classic group with this ID.
     Describe(Option<GroupDescription>),
     List(Vec<GroupListing>),
     Delete(Result<(), Refusal>),
@@ -125,7 +158,10 @@ impl Reply {
             Self::CompleteTxn(_) => Self::CompleteTxn(Err(reason)),
             Self::Delete(_) => Self::Delete(Err(reason)),
             Self::DeleteOffsets(_) => Self::DeleteOffsets(Err(reason)),
-            kept @ (Self::Join(Err(_))
+            Self::ConsumerHeartbeat(_) => Self::ConsumerHeartbeat(Err(reason)),
+            kept @ (Self::ConsumerDescribe(_)
+            | Self::RegexesResolved
+            | Self::Join(Err(_))
             | Self::Heartbeat(_)
             | Self::Fetch(_)
             | Self::Describe(_)

@@ -1,12 +1,12 @@
 //! The requests to a group shard: Kafka's requests without their wire format.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
 use ids::TopicId;
 
-use super::refusal::Refusal;
-use super::types::{Generation, GroupId, InstanceId, MemberId, TopicName};
+use super::types::{Epoch, Generation, GroupId, InstanceId, MemberId, Partitions, TopicName};
 use crate::transaction::{ProducerIdAndEpoch, TxnMarker, VerificationToken};
 
 /// A request to a group shard.
@@ -22,7 +22,12 @@ pub enum Request {
     /// Writes the marker that ends a transaction.
     CompleteTxn(TxnMarker),
     Fetch(OffsetFetch),
+    /// Describes a classic group.
     Describe(GroupId),
+    ConsumerHeartbeat(Box<ConsumerHeartbeat>),
+    ConsumerDescribe(GroupId),
+    /// Stores the matches of the regular expressions that a heartbeat reply asked for.
+    RegexesResolved(RegexMatches),
     List,
     /// Deletes an empty group.
     Delete(GroupId),
@@ -72,6 +77,37 @@ pub struct JoinGroup {
     pub capabilities: JoinCapabilities,
     /// A unique string from which a new member's ID is built.
     pub member_id_suffix: String,
+    /// A unique ID for a new member of a consumer group (G-9).
+    pub random_member_id: MemberId,
+}
+
+/// A ConsumerGroupHeartbeat request. A field that is `None` has not changed since the last heartbeat.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ConsumerHeartbeat {
+    pub group: GroupId,
+    pub member: MemberId,
+    pub epoch: Epoch,
+    pub instance: Option<InstanceId>,
+    pub rack: Option<String>,
+    pub client: ClientInfo,
+    pub rebalance_timeout_ms: Option<i32>,
+    pub topic_names: Option<BTreeSet<TopicName>>,
+    /// The empty string ends the subscription by regular expression.
+    pub regex: Option<String>,
+    /// True if `regex` does not compile. Errors of the group and of the member take precedence (G-28).
+    pub has_invalid_regex: bool,
+    pub assignor: Option<String>,
+    /// The partitions that the member owns.
+    pub owned: Option<Partitions>,
+}
+
+/// The topics that match a group's regular expressions, and that the requesting member may describe (G-38).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RegexMatches {
+    pub group: GroupId,
+    /// The end offset of the metadata in which the topics were looked up.
+    pub version: i64,
+    pub matches: Vec<(String, BTreeSet<TopicName>)>,
 }
 
 /// A SyncGroup request.
@@ -115,8 +151,8 @@ pub struct OffsetCommit {
     pub instance: Option<InstanceId>,
     /// Negative for a commit from outside the group.
     pub generation: Generation,
-    /// The error to return if the group does not exist. It depends on the request version (G-44).
-    pub unknown_group_error: Refusal,
+    /// True if the request version knows member epochs and GROUP_ID_NOT_FOUND (G-44, G-46, G-49).
+    pub supports_member_epoch: bool,
     /// The retention time, if the client set one.
     pub retention: Option<Duration>,
     pub offsets: Vec<CommittedOffset>,
@@ -160,6 +196,8 @@ pub struct OffsetFetch {
     /// `None` requests all topics.
     pub topics: Option<Vec<OffsetFetchTopic>>,
     pub stability: OffsetStability,
+    /// Set if a member asks. A consumer group checks its epoch (G-52).
+    pub member: Option<(MemberId, Epoch)>,
 }
 
 /// A topic in an OffsetFetch request.

@@ -1,15 +1,19 @@
 //! The group shard: routes each request and each timer to its group.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
-use ids::{Moment, TopicId};
+use ids::{MetadataOffset, Moment, TopicId};
+use metadata::image::Image;
 
-use super::classic::{ClassicGroup, dedup_protocols};
-use super::context::{AfterWrite, Effect, Event, PendingWrites, Settings, ShardServices, Timer, TxnWrite};
+use super::any_group::{Group, Membership};
+use super::consumer::LoadedGroup;
+use super::context::{AfterWrite, Effect, Event, PendingWrites, ShardServices, Timer, TxnWrite};
 use super::refusal::Refusal;
 use super::reply::Reply;
-use super::request::{JoinGroup, OffsetCommit, Request, TxnCommit};
+use super::request::{OffsetCommit, Request, TxnCommit};
+use super::settings::Settings;
 use super::txn_offsets::PendingTxnOffsets;
 use super::types::{GroupId, Now, ReplyId};
 use super::{expiry, offsets};
@@ -21,8 +25,17 @@ use crate::shard::{BatchLimit, Timers};
 #[doc(alias = "GroupMetadataManager")]
 #[doc(alias = "OffsetMetadataManager")]
 pub struct Shard {
-    pub(super) groups: BTreeMap<GroupId, ClassicGroup>,
+    pub(super) groups: BTreeMap<GroupId, Group>,
     pub(super) services: ShardServices,
+    pub(super) loading: Loading,
+}
+
+/// The state that is needed only until the log is loaded.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Loading {
+    pub consumer: BTreeMap<GroupId, LoadedGroup>,
+    /// The groups that have a classic record.
+    pub classic: BTreeSet<GroupId>,
 }
 
 impl Shard {
@@ -37,11 +50,26 @@ impl Shard {
                 timers: Timers::default(),
                 txn_offsets: PendingTxnOffsets::default(),
                 writes: PendingWrites::default(),
+                write_queues: BTreeMap::new(),
+                image: Arc::default(),
+                topics_changed_at: MetadataOffset::default(),
+                last_job: 0,
             },
+            loading: Loading::default(),
         }
     }
 
-    /// Sets the size limit for later writes of tombstones.
+    /// Sets the metadata from which consumer groups read their topics and their configuration.
+    pub fn set_image(&mut self, image: &Arc<Image>) {
+        if !Arc::ptr_eq(&self.services.image, image) {
+            if !self.services.image.topic_names.ptr_eq(&image.topic_names) {
+                self.services.topics_changed_at = image.next_offset;
+            }
+            self.services.image = Arc::clone(image);
+        }
+    }
+
+    /// Sets the size limit for later writes.
     pub fn set_batch_limit(&mut self, limit: BatchLimit) {
         self.services.batch_limit = limit;
     }
@@ -56,6 +84,12 @@ impl Shard {
             Event::TopicsDeleted(removed) => {
                 let mut ctx = self.services.context(&mut out, at);
                 offsets::delete_topic_offsets(&mut ctx, self.groups.values(), &removed);
+            }
+            Event::Assigned(computed) => {
+                let group = computed.group.clone();
+                self.update_consumer_group(&mut out, at, &group, |consumer, ctx| {
+                    consumer.on_assigned(ctx, computed)
+                });
             }
             Event::Tick => self.tick(&mut out, at),
         }
@@ -87,30 +121,29 @@ impl Shard {
     /// Returns the number of groups.
     #[must_use]
     pub fn group_count(&self) -> usize {
-        self.groups.len()
+        let loading = self.loading.consumer.keys();
+        self.groups.len() + loading.filter(|id| !self.groups.contains_key(*id)).count()
     }
 
-    fn handle_request(&mut self, out: &mut Vec<Effect>, at: Now, to: ReplyId, request: Request) {
+    /// Routes a request to its group.
+    pub(super) fn handle_request(&mut self, out: &mut Vec<Effect>, at: Now, to: ReplyId, request: Request) {
+        let Some(request) = self.admit(out, at, to, request) else {
+            return;
+        };
         let mut ctx = self.services.context(out, at);
         match request {
             Request::Join(join) => self.join(out, at, to, join),
-            Request::Sync(sync) => match find_group(&mut self.groups, &sync.group) {
-                Ok(group) => group.sync(&mut ctx, to, sync),
-                Err(reason) => ctx.reply(to, Reply::Sync(Err(reason))),
-            },
-            Request::Heartbeat(heartbeat) => {
-                let result = find_group(&mut self.groups, &heartbeat.group)
-                    .and_then(|group| group.heartbeat(&mut ctx, &heartbeat));
-                ctx.reply(to, Reply::Heartbeat(result));
+            Request::Sync(sync) => self.sync(out, at, to, sync),
+            Request::Heartbeat(heartbeat) => self.heartbeat(out, at, to, &heartbeat),
+            Request::Leave(leave) => self.leave(out, at, to, &leave),
+            Request::ConsumerHeartbeat(heartbeat) => self.consumer_heartbeat(out, at, to, *heartbeat),
+            Request::RegexesResolved(result) => {
+                ctx.reply(to, Reply::RegexesResolved);
+                let group = result.group.clone();
+                self.update_consumer_group(out, at, &group, |consumer, ctx| {
+                    consumer.on_regexes_resolved(ctx, result)
+                });
             }
-            Request::Leave(leave) => match find_group(&mut self.groups, &leave.group) {
-                Ok(group) => group.leave(&mut ctx, to, &leave),
-                Err(Refusal::UnknownMember) => {
-                    let unknown = leave.members.iter().map(|_| Err(Refusal::UnknownMember));
-                    ctx.reply(to, Reply::Leave(Ok(unknown.collect())));
-                }
-                Err(reason) => ctx.reply(to, Reply::Leave(Err(reason))),
-            },
             Request::Commit(commit) => self.commit(out, at, to, commit, None),
             Request::TxnCommit(txn_commit, commit) => self.commit(out, at, to, commit, Some(txn_commit)),
             Request::CompleteTxn(marker) => {
@@ -118,13 +151,23 @@ impl Shard {
                 ctx.reply_when_written(to, Reply::CompleteTxn(Ok(())));
             }
             Request::Fetch(fetch) => self.fetch(out, to, fetch),
-            Request::Describe(group) => {
-                let group = self.groups.get(&group).filter(|group| group.is_persisted);
-                ctx.reply(to, Reply::Describe(group.map(ClassicGroup::describe)));
+            Request::Describe(id) => {
+                let group = self.groups.get_mut(&id).filter(|group| group.is_persisted);
+                let description = group
+                    .and_then(Group::classic)
+                    .map(|classic| classic.describe(&ctx));
+                ctx.reply(to, Reply::Describe(description));
+            }
+            Request::ConsumerDescribe(id) => {
+                let group = self.groups.get_mut(&id).filter(|group| group.is_persisted);
+                let description = group
+                    .and_then(Group::consumer)
+                    .map(|consumer| consumer.describe(&ctx));
+                ctx.reply(to, Reply::ConsumerDescribe(description));
             }
             Request::List => {
                 let written = self.groups.values().filter(|group| group.is_persisted);
-                ctx.reply(to, Reply::List(written.map(ClassicGroup::listing).collect()));
+                ctx.reply(to, Reply::List(written.map(Group::listing).collect()));
             }
             Request::Delete(name) => match self.groups.get_mut(&name) {
                 Some(group) => group.delete(&mut ctx, to),
@@ -138,28 +181,10 @@ impl Shard {
         }
     }
 
-    fn join(&mut self, out: &mut Vec<Effect>, at: Now, to: ReplyId, mut join: JoinGroup) {
-        let mut ctx = self.services.context(out, at);
-        if let Err(reason) = validate_join(ctx.settings, &join) {
-            return ctx.reject_join(to, reason, join.member);
-        }
-        let name = join.group.clone();
-        if !self.groups.contains_key(&name) && !join.member.is_empty() {
-            return ctx.reject_join(to, Refusal::UnknownMember, join.member);
-        }
-        dedup_protocols(&mut join.protocols);
-        let group = self
-            .groups
-            .entry(name.clone())
-            .or_insert_with(|| ClassicGroup::new(name.clone(), at.wall_ms));
-        let is_new = group.is_removable();
-        group.join(&mut ctx, to, join);
-        if group.is_removable() {
-            self.groups.remove(&name);
-        } else if is_new && ctx.last_write.is_none() {
-            // Write the group immediately so that it is visible to all clients.
-            let record = group.empty_group_record();
-            ctx.append(vec![record], AfterWrite::GroupCreated(name));
+    /// Removes a group that has no members, no offsets and no committed record.
+    pub(super) fn remove_if_unused(&mut self, id: &GroupId) {
+        if self.groups.get(id).is_some_and(Group::is_removable) {
+            self.groups.remove(id);
         }
     }
 
@@ -175,57 +200,54 @@ impl Shard {
         let validated = match self.groups.get(&commit.group) {
             // A commit from outside a group needs no existing group (G-44).
             None if commit.generation.0 < 0 => Ok(()),
-            None => Err(commit.unknown_group_error),
-            Some(group) => group.validate_offset_commit(&commit, txn_commit),
+            None if commit.supports_member_epoch => Err(Refusal::GroupNotFound),
+            None => Err(Refusal::IllegalGeneration),
+            Some(group) => group.validate_offset_commit(&mut ctx, &commit, txn_commit),
         };
-        if let Err(reason) = validated {
-            return ctx.reply(to, Reply::Commit(Err(reason)));
+        match validated {
+            Ok(()) => offsets::commit(&mut ctx, to, commit, txn_commit),
+            Err(reason) => ctx.reply(to, Reply::Commit(Err(reason))),
         }
-        if let Some(group) = self.groups.get(&commit.group) {
-            group.reschedule_heartbeat(&mut ctx, &commit.member);
-        }
-        offsets::commit(&mut ctx, to, commit, txn_commit);
     }
 
     fn tick(&mut self, out: &mut Vec<Effect>, at: Now) {
         while let Some(timer) = self.services.timers.pop_due(at.now) {
             let mut ctx = self.services.context(out, at);
-            let (Timer::Session(name, _) | Timer::Join(name) | Timer::Sync(name)) = &timer else {
-                expiry::expire_offsets(&mut ctx, self.groups.values());
-                continue;
-            };
-            let Some(group) = self.groups.get_mut(name) else {
-                continue;
-            };
-            match &timer {
-                Timer::Session(_, member) => group.on_session_timeout(&mut ctx, member),
-                Timer::Join(_) => group.on_join_timeout(&mut ctx),
-                Timer::Sync(_) => group.on_sync_timeout(&mut ctx),
-                Timer::Expiry => {}
+            match timer {
+                Timer::Expiry => expiry::expire_offsets(&mut ctx, self.groups.values_mut()),
+                Timer::RetryWrite(id) => ctx.write_queued(&id),
+                Timer::Join(id) => {
+                    if let Some(classic) = self.groups.get_mut(&id).and_then(Group::classic) {
+                        classic.on_join_timeout(&mut ctx);
+                    }
+                }
+                Timer::Sync(id) => {
+                    if let Some(classic) = self.groups.get_mut(&id).and_then(Group::classic) {
+                        classic.on_sync_timeout(&mut ctx);
+                    }
+                }
+                Timer::Session(id, member) => {
+                    match self.groups.get_mut(&id).map(|group| &mut group.membership) {
+                        Some(Membership::Classic(classic)) => classic.on_session_timeout(&mut ctx, &member),
+                        Some(Membership::Consumer(_)) => {
+                            self.fence(out, at, &id, &member, "its session timed out")
+                        }
+                        None => {}
+                    }
+                }
+                Timer::Rebalance(id, member) => {
+                    self.fence(
+                        out,
+                        at,
+                        &id,
+                        &member,
+                        "it did not revoke partitions or rejoin within its rebalance timeout",
+                    );
+                }
+                Timer::Assignment(id) => {
+                    self.update_consumer_group(out, at, &id, |_, _| ());
+                }
             }
         }
     }
-}
-
-/// Returns the group of a member's request. The group ID must not be empty (G-6), and the group must exist.
-fn find_group<'a>(
-    groups: &'a mut BTreeMap<GroupId, ClassicGroup>,
-    name: &GroupId,
-) -> Result<&'a mut ClassicGroup, Refusal> {
-    if name.is_empty() {
-        return Err(Refusal::InvalidGroupId);
-    }
-    groups.get_mut(name).ok_or(Refusal::UnknownMember)
-}
-
-/// Runs the JoinGroup checks that do not depend on the group (G-6).
-fn validate_join(settings: &Settings, join: &JoinGroup) -> Result<(), Refusal> {
-    if join.group.is_empty() {
-        return Err(Refusal::InvalidGroupId);
-    }
-    let allowed = settings.session_timeout_ms_min..=settings.session_timeout_ms_max;
-    if !allowed.contains(&join.session_timeout_ms) {
-        return Err(Refusal::InvalidSessionTimeout);
-    }
-    Ok(())
 }

@@ -1,5 +1,10 @@
 //! Identifier types of the group coordinator.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ids::PartitionId;
+
 pub use crate::shard::TopicName;
 use crate::shard::name;
 pub(super) use crate::shard::{Now, ReplyId, WriteId};
@@ -24,11 +29,29 @@ pub(super) type OffsetKey = (GroupId, TopicName, i32);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Generation(pub i32);
 
+/// The epoch of a consumer group or of its member. It becomes the generation when the group changes its type.
+pub type Epoch = Generation;
+
+/// A set of partitions, such as an assignment.
+pub type Partitions = BTreeSet<PartitionId>;
+
 impl Generation {
+    /// The member epoch with which a member joins (G-29).
+    pub const JOIN: Self = Self(0);
+    /// The member epoch with which a member leaves.
+    pub const LEAVE: Self = Self(-1);
+    /// The member epoch with which a static member leaves and keeps its partitions.
+    pub const STATIC_LEAVE: Self = Self(-2);
+
     /// Returns the next generation.
     #[must_use]
     pub fn next(self) -> Self {
         // Wraps to 1 after `i32::MAX` rebalances.
         Self(self.0.checked_add(1).unwrap_or(1))
     }
+}
+
+/// Converts a client's timeout. Negative values become zero.
+pub(super) fn millis(ms: i32) -> Duration {
+    Duration::from_millis(u64::try_from(ms).unwrap_or(0))
 }

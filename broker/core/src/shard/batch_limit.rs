@@ -32,6 +32,16 @@ impl BatchLimit {
         used_bytes + sizes.map(|size| RECORD_OVERHEAD_BYTES + size).sum::<usize>() <= self.0
     }
 
+    /// Returns how many of the first records, with keys and values of these sizes, fit into an empty batch.
+    pub(crate) fn count_fitting(self, sizes: impl Iterator<Item = usize>) -> usize {
+        let mut used_bytes = 0;
+        let fits = |size: &usize| {
+            used_bytes += RECORD_OVERHEAD_BYTES + size;
+            used_bytes <= self.0
+        };
+        sizes.take_while(fits).count()
+    }
+
     /// Splits tombstones into batches of one write each, keeping their order.
     pub(crate) fn split_tombstones<T>(
         self,

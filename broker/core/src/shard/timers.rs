@@ -49,6 +49,11 @@ impl<Timer: Clone + Ord> Timers<Timer> {
         Some(timer)
     }
 
+    /// Returns the deadline of a timer, if it is set.
+    pub fn deadline(&self, timer: &Timer) -> Option<Moment> {
+        self.by_timer.get(timer).copied()
+    }
+
     /// Returns the earliest deadline.
     pub fn next_deadline(&self) -> Option<Moment> {
         self.by_deadline.first().map(|(at, _)| *at)

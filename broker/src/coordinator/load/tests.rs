@@ -33,6 +33,7 @@ const GROUPS: group::Settings = group::Settings {
     offset_metadata_units_max: 1,
     offsets_retention: Duration::MAX,
     expiry_interval: Duration::MAX,
+    consumer: group::ConsumerSettings::DEFAULT,
 };
 
 /// The batch attribute bit that marks a delete horizon.
@@ -113,11 +114,12 @@ fn committed(shard: &mut Shard) -> Vec<(i32, i64)> {
         group: "g".into(),
         topics: None,
         stability: OffsetStability::Any,
+        member: None,
     });
     match &shard.step(group::Event::Request(ReplyId(0), all), Now::default())[..] {
         [
             Effect::Reply {
-                reply: Reply::Fetch(topics),
+                reply: Reply::Fetch(Ok(topics)),
                 ..
             },
         ] => {

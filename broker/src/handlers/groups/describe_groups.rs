@@ -65,7 +65,8 @@ fn to_response(group: &str, found: GroupDescription) -> DescribedGroup {
         client_host: member.client.host,
         member_metadata: member.metadata,
         member_assignment: member.assignment,
-        ..Default::default()
+        blocks_rebalance: member.blocks_rebalance,
+        session_timeout_left_ms: group::optional_millis(member.session_timeout_left),
     };
     DescribedGroup {
         group_id: group.to_owned(),
@@ -73,6 +74,8 @@ fn to_response(group: &str, found: GroupDescription) -> DescribedGroup {
         protocol_type: found.protocol_type,
         protocol_data: found.protocol,
         members: found.members.into_iter().map(member).collect(),
+        in_state_for_ms: group::optional_millis(Some(found.in_state_for)),
+        rebalance_timeout_left_ms: group::optional_millis(found.rebalance_timeout_left),
         ..Default::default()
     }
 }

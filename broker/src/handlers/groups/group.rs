@@ -3,6 +3,7 @@
 //! This module must not differ by API. API-specific logic belongs in the handler.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use broker_core::coordinator::{self, CoordinatorType};
 use broker_core::group::{ClientInfo, Refusal, Reply, Request};
@@ -60,6 +61,20 @@ pub fn client_info(ctx: &RequestContext) -> ClientInfo {
         id: ctx.client_id.as_deref().unwrap_or_default().to_owned(),
         host: net::format_like_java(ctx.client_host),
     }
+}
+
+/// Returns a random ID for a new member.
+pub fn random_id(ctx: &RequestContext) -> Uuid {
+    let mut bits = [0; 16];
+    ctx.node.entropy.fill(&mut bits);
+    Uuid::from_random_bits(u128::from_be_bytes(bits))
+}
+
+/// Converts a duration for a response field in which -1 means that there is none.
+pub fn optional_millis(duration: Option<Duration>) -> i64 {
+    duration.map_or(-1, |duration| {
+        i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
+    })
 }
 
 /// Copies bytes that outlive their request, because a slice would keep the whole frame in memory.

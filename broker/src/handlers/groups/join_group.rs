@@ -42,8 +42,7 @@ pub async fn handle(ctx: RequestContext, request: JoinGroupRequest) -> JoinGroup
 }
 
 fn to_join(ctx: &RequestContext, request: JoinGroupRequest) -> JoinGroup {
-    let mut bits = [0; 16];
-    ctx.node.entropy.fill(&mut bits);
+    let random_id = group::random_id(ctx);
     let version = ctx.version.0;
     JoinGroup {
         group: request.group_id.into(),
@@ -69,7 +68,8 @@ fn to_join(ctx: &RequestContext, request: JoinGroupRequest) -> JoinGroup {
             requires_known_member_id: MEMBER_ID_REQUIRED_MIN_VERSION <= version,
             supports_skip_assignment: SKIP_ASSIGNMENT_MIN_VERSION <= version,
         },
-        member_id_suffix: format_uuid(Uuid::from_random_bits(u128::from_be_bytes(bits))),
+        member_id_suffix: format_uuid(random_id),
+        random_member_id: random_id.to_string().into(),
     }
 }
 

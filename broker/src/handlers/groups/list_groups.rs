@@ -2,8 +2,7 @@
 //!
 //! This module must not query other brokers.
 
-use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply};
-use broker_core::group::{self, GroupListing};
+use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable};
 use metadata::security::{Operation, ResourceType};
 use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
@@ -11,9 +10,6 @@ use wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedG
 
 use crate::errors;
 use crate::handlers::context::RequestContext;
-
-/// The type of all groups on this broker.
-const CLASSIC: &str = "classic";
 
 /// Handles the request.
 pub async fn handle(ctx: RequestContext, request: ListGroupsRequest) -> ListGroupsResponse {
@@ -28,20 +24,19 @@ pub async fn handle(ctx: RequestContext, request: ListGroupsRequest) -> ListGrou
                 .iter()
                 .any(|requested| requested.trim().eq_ignore_ascii_case(word))
     };
-    let matches_type = matches_filter(&request.types_filter, CLASSIC);
     // A client that may describe the cluster sees all groups.
     let is_cluster_authorized = ctx.authorize_cluster_quietly(Operation::Describe);
     let is_authorized = |group: &str| {
         is_cluster_authorized || ctx.authorize_quietly(Operation::Describe, ResourceType::Group, group)
     };
+    let is_loading = listing.unavailable == Some(CoordinatorUnavailable::LoadInProgress);
     let groups = listing
-        .replies
-        .into_iter()
-        .flat_map(listed_groups)
+        .into_groups()
         .filter(|group| is_authorized(group.group.as_str()))
-        .filter(|group| matches_type && matches_filter(&request.states_filter, group.state.name()));
+        .filter(|group| matches_filter(&request.types_filter, group.group_type.name()))
+        .filter(|group| matches_filter(&request.states_filter, group.state));
     ListGroupsResponse {
-        error_code: if listing.unavailable == Some(CoordinatorUnavailable::LoadInProgress) {
+        error_code: if is_loading {
             errors::code_for_coordinator(CoordinatorUnavailable::LoadInProgress)
         } else {
             ErrorCode::NONE
@@ -50,18 +45,11 @@ pub async fn handle(ctx: RequestContext, request: ListGroupsRequest) -> ListGrou
             .map(|group| ListedGroup {
                 group_id: group.group.as_str().to_owned(),
                 protocol_type: group.protocol_type,
-                group_state: group.state.name().to_owned(),
-                group_type: CLASSIC.to_owned(),
+                group_state: group.state.to_owned(),
+                group_type: group.group_type.name().to_owned(),
             })
             .collect(),
         ..Default::default()
-    }
-}
-
-fn listed_groups(reply: Reply) -> Vec<GroupListing> {
-    match reply {
-        Reply::Group(group::Reply::List(groups)) => groups,
-        _ => Vec::new(),
     }
 }
 

@@ -1,5 +1,8 @@
 //! Group APIs: coordinators, members and offsets.
 
+pub mod consumer_group_describe;
+pub mod consumer_group_heartbeat;
+mod consumer_protocol;
 pub mod delete_groups;
 pub mod describe_groups;
 pub mod find_coordinator;
@@ -12,4 +15,5 @@ pub mod offset_commit;
 pub mod offset_delete;
 pub mod offset_fetch;
 pub mod sync_group;
+mod topic_regex;
 pub mod txn_offset_commit;

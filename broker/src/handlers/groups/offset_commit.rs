@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use broker_core::group::{CommittedOffset, Generation, OffsetCommit, Refusal, Reply, Request};
+use broker_core::group::{CommittedOffset, Generation, OffsetCommit, Reply, Request};
 use ids::Uuid;
 use metadata::security::{Operation, ResourceType};
 use server::{Authorize as _, ErrorResponse};
@@ -22,21 +22,18 @@ use crate::handlers::partitions;
 
 /// First version that names topics by id.
 const TOPIC_IDS_MIN_VERSION: i16 = 10;
-/// First version that returns GROUP_ID_NOT_FOUND.
-const GROUP_NOT_FOUND_MIN_VERSION: i16 = 9;
+/// First version with member epochs and GROUP_ID_NOT_FOUND.
+const MEMBER_EPOCH_MIN_VERSION: i16 = 9;
 
 /// Handles the request.
 pub async fn handle(ctx: RequestContext, request: OffsetCommitRequest) -> OffsetCommitResponse {
-    let unknown_group_error = match GROUP_NOT_FOUND_MIN_VERSION <= ctx.version.0 {
-        true => Refusal::GroupNotFound,
-        false => Refusal::IllegalGeneration,
-    };
+    let supports_member_epoch = MEMBER_EPOCH_MIN_VERSION <= ctx.version.0;
     let commit = |offsets: Vec<CommittedOffset>| {
         commit_offsets(
             &ctx,
             &request.group_id,
             offsets.len(),
-            Request::Commit(to_commit(&request, unknown_group_error, offsets)),
+            Request::Commit(to_commit(&request, supports_member_epoch, offsets)),
         )
     };
     handle_with(&ctx, &request, TOPIC_IDS_MIN_VERSION <= ctx.version.0, commit).await
@@ -149,7 +146,7 @@ fn resolve(
 /// Converts the request for the coordinator.
 pub(super) fn to_commit(
     request: &OffsetCommitRequest,
-    unknown_group_error: Refusal,
+    supports_member_epoch: bool,
     offsets: Vec<CommittedOffset>,
 ) -> OffsetCommit {
     OffsetCommit {
@@ -157,7 +154,7 @@ pub(super) fn to_commit(
         member: request.member_id.as_str().into(),
         instance: request.group_instance_id.as_deref().map(Into::into),
         generation: Generation(request.generation_id_or_member_epoch),
-        unknown_group_error,
+        supports_member_epoch,
         retention: u64::try_from(request.retention_time_ms)
             .ok()
             .map(Duration::from_millis),

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use broker_core::group::{
-    FetchedTopic, OffsetFetch, OffsetFetchTopic, OffsetStability, OffsetValue, Reply, Request,
+    FetchedTopic, Generation, OffsetFetch, OffsetFetchTopic, OffsetStability, OffsetValue, Reply, Request,
 };
 use ids::Uuid;
 use metadata::security::{Operation, ResourceType};
@@ -18,6 +18,7 @@ use wire::messages::offset_fetch::{
 };
 
 use super::group;
+use crate::errors;
 use crate::handlers::context::RequestContext;
 
 /// First version with several groups.
@@ -91,9 +92,14 @@ async fn handle_one(
         group: group.group_id.as_str().into(),
         topics: requested.map(|_| desired),
         stability,
+        member: (group.member_id.is_some() || 0 <= group.member_epoch).then(|| {
+            let id = group.member_id.as_deref().unwrap_or_default();
+            (id.into(), Generation(group.member_epoch))
+        }),
     };
     let topics = match group::call_coordinator(ctx, &group.group_id, Request::Fetch(fetch)).await {
-        Ok(Reply::Fetch(topics)) => topics,
+        Ok(Reply::Fetch(Ok(topics))) => topics,
+        Ok(Reply::Fetch(Err(reason))) => return error_response(group, errors::code_for_group(reason)),
         Ok(_) => return error_response(group, group::unexpected_reply()),
         Err(code) => return error_response(group, code),
     };

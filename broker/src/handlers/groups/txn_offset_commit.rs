@@ -3,7 +3,7 @@
 //! This module must not have rules of its own for topics and partitions.
 
 use broker_core::coordinator::{self, CoordinatorType};
-use broker_core::group::{CommittedOffset, OffsetCommit, Refusal, Request, TxnCommit};
+use broker_core::group::{CommittedOffset, OffsetCommit, Request, TxnCommit};
 use broker_core::transaction::{ProducerIdAndEpoch, TransactionVersion, VerificationToken};
 use ids::ProducerId;
 use metadata::security::{Operation, ResourceType};
@@ -46,16 +46,13 @@ pub async fn handle(ctx: RequestContext, request: TxnOffsetCommitRequest) -> Txn
         );
     }
     let has_ids = TOPIC_IDS_MIN_VERSION <= ctx.version.0;
-    let unknown_group_error = if has_ids {
-        Refusal::GroupNotFound
-    } else {
-        Refusal::IllegalGeneration
-    };
+    // Both were added in the same version.
+    let supports_member_epoch = has_ids;
     let stage = |offsets: Vec<CommittedOffset>| {
         commit_pending(
             &ctx,
             &request,
-            offset_commit::to_commit(&base, unknown_group_error, offsets),
+            offset_commit::to_commit(&base, supports_member_epoch, offsets),
         )
     };
     to_response(

@@ -36,22 +36,17 @@ pub fn render_reference_page() -> String {
         write_rejected(&mut page, scope_name, &keys);
         write_ignored(&mut page, scope_name, &keys);
     }
-    for (scope, scope_name) in [
-        (Scope::Group, "groups"),
-        (Scope::ClientMetrics, "client metrics subscriptions"),
-    ] {
-        write_ignored(
-            &mut page,
-            scope_name,
-            &catalogue().keys(scope).collect::<Vec<_>>(),
-        );
-    }
+    let group_keys: Vec<&Key> = catalogue().keys(Scope::Group).collect();
+    write_supported(&mut page, "groups", &group_keys);
+    write_ignored(&mut page, "groups", &group_keys);
+    let subscription_keys: Vec<&Key> = catalogue().keys(Scope::ClientMetrics).collect();
+    write_ignored(&mut page, "client metrics subscriptions", &subscription_keys);
     page
 }
 
 fn write_supported(page: &mut String, scope_name: &str, keys: &[&Key]) {
     let rows = keys.iter().filter(|key| key.state == KeyState::Supported);
-    // Topic keys have no role column.
+    // Only node keys have a role column.
     let (role, separator) = match scope_name {
         "nodes" => (" Role |", " --- |"),
         _ => ("", ""),

@@ -262,7 +262,7 @@ impl Broker {
                 },
                 Effect::WriteMarkers(marker_request) => marker_requests.push(marker_request),
                 Effect::Notice(TxnNotice::TimedOut(..)) => out.push(Output::Mark(Mark::TransactionTimedOut)),
-                Effect::Expired(_) | Effect::Notice(_) => {}
+                Effect::Assign(_) | Effect::Expired(_) | Effect::GroupNotice(..) | Effect::Notice(_) => {}
             }
         }
         if was_idle && !slot.outgoing.is_empty() {
@@ -626,7 +626,7 @@ fn client_response(
 ) -> ResponseBody {
     let mut notify = |observation| out.push(Output::Observe(observation));
     match (audit, reply) {
-        (ReplyAudit::Fetch(keys), Reply::Fetch(topics)) => {
+        (ReplyAudit::Fetch(keys), Reply::Fetch(Ok(topics))) => {
             let mut offsets = Vec::new();
             for (key, mut topic) in keys.into_iter().zip(topics) {
                 let (_, value) = topic.partitions.swap_remove(0);

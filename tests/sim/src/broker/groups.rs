@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker_core::coordinator::{self, CoordinatorType};
 use broker_core::group::{
-    CommittedOffset, Generation, GroupId, OffsetCommit, OffsetFetch, OffsetFetchTopic, Refusal, Request,
+    CommittedOffset, Generation, GroupId, OffsetCommit, OffsetFetch, OffsetFetchTopic, Request,
 };
 use ids::PartitionId;
 use metadata::image::Image;
@@ -93,7 +93,7 @@ fn to_shard_request(
                 member,
                 instance: None,
                 generation: Generation(generation),
-                unknown_group_error: Refusal::GroupNotFound,
+                supports_member_epoch: true,
                 retention: None,
                 offsets: committed,
             };
@@ -115,6 +115,7 @@ fn to_shard_request(
                 group,
                 topics,
                 stability,
+                member: None,
             };
             (Request::Fetch(fetch), ReplyAudit::Fetch(audit))
         }

@@ -192,7 +192,7 @@ impl Broker {
             member: group::MemberId::default(),
             instance: None,
             generation: Generation(-1),
-            unknown_group_error: group::Refusal::GroupNotFound,
+            supports_member_epoch: true,
             retention: None,
             offsets: vec![offset],
         };

@@ -179,7 +179,7 @@ impl CommittedReader {
                     offsets,
                 }));
             }
-            (FetchTarget::Offset(writer), ResponseBody::Group(Ok(group::Reply::Fetch(topics)))) => {
+            (FetchTarget::Offset(writer), ResponseBody::Group(Ok(group::Reply::Fetch(Ok(topics))))) => {
                 if !topics[0].unstable.is_empty() {
                     return out.push(Output::Mark(Mark::OffsetUnstable));
                 }
@@ -206,6 +206,7 @@ fn offset_fetch(writer: u32, partition: PartitionId) -> RequestBody {
         group: group_of(writer).into(),
         topics: Some(vec![topic]),
         stability: OffsetStability::RequireStable,
+        member: None,
     };
     RequestBody::Group(
         group_of(writer),

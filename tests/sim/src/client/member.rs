@@ -195,6 +195,7 @@ impl Member {
                 supports_skip_assignment: true,
             },
             member_id_suffix: String::new(),
+            random_member_id: MemberId::default(),
         }
     }
 

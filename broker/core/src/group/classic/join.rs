@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use super::members::{ClassicGroup, ClassicGroupMember, millis};
+use super::members::{ClassicGroup, ClassicGroupMember};
 use super::state::GroupState;
 use crate::group::context::Timer;
 use crate::group::context::{AfterWrite, GroupContext};
 use crate::group::refusal::Refusal;
 use crate::group::reply::{JoinGroupResult, Reply};
 use crate::group::request::{JoinGroup, Protocol};
-use crate::group::types::{InstanceId, MemberId, ReplyId};
+use crate::group::types::{InstanceId, MemberId, ReplyId, millis};
 
 /// The time that a new member may wait for its first generation. It has no session yet that would detect its failure.
 const NEW_MEMBER_JOIN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5 * 60);

@@ -6,11 +6,12 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::state::GroupState;
-use crate::group::record::{GroupValue, MemberValue, OffsetValue, Record};
+use crate::group::consumer_protocol;
+use crate::group::record::{GroupValue, MemberValue, Record};
 use crate::group::refusal::Refusal;
 use crate::group::reply::JoinedMember;
 use crate::group::request::{ClientInfo, Protocol};
-use crate::group::types::{Generation, GroupId, InstanceId, MemberId, ReplyId, TopicName};
+use crate::group::types::{Generation, GroupId, InstanceId, MemberId, ReplyId, millis};
 
 /// A member of a classic group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,9 +80,6 @@ pub struct ClassicGroup {
     pub initial_delay: Option<InitialRebalanceDelay>,
     /// True if a new member joined in the current interval of the initial delay.
     pub new_member_added: bool,
-    /// True once a record of the group is committed. Only then is it visible to administrators (G-2).
-    pub is_persisted: bool,
-    pub offsets: BTreeMap<(TopicName, i32), OffsetValue>,
 }
 
 impl ClassicGroup {
@@ -101,17 +99,22 @@ impl ClassicGroup {
             pending_sync_members: BTreeSet::new(),
             initial_delay: None,
             new_member_added: false,
-            is_persisted: false,
-            offsets: BTreeMap::new(),
         }
     }
 
-    /// Returns true if the group has no members, no offsets and no committed record.
-    pub fn is_removable(&self) -> bool {
-        self.members.is_empty()
-            && self.pending_join_members.is_empty()
-            && self.offsets.is_empty()
-            && !self.is_persisted
+    /// Returns the subscribed topic names, or `None` if they are unknown and any topic may be subscribed (G-26).
+    pub fn subscribed_topics(&self) -> Option<BTreeSet<&[u8]>> {
+        let mut all = BTreeSet::new();
+        for member in self.members.values() {
+            // A member that waits for the next generation may not support the current protocol.
+            let selected = self.protocol.as_ref()?;
+            let protocol = member
+                .protocols
+                .iter()
+                .find(|protocol| protocol.name == *selected)?;
+            all.extend(consumer_protocol::parse_topics(&protocol.metadata)?);
+        }
+        Some(all)
     }
 
     /// Returns the member if its member ID and instance ID are valid (G-13).
@@ -262,9 +265,4 @@ impl ClassicGroup {
             }),
         }
     }
-}
-
-/// Converts a client's timeout. Negative values become zero.
-pub(super) fn millis(ms: i32) -> Duration {
-    Duration::from_millis(u64::try_from(ms).unwrap_or(0))
 }

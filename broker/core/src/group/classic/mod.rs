@@ -1,8 +1,10 @@
 //! The classic group protocol: joining, leaving, session timeouts and the assignments of each generation.
 
+mod describe;
 mod join;
 mod leave;
 mod members;
+mod offsets;
 mod rebalance;
 mod state;
 mod sync;

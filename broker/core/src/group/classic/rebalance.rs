@@ -3,14 +3,14 @@
 use super::members::{ClassicGroup, ClassicGroupMember, InitialRebalanceDelay};
 use super::state::GroupState;
 use crate::group::context::Timer;
-use crate::group::context::{AfterWrite, GroupContext};
+use crate::group::context::{AfterWrite, GroupContext, GroupNotice};
 use crate::group::refusal::Refusal;
-use crate::group::reply::{JoinGroupResult, Reply};
+use crate::group::reply::{GroupType, JoinGroupResult, Reply};
 use crate::group::types::{MemberId, ReplyId};
 
 impl ClassicGroup {
     /// Starts a rebalance, or completes the current join phase if all members have joined.
-    pub(super) fn maybe_rebalance(&mut self, ctx: &mut GroupContext<'_>) {
+    pub fn maybe_rebalance(&mut self, ctx: &mut GroupContext<'_>) {
         if self.state != GroupState::PreparingRebalance {
             self.prepare_rebalance(ctx);
         } else if self.initial_delay.is_none() && self.has_all_members_joined() {
@@ -89,6 +89,7 @@ impl ClassicGroup {
             return;
         }
         self.generation = self.generation.next();
+        ctx.notify(&self.id, GroupNotice::Rebalanced(GroupType::Classic));
         self.pending_sync_members.clear();
         if self.members.is_empty() {
             self.protocol = None;
@@ -208,6 +209,21 @@ impl ClassicGroup {
             // The session did not expire while the member waited, so restart its timer.
             self.reschedule_heartbeat(ctx, &member);
         }
+    }
+
+    /// Cancels the group's timers and tells waiting members to rejoin, because a consumer group replaces this group.
+    pub fn dissolve(&mut self, ctx: &mut GroupContext<'_>) {
+        self.fail_pending_syncs(ctx, Refusal::RebalanceInProgress);
+        for member in self.members.values_mut() {
+            if let Some(to) = member.awaiting_join.take() {
+                ctx.reject_join(to, Refusal::RebalanceInProgress, member.id.clone());
+            }
+        }
+        for id in self.members.keys().chain(&self.pending_join_members) {
+            ctx.timers.cancel(&Timer::Session(self.id.clone(), id.clone()));
+        }
+        ctx.timers.cancel(&Timer::Join(self.id.clone()));
+        ctx.timers.cancel(&Timer::Sync(self.id.clone()));
     }
 
     /// Handles the expiry of a member's session or of an unused member ID.

@@ -1,5 +1,7 @@
 //! Tests that replay gives the same state before and after any amount of compaction.
 
+use std::fmt::Debug;
+
 use proptest::collection::vec;
 use proptest::prelude::*;
 
@@ -38,11 +40,13 @@ fn record((key, value): LogEntry) -> Record {
 
 /// Returns the loaded group, unless it has neither a group record nor an offset. The next expiry check removes such a
 /// group anyway.
-fn loaded(log: &[LogEntry]) -> Option<ClassicGroup> {
+fn loaded(log: &[LogEntry]) -> Option<(ClassicGroup, impl PartialEq + Debug + use<>)> {
     let mut shard = Shard::new(settings());
     log.iter().for_each(|written| shard.replay(record(*written)));
-    let group = shard.groups.remove("g");
-    group.filter(|group| group.generation != Generation(0) || !group.offsets.is_empty())
+    let mut group = shard.groups.remove("g")?;
+    let classic = group.classic()?.clone();
+    (classic.generation != Generation(0) || !group.offsets.is_empty())
+        .then_some((classic, (group.offsets, group.is_persisted)))
 }
 
 proptest! {

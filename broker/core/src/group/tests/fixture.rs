@@ -7,10 +7,10 @@ use bytes::Bytes;
 use ids::{Moment, TopicId};
 
 use crate::group::{
-    ClientInfo, CommittedOffset, Effect, Event, ExpiredOffsets, Generation, GroupDescription, GroupHeartbeat,
-    JoinCapabilities, JoinGroup, JoinGroupError, JoinGroupResult, LeaveGroup, OffsetCommit, OffsetFetch,
-    OffsetFetchTopic, OffsetStability, Protocol, Record, Refusal, Reply, Request, Settings, Shard, SyncGroup,
-    TxnWrite,
+    AssignmentJob, ClientInfo, CommittedOffset, ConsumerSettings, Effect, Event, ExpiredOffsets, Generation,
+    GroupDescription, GroupHeartbeat, GroupNotice, JoinCapabilities, JoinGroup, JoinGroupError,
+    JoinGroupResult, LeaveGroup, OffsetCommit, OffsetFetch, OffsetFetchTopic, OffsetStability, Protocol,
+    Record, Refusal, Reply, Request, Settings, Shard, SyncGroup, TxnWrite,
 };
 use crate::shard::{Now, ReplyId, WriteId, WriteOutcome};
 
@@ -37,6 +37,7 @@ pub fn settings() -> Settings {
         offset_metadata_units_max: 8,
         offsets_retention: Duration::from_secs(7 * 24 * 3600),
         expiry_interval: Duration::from_secs(600),
+        consumer: ConsumerSettings::DEFAULT,
     }
 }
 
@@ -55,6 +56,9 @@ pub struct Fixture {
     pub log: Vec<Record>,
     /// The reported expirations.
     pub expired: Vec<ExpiredOffsets>,
+    /// The offloaded assignment jobs that have not run yet.
+    pub jobs: Vec<AssignmentJob>,
+    pub notices: Vec<GroupNotice>,
 }
 
 impl Fixture {
@@ -65,6 +69,7 @@ impl Fixture {
     /// Returns a new coordinator that has loaded this log.
     pub fn fail_over(&self) -> Fixture {
         let mut shard = Shard::new(self.shard.services.settings);
+        shard.set_image(&self.shard.services.image);
         let (mut plain, mut read) = (self.log.iter().cloned(), 0);
         for (before, part, records) in self.transactions.iter().cloned() {
             plain
@@ -96,8 +101,11 @@ impl Fixture {
             pending: Vec::new(),
             log: Vec::new(),
             expired: Vec::new(),
+            jobs: Vec::new(),
+            notices: Vec::new(),
         };
-        fixture.shard.on_loaded(fixture.clock());
+        let effects = fixture.shard.on_loaded(fixture.clock());
+        fixture.apply(effects);
         fixture
     }
 
@@ -108,8 +116,13 @@ impl Fixture {
         }
     }
 
-    fn step(&mut self, event: Event) {
-        for effect in self.shard.step(event, self.clock()) {
+    pub fn step(&mut self, event: Event) {
+        let effects = self.shard.step(event, self.clock());
+        self.apply(effects);
+    }
+
+    fn apply(&mut self, effects: Vec<Effect>) {
+        for effect in effects {
             match effect {
                 Effect::Append {
                     write,
@@ -120,6 +133,8 @@ impl Fixture {
                     self.pending.push((write, records));
                 }
                 Effect::Expired(expired) => self.expired.push(expired),
+                Effect::Assign(job) => self.jobs.push(*job),
+                Effect::Notice(_, notice) => self.notices.push(notice),
                 Effect::Reply { to, reply } => {
                     assert!(
                         self.responses.insert(to, reply).is_none(),
@@ -264,7 +279,7 @@ impl Fixture {
     /// Returns the single offset in a response, if one was sent.
     pub fn offset_in(&self, to: ReplyId) -> Option<Option<i64>> {
         match self.response(to)? {
-            Reply::Fetch(topics) => Some(topics[0].partitions[0].1.as_ref().map(|value| value.offset)),
+            Reply::Fetch(Ok(topics)) => Some(topics[0].partitions[0].1.as_ref().map(|value| value.offset)),
             other => panic!("{other:?}"),
         }
     }
@@ -298,6 +313,7 @@ pub fn join(name: &str, member: &str) -> JoinGroup {
         protocols: vec![protocol("range", name)],
         capabilities: LATEST_JOIN,
         member_id_suffix: format!("of-{name}"),
+        random_member_id: name.into(),
     }
 }
 
@@ -330,7 +346,7 @@ pub fn commit(partition: i32, offset: i64) -> OffsetCommit {
         member: "".into(),
         instance: None,
         generation: Generation(-1),
-        unknown_group_error: Refusal::IllegalGeneration,
+        supports_member_epoch: false,
         retention: None,
         offsets: vec![CommittedOffset {
             topic: TOPIC.into(),
@@ -352,5 +368,6 @@ pub fn fetch(partition: i32, stability: OffsetStability) -> OffsetFetch {
             partitions: vec![partition],
         }]),
         stability,
+        member: None,
     }
 }

@@ -4,6 +4,7 @@ mod compacted;
 mod expiry;
 mod failover;
 pub(crate) mod fixture;
+pub(super) mod images;
 mod membership;
 mod offsets;
 mod stalled_writes;

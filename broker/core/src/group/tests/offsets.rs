@@ -311,7 +311,7 @@ fn fetching_all_offsets_groups_them_by_topic() {
         ..fetch(0, OffsetStability::Any)
     }));
 
-    let Some(Reply::Fetch(topics)) = fixture.response(to) else {
+    let Some(Reply::Fetch(Ok(topics))) = fixture.response(to) else {
         panic!("no answer")
     };
     assert_eq!(topics.len(), 1);

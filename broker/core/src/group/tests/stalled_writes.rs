@@ -23,7 +23,7 @@ fn stable_fetch(fixture: &mut Fixture, partition: i32) -> ReplyId {
 }
 
 fn is_unstable(fixture: &Fixture, to: ReplyId) -> bool {
-    matches!(fixture.response(to), Some(Reply::Fetch(topics)) if !topics[0].unstable.is_empty())
+    matches!(fixture.response(to), Some(Reply::Fetch(Ok(topics))) if !topics[0].unstable.is_empty())
 }
 
 #[test]

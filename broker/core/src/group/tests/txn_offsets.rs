@@ -37,7 +37,7 @@ fn complete_txn(fixture: &mut Fixture, id: i64, txn_result: TxnResult) {
 
 fn is_unstable(fixture: &mut Fixture) -> bool {
     let to = fixture.send(Request::Fetch(fetch(0, OffsetStability::RequireStable)));
-    matches!(fixture.response(to), Some(Reply::Fetch(topics)) if topics[0].unstable.contains(&0))
+    matches!(fixture.response(to), Some(Reply::Fetch(Ok(topics))) if topics[0].unstable.contains(&0))
 }
 
 /// BC-106

@@ -1,0 +1,146 @@
+//! Writes the records of each group's write queue, and responds to the requests that wait for them.
+
+use std::time::Duration;
+
+use super::context::{AfterWrite, Effect, GroupContext, Timer};
+use super::record::Record;
+use super::refusal::Refusal;
+use super::reply::{JoinGroupError, Reply};
+use super::request::Request;
+use super::shard::Shard;
+use super::types::{GroupId, Now, ReplyId};
+use crate::mutants::{self, Mutant};
+use crate::shard::{WriteError, WriteOutcome};
+
+/// The backoff before a failed write is retried.
+const RETRY_BACKOFF: Duration = Duration::from_millis(250);
+
+impl GroupContext<'_> {
+    /// Adds records to a group's write queue.
+    pub fn enqueue(&mut self, group: &GroupId, records: Vec<Record>) {
+        if records.is_empty() {
+            return;
+        }
+        let queue = self.write_queues.entry(group.clone()).or_default();
+        queue.records.extend(records);
+        if queue.error.is_none() {
+            self.write_queued(group);
+        }
+    }
+
+    /// Starts the next write of a group's queue, unless one is in flight.
+    pub fn write_queued(&mut self, group: &GroupId) {
+        let queue = self.write_queues.get_mut(group);
+        if let Some(records) = queue.and_then(|queue| queue.start_write(self.batch_limit)) {
+            let write = self.append(records, AfterWrite::Nothing);
+            self.writes
+                .get(write)
+                .expect("the write was just added")
+                .queued_by = Some(group.clone());
+        }
+    }
+
+    /// Sends a reply once the group's queued records are committed. While they cannot be written, the group accepts
+    /// only requests that do not depend on them, so the reply is sent at once.
+    pub fn reply_when_committed(&mut self, group: &GroupId, to: ReplyId, reply: Reply) {
+        match self.write_queues.get_mut(group) {
+            Some(queue)
+                if queue.error.is_none() && !mutants::is_selected(Mutant::AssignmentSentBeforeCommit) =>
+            {
+                queue.hold(to, reply);
+            }
+            _ => self.reply(to, reply),
+        }
+    }
+}
+
+impl Shard {
+    /// Handles the outcome of a write from a group's queue.
+    pub(super) fn on_queued_write(
+        &mut self,
+        out: &mut Vec<Effect>,
+        at: Now,
+        group: &GroupId,
+        outcome: WriteOutcome,
+    ) {
+        match outcome {
+            WriteOutcome::Committed => self.continue_queue(out, at, group),
+            // The write is in the log, so its final outcome is still to come.
+            WriteOutcome::TimedOut => self.fail_queue_waiters(out, group, WriteError::NotEnoughReplicas),
+            WriteOutcome::Failed(WriteError::Invalid) => self.drop_rejected_record(out, at, group),
+            WriteOutcome::Failed(error) => {
+                self.fail_queue_waiters(out, group, error);
+                if let Some(queue) = self.services.write_queues.get_mut(group) {
+                    queue.abort_write();
+                }
+                let retry = Timer::RetryWrite(group.clone());
+                self.services.timers.set(retry, at.now.after(RETRY_BACKOFF));
+            }
+        }
+    }
+
+    fn continue_queue(&mut self, out: &mut Vec<Effect>, at: Now, group: &GroupId) {
+        let Some(queue) = self.services.write_queues.get_mut(group) else {
+            return;
+        };
+        out.extend(
+            queue
+                .finish_write()
+                .map(|(to, reply)| Effect::Reply { to, reply }),
+        );
+        if !queue.records.is_empty() {
+            return self.services.context(out, at).write_queued(group);
+        }
+        let deferred = std::mem::take(&mut queue.deferred);
+        self.services.write_queues.remove(group);
+        for (to, request) in deferred {
+            self.handle_request(out, at, to, request);
+        }
+    }
+
+    /// Gives up a record that is too large for the log, because a retry would block the group for ever. Such a record
+    /// is alone in its write. Its member cannot be stored, and is removed.
+    fn drop_rejected_record(&mut self, out: &mut Vec<Effect>, at: Now, group: &GroupId) {
+        self.fail_queue_waiters(out, group, WriteError::Invalid);
+        let queue = self.services.write_queues.get(group);
+        if let Some(Record::Consumer { record, .. }) = queue.and_then(|queue| queue.records.front())
+            && let Some(member) = record.member().cloned()
+        {
+            self.update_consumer_group(out, at, group, |consumer, ctx| {
+                consumer.fence(
+                    ctx,
+                    &member,
+                    "its record exceeds max.message.bytes of __consumer_offsets",
+                );
+            });
+        }
+        self.continue_queue(out, at, group);
+    }
+
+    fn fail_queue_waiters(&mut self, out: &mut Vec<Effect>, group: &GroupId, error: WriteError) {
+        let Some(queue) = self.services.write_queues.get_mut(group) else {
+            return;
+        };
+        queue.error = Some(error);
+        let reason = Refusal::WriteFailed(error);
+        let deferred = std::mem::take(&mut queue.deferred).into_iter();
+        let replies = queue
+            .take_replies()
+            .map(|(to, reply)| (to, reply.with_write_error(reason)))
+            .chain(deferred.map(|(to, request)| (to, rejection(request, reason))));
+        out.extend(replies.map(|(to, reply)| Effect::Reply { to, reply }));
+    }
+}
+
+/// Returns the reply that rejects a request which changes a group's members or deletes the group.
+pub(super) fn rejection(request: Request, reason: Refusal) -> Reply {
+    match request {
+        Request::Join(join) => Reply::Join(Err(JoinGroupError {
+            reason,
+            member: join.member,
+        })),
+        Request::Sync(_) => Reply::Sync(Err(reason)),
+        Request::Leave(_) => Reply::Leave(Err(reason)),
+        _ => Reply::Delete(Err(reason)),
+    }
+}

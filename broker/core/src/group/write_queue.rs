@@ -1,0 +1,76 @@
+//! The records of a consumer group that are applied in memory but not committed yet.
+//!
+//! A consumer group's records depend on each other: a member may get a partition only after the record in which its
+//! last owner released it. So a group has one write in flight at a time, and a failed write is retried before any later
+//! one. The log then always holds a prefix of the group's records, and the group orders them so that every prefix is
+//! safe to load. A response waits until the records before it are committed.
+
+use std::collections::VecDeque;
+
+use super::record::Record;
+use super::reply::Reply;
+use super::request::Request;
+use super::types::{MemberId, ReplyId};
+use crate::shard::{BatchLimit, WriteError};
+
+/// The uncommitted records of one group, and the requests that wait for them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct WriteQueue {
+    pub records: VecDeque<Record>,
+    /// The number of records at the front that are being written.
+    in_flight: usize,
+    /// The number of records that have left the queue.
+    removed: usize,
+    /// Each reply is sent once this many records have left the queue.
+    replies: VecDeque<(usize, ReplyId, Reply)>,
+    /// Requests to a former consumer group that write directly, and so must wait until the queue is empty.
+    pub deferred: Vec<(ReplyId, Request)>,
+    /// Set from a failed or timed-out write until the next committed one.
+    pub error: Option<WriteError>,
+}
+
+impl WriteQueue {
+    /// Holds a reply back until the queued records are committed.
+    pub fn hold(&mut self, to: ReplyId, reply: Reply) {
+        self.replies
+            .push_back((self.removed + self.records.len(), to, reply));
+    }
+
+    /// Returns the records of the next write, unless one is in flight.
+    pub fn start_write(&mut self, limit: BatchLimit) -> Option<Vec<Record>> {
+        if 0 < self.in_flight || self.records.is_empty() {
+            return None;
+        }
+        self.in_flight = limit
+            .count_fitting(self.records.iter().map(Record::size_bytes))
+            .max(1);
+        Some(self.records.range(..self.in_flight).cloned().collect())
+    }
+
+    /// Removes the records of the write in flight. Returns the replies that no longer wait.
+    pub fn finish_write(&mut self) -> impl Iterator<Item = (ReplyId, Reply)> {
+        self.records.drain(..self.in_flight);
+        self.removed += std::mem::take(&mut self.in_flight);
+        self.error = None;
+        let ready = self
+            .replies
+            .partition_point(|(position, ..)| *position <= self.removed);
+        self.replies.drain(..ready).map(|(_, to, reply)| (to, reply))
+    }
+
+    /// Keeps the records of the write in flight for a retry.
+    pub fn abort_write(&mut self) {
+        self.in_flight = 0;
+    }
+
+    /// Removes and returns all held replies.
+    pub fn take_replies(&mut self) -> impl Iterator<Item = (ReplyId, Reply)> {
+        self.replies.drain(..).map(|(_, to, reply)| (to, reply))
+    }
+
+    /// Returns true if a queued record is about this member.
+    pub fn has_record_of(&self, member: &MemberId) -> bool {
+        let is_about = |queued: &Record| matches!(queued, Record::Consumer { record, .. } if record.member() == Some(member));
+        self.records.iter().any(is_about)
+    }
+}
