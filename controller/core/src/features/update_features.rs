@@ -73,8 +73,8 @@ fn update_supported(
 }
 
 /// Validates an update of a Kafka feature that Millrace does not implement. `kafka-features --release-version` lists
-/// every Kafka feature along with `metadata.version`, and must not fail on those that stay disabled here. A request to
-/// enable one of them alone is rejected. Voter changes do not need `kraft.version` (R4.84).
+/// every Kafka feature, and reports all of them as upgraded unless the request fails. So a request to enable one that
+/// would stay disabled is rejected. What `kraft.version` enables, voter changes, is always available (R4.84).
 fn check_unsupported(update: &FeatureUpdate, is_release: bool) -> Result<(), String> {
     let Some(levels) = feature::unsupported_range(&update.name) else {
         return feature::parse_level(&update.name, "").map(drop);
@@ -83,9 +83,13 @@ fn check_unsupported(update: &FeatureUpdate, is_release: bool) -> Result<(), Str
         return Err(format!("its valid levels are 0 to {}", levels.max));
     }
     validate_upgrade_type(update, if is_release { update.level } else { 0 })?;
-    match update.level == 0 || is_release || update.name == KRAFT_VERSION {
+    match update.level == 0 || update.name == KRAFT_VERSION {
         true => Ok(()),
-        false => Err("Millrace does not implement this feature".to_owned()),
+        false => Err(
+            "Millrace does not implement this feature; name the other features with --feature, or run \
+                      `millrace features upgrade`"
+                .to_owned(),
+        ),
     }
 }
 

@@ -33,18 +33,14 @@ pub const METADATA_VERSION_MAX: i16 = 33;
 pub type SupportedFeatures = Vec<(String, LevelRange)>;
 
 /// Kafka features that Millrace does not support, with their highest levels.
-const UNSUPPORTED: &[(&str, i16)] = &[
-    (GROUP_VERSION, 1),
-    (KRAFT_VERSION, 1),
-    ("share.version", 2),
-    ("streams.version", 1),
-];
+const UNSUPPORTED: &[(&str, i16)] = &[(KRAFT_VERSION, 1), ("share.version", 2), ("streams.version", 1)];
 
 /// 4.1-IV0. A cluster bootstrapped at this level or later has the ELR enabled by default.
 const ELR_DEFAULT_SINCE: i16 = 26;
 
 const SUPPORTED: &[(&str, LevelRange)] = &[
     (ELIGIBLE_LEADER_REPLICAS, LevelRange { min: 0, max: 1 }),
+    (GROUP_VERSION, LevelRange { min: 0, max: 1 }),
     (
         METADATA_VERSION,
         LevelRange {
@@ -187,12 +183,20 @@ pub fn bootstrap_records(min_isr: u32, requested: &[(String, i16)]) -> Vec<Recor
     };
     let version = given(METADATA_VERSION).unwrap_or(METADATA_VERSION_MAX);
     let elr = given(ELIGIBLE_LEADER_REPLICAS).unwrap_or((ELR_DEFAULT_SINCE <= version).into());
-    let mut levels = vec![(METADATA_VERSION, version), (ELIGIBLE_LEADER_REPLICAS, elr)];
+    // Users set `millrace.version` so that an older release can join, and those releases lack `group.version`.
+    let groups = given(GROUP_VERSION).unwrap_or(given(MILLRACE_VERSION).is_none().into());
+    let derived = [
+        (METADATA_VERSION, version),
+        (ELIGIBLE_LEADER_REPLICAS, elr),
+        (GROUP_VERSION, groups),
+    ];
     let others = SUPPORTED
         .iter()
-        .filter(|(name, _)| ![METADATA_VERSION, ELIGIBLE_LEADER_REPLICAS].contains(name));
-    levels.extend(others.map(|(name, range)| (*name, given(name).unwrap_or(range.max))));
-    let enabled = levels.into_iter().filter(|(_, level)| 0 < *level);
+        .filter(|(name, _)| derived.iter().all(|(other, _)| other != name));
+    let levels = derived
+        .into_iter()
+        .chain(others.map(|(name, range)| (*name, given(name).unwrap_or(range.max))));
+    let enabled = levels.filter(|(_, level)| 0 < *level);
     let set = enabled.map(|(name, level)| Record::FeatureLevelSet {
         name: name.to_owned(),
         level,
@@ -231,6 +235,22 @@ mod tests {
     }
 
     #[test]
+    fn group_version_starts_enabled_unless_the_cluster_is_pinned_to_a_release() {
+        let level = |requested: &[(&str, i16)]| {
+            let requested: Vec<_> = requested
+                .iter()
+                .map(|(name, level)| ((*name).to_owned(), *level))
+                .collect();
+            let mut image = Image::default();
+            image.replay_all(&bootstrap_records(1, &requested)).unwrap();
+            image.feature_level(GROUP_VERSION)
+        };
+        assert_eq!(level(&[]), 1);
+        assert_eq!(level(&[(MILLRACE_VERSION, 4)]), 0);
+        assert_eq!(level(&[(MILLRACE_VERSION, 4), (GROUP_VERSION, 1)]), 1);
+    }
+
+    #[test]
     fn levels_parse_as_in_kafka_tools() {
         let named =
             ["4.1", " 4.1.2", "4.1-iv0", "26"].map(|text| parse_level(METADATA_VERSION, text).unwrap());
@@ -245,7 +265,7 @@ mod tests {
         }
         assert!(parse_level(TRANSACTION_VERSION, "4.1").is_err());
         assert!(
-            parse_level("group.version", "1")
+            parse_level("share.version", "1")
                 .unwrap_err()
                 .contains(MILLRACE_VERSION)
         );
