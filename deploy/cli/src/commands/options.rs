@@ -124,6 +124,12 @@ impl ControllerArgs {
         }
     }
 
+    /// Returns false if the user has named only controllers. A broker at the default address may then belong to another
+    /// cluster.
+    pub fn names_brokers(&self, conn_config: &ConnectionConfig) -> bool {
+        self.controllers.is_empty() || !self.bootstrap.is_default(conn_config)
+    }
+
     /// Discovers the controllers.
     ///
     /// # Errors

@@ -1,8 +1,7 @@
 //! `millrace explain`: explains why a resource is in its current state, and the cheapest next step.
 
 mod controllers;
-
-use std::time::Duration;
+mod group;
 
 use clap::{Args, ValueEnum};
 use ids::{BrokerId, PartitionIndex};
@@ -11,24 +10,19 @@ use metadata::feature::parse_level;
 use metadata::image::Image;
 use serde::Serialize;
 
-use super::group::describe_group;
 use super::options::{ControllerArgs, parse_partition};
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::controller_set::{ControllerQuery, ControllerSet};
 use crate::cluster::controllers::is_uninitialized;
 use crate::cluster::describe::BrokerView;
-use crate::cluster::errors::check_error;
 use crate::cluster::metadata_history::{HistoryDepth, MetadataHistory};
 use crate::cluster::quorum::Quorum;
 use crate::cluster::quorum_status::{self, QuorumView};
-use crate::cluster::{Cluster, coordinator, following};
+use crate::cluster::{coordinator, following};
 use crate::error::CliError;
 use crate::terminal::origin::OriginView;
-use crate::terminal::table::pluralize;
-use crate::terminal::{Style, print, print_json, shell_quote};
-
-/// Timeout for describing a group.
-const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(5);
+use crate::terminal::{Style, eprint, print, print_json};
+use group::GroupReport;
 
 /// The kinds that need a name.
 const NAMED_KINDS: [&str; 5] = ["topic", "partition", "broker", "group", "feature"];
@@ -63,6 +57,9 @@ pub struct ExplanationView {
     state: FindingView,
     causes: Vec<FindingView>,
     next: Option<String>,
+    /// Present if a group is explained and its coordinator has described it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    group: Option<GroupReport>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -87,6 +84,7 @@ impl ExplanationView {
             state: view(explanation.state),
             causes: explanation.causes.into_iter().map(view).collect(),
             next: explanation.next_step,
+            group: None,
         }
     }
 
@@ -165,15 +163,26 @@ async fn probe_brokers(bootstrap: Option<&ConnectionConfig>, quorum: &QuorumView
 /// Fails if no controller serves the metadata or the name is invalid.
 pub async fn run(args: &ExplainArgs, style: Style) -> Result<(), CliError> {
     let conn_config = args.at.bootstrap.conn_config()?;
-    let query = args.at.query(&conn_config).await?;
-    // The cluster's identity is known only if a broker has responded.
-    let bootstrap = query.expected.is_some().then_some(&conn_config);
-    let set = quorum_status::poll(async || query.run().await).await;
-    let view = match args.kind {
-        None => explain_cluster(&query, &set, bootstrap).await?,
-        Some(kind) => ExplanationView::new(
-            explain_kind(args, &Quorum::new(&query, &set)?, &set, bootstrap, kind).await?,
-        ),
+    let view = match (
+        explain_with_controllers(args, &conn_config).await,
+        args.kind,
+        &args.name,
+    ) {
+        (Ok(view), ..) => view,
+        (Err(error), Some(ExplainKind::Group), Some(name)) if args.at.names_brokers(&conn_config) => {
+            let Ok((explanation, report)) = group::explain_without_controllers(&conn_config, name).await
+            else {
+                return Err(error);
+            };
+            eprint(&format!(
+                "warning: only the group's coordinator was asked: {error}"
+            ));
+            ExplanationView {
+                group: Some(report),
+                ..ExplanationView::new(explanation)
+            }
+        }
+        (Err(error), ..) => return Err(error),
     };
     match style {
         Style::Json => print_json(&view),
@@ -182,16 +191,30 @@ pub async fn run(args: &ExplainArgs, style: Style) -> Result<(), CliError> {
     Ok(())
 }
 
+async fn explain_with_controllers(
+    args: &ExplainArgs,
+    conn_config: &ConnectionConfig,
+) -> Result<ExplanationView, CliError> {
+    let query = args.at.query(conn_config).await?;
+    // The cluster's identity is known only if a broker has responded.
+    let bootstrap = query.expected.is_some().then_some(conn_config);
+    let set = quorum_status::poll(async || query.run().await).await;
+    match args.kind {
+        None => explain_cluster(&query, &set, bootstrap).await,
+        Some(kind) => explain_kind(args, &Quorum::new(&query, &set)?, &set, bootstrap, kind).await,
+    }
+}
+
 async fn explain_kind(
     args: &ExplainArgs,
     quorum: &Quorum,
     set: &ControllerSet,
     bootstrap: Option<&ConnectionConfig>,
     kind: ExplainKind,
-) -> Result<Explanation, CliError> {
+) -> Result<ExplanationView, CliError> {
     let view = quorum_status::summarize(set);
     let Some(name) = args.name.as_deref() else {
-        return Ok(controllers::explain_quorum(&view));
+        return Ok(ExplanationView::new(controllers::explain_quorum(&view)));
     };
     let invalid = |reason: String| CliError::Usage(vec![reason]);
     let node_id = |role: &str| {
@@ -199,15 +222,21 @@ async fn explain_kind(
         id.map_err(|_| invalid(format!("{name:?} is not a valid {role} id")))
     };
     let history = || load_history(quorum);
+    let mut report = None;
     let (mut explanation, image, broker) = match kind {
-        ExplainKind::Controller => return Ok(controllers::explain_controller(&view, node_id("controller")?)),
+        ExplainKind::Controller => {
+            return Ok(ExplanationView::new(controllers::explain_controller(
+                &view,
+                node_id("controller")?,
+            )));
+        }
         ExplainKind::Feature => {
             let (image, trail) = history().await?;
             let unknown = || invalid(parse_level(name, "").err().unwrap_or_default());
             let found = explain::feature(&image, &trail, &quorum.supported_features(), name);
             let mut explanation = found.ok_or_else(unknown)?;
             controllers::add_missing_leader(&mut explanation, &view);
-            return Ok(explanation);
+            return Ok(ExplanationView::new(explanation));
         }
         ExplainKind::Broker => {
             let (id, (image, trail)) = (node_id("broker")?, history().await?);
@@ -223,13 +252,20 @@ async fn explain_kind(
         }
         ExplainKind::Group => {
             let (image, trail) = history().await?;
-            (explain_group(args, &image, &trail, name).await?, image, None)
+            let mut explanation = explain_coordinator(&image, &trail, name)?;
+            if explanation.health != Health::Down {
+                report = group::add_state(&mut explanation, &args.at.bootstrap.conn_config()?, name).await;
+            }
+            (explanation, image, None)
         }
     };
     let probed = probe_brokers(bootstrap, &view).await;
     controllers::add_broker_problems(&mut explanation, &view, &probed, &image, broker);
     controllers::add_missing_leader(&mut explanation, &view);
-    Ok(explanation)
+    Ok(ExplanationView {
+        group: report,
+        ..ExplanationView::new(explanation)
+    })
 }
 
 fn explain_partition(image: &Image, trail: &EventIndex, name: &str) -> Result<Explanation, CliError> {
@@ -247,75 +283,17 @@ fn explain_partition(image: &Image, trail: &EventIndex, name: &str) -> Result<Ex
 }
 
 /// The metadata identifies the group's coordinator, and the coordinator reports the rest.
-async fn explain_group(
-    args: &ExplainArgs,
-    image: &Image,
-    trail: &EventIndex,
-    name: &str,
-) -> Result<Explanation, CliError> {
+fn explain_coordinator(image: &Image, trail: &EventIndex, name: &str) -> Result<Explanation, CliError> {
     let found = image
         .topic_by_name(coordinator::OFFSETS_TOPIC)
         .and_then(|offsets| {
             let index = coordinator::partition_for(name, offsets.partitions.len().try_into().ok()?);
             explain::group(image, trail, name, offsets, PartitionIndex(index))
         });
-    let mut explanation = found.ok_or_else(|| {
+    found.ok_or_else(|| {
         CliError::Failed(format!(
             "no groups exist yet: the topic {} has not been created",
             coordinator::OFFSETS_TOPIC
         ))
-    })?;
-    if explanation.health == Health::Down {
-        return Ok(explanation);
-    }
-    let query = async {
-        let (group, _) = describe_group(
-            &mut Cluster::connect(&args.at.bootstrap.conn_config()?).await?,
-            name,
-        )
-        .await?;
-        check_error(group.error_code, group.error_message.as_deref(), name).map(|()| group)
-    };
-    let (text, next) = match tokio::time::timeout(COORDINATOR_TIMEOUT, query).await {
-        Ok(Ok(group)) => describe_group_state(
-            name,
-            &group.group_state,
-            &pluralize(group.members.len(), "member"),
-        ),
-        Ok(Err(reason)) => (reason.to_string(), None),
-        Err(_) => ("the group coordinator is not responding".to_owned(), None),
-    };
-    explanation.causes.push(Finding { text, origin: None });
-    explanation.next_step = explanation.next_step.or(next.map(str::to_owned));
-    Ok(explanation)
-}
-
-fn describe_group_state(name: &str, state: &str, count: &str) -> (String, Option<&'static str>) {
-    let (text, next) = match state {
-        "Empty" | "Dead" => (
-            "the group has no members, so nothing is being consumed".to_owned(),
-            "start a consumer",
-        ),
-        "PreparingRebalance" => (
-            format!("the group is rebalancing and waiting for its {count} to rejoin"),
-            "wait: a dead member is removed after its session.timeout.ms, and a busy member after its \
-             max.poll.interval.ms",
-        ),
-        "CompletingRebalance" => (
-            format!(
-                "the group is rebalancing, with {count} waiting for the group leader to assign partitions"
-            ),
-            "wait; if this persists, check the partition assignor of the group leader",
-        ),
-        other => {
-            return (
-                format!(
-                    "the group is {other} with {count}; run `millrace group describe {}` to see the lag",
-                    shell_quote(name)
-                ),
-                None,
-            );
-        }
-    };
-    (text, Some(next))
+    })
 }

@@ -3,40 +3,30 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use wire::messages::describe_groups::DescribedGroup;
-use wire::messages::{DescribeGroupsRequest, DescribeGroupsResponse};
-use wire::{ApiVersion, ErrorCode};
 
-use crate::address::Address;
-use crate::cluster::coordinator::CoordinatorKey;
-use crate::cluster::errors::check_error;
-use crate::cluster::{Cluster, coordinator, group_offsets, offsets};
-use crate::commands::consume::protocol;
+use super::members::{self, MemberView};
+use crate::cluster::groups::{self, DEAD, GroupDescription};
+use crate::cluster::{Cluster, group_offsets, offsets};
 use crate::error::CliError;
 use crate::terminal::table::{pluralize, table};
 use crate::terminal::{Style, print, print_json};
-
-/// The state of a classic group without members or offsets.
-const DEAD: &str = "Dead";
 
 #[derive(Debug, Serialize)]
 struct GroupView {
     group: String,
     state: String,
+    #[serde(rename = "type")]
+    kind: &'static str,
+    /// `None` for a classic group.
+    group_epoch: Option<i32>,
+    /// The group epoch for which the target assignment was computed. `None` for a classic group.
+    assignment_epoch: Option<i32>,
     assignor: String,
     coordinator: String,
     members: Vec<MemberView>,
     partitions: Vec<GroupPartitionView>,
     /// The total over all partitions with a committed offset.
     lag: i64,
-}
-
-#[derive(Debug, Serialize)]
-struct MemberView {
-    id: String,
-    client: String,
-    host: String,
-    partitions: BTreeMap<String, Vec<i32>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -65,39 +55,16 @@ pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Resu
     Ok(())
 }
 
-/// Returns the coordinator's description of a group, which may hold an error code, and the coordinator's address.
-///
-/// # Errors
-/// Fails if no coordinator responds.
-pub async fn describe_group(
-    cluster: &mut Cluster,
-    group: &str,
-) -> Result<(DescribedGroup, Address), CliError> {
-    let request = DescribeGroupsRequest {
-        groups: vec![group.to_owned()],
-        ..Default::default()
-    };
-    let code = |_: ApiVersion, response: &DescribeGroupsResponse| {
-        let described = response.groups.first();
-        described.map_or(ErrorCode::NONE, |group| group.error_code)
-    };
-    let reply = coordinator::call(cluster, CoordinatorKey::Group(group), 6, &request, code).await?;
-    let described = reply.response.groups.into_iter().next();
-    let described = described
-        .ok_or_else(|| CliError::Failed(format!("{group}: the broker returned an empty response")))?;
-    Ok((described, reply.coordinator))
-}
-
 async fn view(cluster: &mut Cluster, group: &str) -> Result<GroupView, CliError> {
-    let (described, coordinator) = describe_group(cluster, group).await?;
-    check_error(described.error_code, described.error_message.as_deref(), group)?;
+    let (described, coordinator) = groups::describe(cluster, group).await?;
+    described.check(group)?;
     let committed_offsets = group_offsets::fetch_offsets(cluster, group).await?;
-    if described.group_state == DEAD && committed_offsets.is_empty() {
+    if described.state() == DEAD && committed_offsets.is_empty() {
         return Err(CliError::Failed(format!(
             "{group}: there is no such group; run `millrace group list` to list the groups"
         )));
     }
-    let members = members(&described);
+    let members = members::views(&described);
     let owners = owners(&members);
     let mut requested: BTreeSet<(String, i32)> = owners.keys().cloned().collect();
     requested.extend(
@@ -128,25 +95,23 @@ async fn view(cluster: &mut Cluster, group: &str) -> Result<GroupView, CliError>
             }
         })
         .collect();
+    let (assignor, epochs) = match &described {
+        GroupDescription::Classic(it) => (&it.protocol_data, None),
+        GroupDescription::Consumer(it) => (&it.assignor_name, Some((it.group_epoch, it.assignment_epoch))),
+    };
+    let (group_epoch, assignment_epoch) = epochs.unzip();
     Ok(GroupView {
         group: group.to_owned(),
-        state: described.group_state,
-        assignor: described.protocol_data,
+        state: described.state().to_owned(),
+        kind: described.kind(),
+        group_epoch,
+        assignment_epoch,
+        assignor: assignor.clone(),
         coordinator: coordinator.to_string(),
         lag: partitions.iter().filter_map(|item| item.lag).sum(),
         members,
         partitions,
     })
-}
-
-fn members(described: &DescribedGroup) -> Vec<MemberView> {
-    let member = described.members.iter().map(|item| MemberView {
-        id: item.member_id.clone(),
-        client: item.client_id.clone(),
-        host: item.client_host.clone(),
-        partitions: protocol::decode_assignment(&item.member_assignment),
-    });
-    member.collect()
 }
 
 fn owners(members: &[MemberView]) -> BTreeMap<(String, i32), String> {
@@ -195,12 +160,13 @@ fn lines(view: &GroupView) -> Vec<String> {
         &view.assignor
     };
     let mut lines = vec![format!(
-        "{}  {}, assignor {assignor}, {}, coordinator {}, lag {}",
+        "{}  {}, assignor {assignor}, {}, coordinator {}, lag {}, type {}",
         view.group,
         view.state,
         pluralize(view.members.len(), "member"),
         view.coordinator,
-        view.lag
+        view.lag,
+        view.kind
     )];
     let number = |number: Option<i64>| number.map_or_else(|| "-".to_owned(), |number| number.to_string());
     let find_member = |id: &String| view.members.iter().find(|member| member.id == *id);
@@ -235,11 +201,26 @@ fn lines(view: &GroupView) -> Vec<String> {
         ];
         lines.extend(table(&heading, &rows).iter().map(|line| format!("  {line}")));
     }
+    lines.extend(member_lines(view).iter().map(|line| format!("  {line}")));
+    lines
+}
+
+/// Returns the epochs and assignments of a consumer group that has members, and the idle members of any group.
+fn member_lines(view: &GroupView) -> Vec<String> {
+    let mut lines = Vec::new();
+    if let Some((group_epoch, assignment_epoch)) = view.group_epoch.zip(view.assignment_epoch)
+        && !view.members.is_empty()
+    {
+        lines.push(format!(
+            "group epoch {group_epoch}, assignment epoch {assignment_epoch}"
+        ));
+        lines.extend(members::assignment_table(&view.members));
+    }
     let idle = view
         .members
         .iter()
         .filter(|member| member.partitions.values().all(Vec::is_empty));
-    lines.extend(idle.map(|member| format!("  {} at {} has no assigned partitions", member.id, member.host)));
+    lines.extend(idle.map(|member| format!("{} at {} has no assigned partitions", member.id, member.host)));
     lines
 }
 
@@ -254,6 +235,7 @@ mod tests {
             client: "c".to_owned(),
             host: "/127.0.0.1".to_owned(),
             partitions: BTreeMap::from([("orders".to_owned(), partitions.to_vec())]),
+            ..MemberView::default()
         };
         let partition = GroupPartitionView {
             topic: "orders".to_owned(),
@@ -266,6 +248,9 @@ mod tests {
         let view = GroupView {
             group: "g".to_owned(),
             state: "Stable".to_owned(),
+            kind: "classic",
+            group_epoch: None,
+            assignment_epoch: None,
             assignor: "range".to_owned(),
             coordinator: "127.0.0.1:9092".to_owned(),
             members: vec![member("m1", &[0]), member("m2", &[])],
@@ -275,7 +260,7 @@ mod tests {
         assert_eq!(
             lines(&view),
             [
-                "g  Stable, assignor range, 2 members, coordinator 127.0.0.1:9092, lag 2",
+                "g  Stable, assignor range, 2 members, coordinator 127.0.0.1:9092, lag 2, type classic",
                 "  topic   partition  committed  log end  lag  member  host",
                 "  orders  0          5          7        2    m1      /127.0.0.1",
                 "  m2 at /127.0.0.1 has no assigned partitions",

@@ -3,12 +3,11 @@
 mod delete;
 mod describe;
 mod list;
+mod members;
 mod reset;
 mod scope;
 
 use clap::Subcommand;
-
-pub use describe::describe_group;
 
 use crate::cluster::Cluster;
 use crate::commands::options::BootstrapArgs;
@@ -24,7 +23,7 @@ pub enum GroupCommand {
         #[command(flatten)]
         at: BootstrapArgs,
     },
-    /// Show members, committed offsets, log end offsets and lag.
+    /// Show members and their assignments, committed offsets, log end offsets and lag.
     Describe {
         /// Connection options.
         #[command(flatten)]

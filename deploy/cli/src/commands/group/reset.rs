@@ -10,13 +10,12 @@ use serde::Serialize;
 use wire::ErrorCode;
 use wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
-use super::describe::describe_group;
 use super::scope::{self, TopicSelector};
 use crate::cluster::coordinator::CoordinatorKey;
 use crate::cluster::errors::{check_error, check_write_error, collect_errors};
 use crate::cluster::group_offsets::{self, CommittedOffset};
 use crate::cluster::offsets::{self, OffsetSpec};
-use crate::cluster::{Cluster, coordinator};
+use crate::cluster::{Cluster, coordinator, groups};
 use crate::commands::options::BootstrapArgs;
 use crate::error::CliError;
 use crate::parse::{parse_duration, parse_timestamp};
@@ -104,8 +103,8 @@ struct OffsetReset {
 /// Fails if the group has members, or the cluster is unreachable or rejects the request.
 pub async fn run(args: &ResetArgs, style: Style) -> Result<(), CliError> {
     let (group, mut cluster) = (&args.group, Cluster::connect(&args.at.conn_config()?).await?);
-    let (state, _) = describe_group(&mut cluster, group).await?;
-    if !state.members.is_empty() {
+    let (state, _) = groups::describe(&mut cluster, group).await?;
+    if 0 < state.member_count() {
         match check_error(ErrorCode::NON_EMPTY_GROUP, None, group) {
             Err(non_empty) if !args.execute => eprint(&format!("warning: {non_empty}")),
             non_empty => non_empty?,

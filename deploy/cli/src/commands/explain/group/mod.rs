@@ -1,0 +1,109 @@
+//! The coordinator's part of `millrace explain group`: the group's state, and why it is not stable.
+
+mod causes;
+mod sentences;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use metadata::explain::{Explanation, Finding, Health};
+use serde::Serialize;
+
+use crate::address::Address;
+use crate::cluster::Cluster;
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::groups::{self, GroupDescription};
+use crate::error::CliError;
+use causes::RebalanceCause;
+
+/// Timeout for describing a group.
+const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The number of causes that are put into words. A rebalance of a large group has one for nearly every member.
+const SENTENCES_MAX: usize = 20;
+
+/// A group's state and all causes of its rebalance, for `--json`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct GroupReport {
+    #[serde(rename = "type")]
+    kind: &'static str,
+    state: String,
+    causes: Vec<RebalanceCause>,
+}
+
+/// Adds what the coordinator reports to an explanation, or else why it reports nothing.
+pub async fn add_state(
+    explanation: &mut Explanation,
+    conn_config: &ConnectionConfig,
+    name: &str,
+) -> Option<GroupReport> {
+    match describe(conn_config, name).await {
+        Ok((description, _)) => Some(add_description(explanation, name, &description)),
+        Err(reason) => {
+            explanation.causes.push(finding(reason.to_string()));
+            None
+        }
+    }
+}
+
+/// Explains a group without the metadata history, which Apache Kafka's controllers do not serve.
+///
+/// # Errors
+/// Fails if the coordinator does not describe the group.
+pub async fn explain_without_controllers(
+    conn_config: &ConnectionConfig,
+    name: &str,
+) -> Result<(Explanation, GroupReport), CliError> {
+    let (description, coordinator) = describe(conn_config, name).await?;
+    let mut explanation = Explanation {
+        health: Health::Healthy,
+        state: finding(format!(
+            "group {name} is coordinated by the broker at {coordinator}"
+        )),
+        causes: Vec::new(),
+        next_step: None,
+    };
+    let report = add_description(&mut explanation, name, &description);
+    Ok((explanation, report))
+}
+
+async fn describe(
+    conn_config: &ConnectionConfig,
+    name: &str,
+) -> Result<(GroupDescription, Address), CliError> {
+    let query = async {
+        let (description, coordinator) =
+            groups::describe(&mut Cluster::connect(conn_config).await?, name).await?;
+        description.check(name).map(|()| (description, coordinator))
+    };
+    let described = tokio::time::timeout(COORDINATOR_TIMEOUT, query).await;
+    described.map_err(|_| CliError::Failed("the group coordinator is not responding".to_owned()))?
+}
+
+fn add_description(explanation: &mut Explanation, name: &str, description: &GroupDescription) -> GroupReport {
+    let causes = causes::causes(description);
+    let (state, default_step) = sentences::state(name, description);
+    let mut lines = vec![state];
+    lines.extend(causes.iter().take(SENTENCES_MAX).map(sentences::cause));
+    if SENTENCES_MAX < causes.len() {
+        lines.push(format!(
+            "and {} more; --json lists all causes",
+            causes.len() - SENTENCES_MAX
+        ));
+    }
+    explanation.causes.extend(lines.into_iter().map(finding));
+    // A problem of the coordinator's partition comes first, because the group cannot rebalance until it is solved.
+    explanation.next_step = (explanation.next_step.take())
+        .or_else(|| causes.iter().find_map(sentences::next_step))
+        .or_else(|| default_step.map(str::to_owned));
+    GroupReport {
+        kind: description.kind(),
+        state: description.state().to_owned(),
+        causes,
+    }
+}
+
+const fn finding(text: String) -> Finding {
+    Finding { text, origin: None }
+}
