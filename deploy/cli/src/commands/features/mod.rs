@@ -1,13 +1,16 @@
 //! `millrace features`: manages the cluster's feature levels. An upgrade is a rolling restart followed by a separate
 //! finalisation step.
 
+mod consumer_groups;
 mod min_isr;
 mod what_if;
 
 use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
-use metadata::feature::{ELIGIBLE_LEADER_REPLICAS, format_level, parse_level, supported_features};
+use metadata::feature::{
+    ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, format_level, parse_level, supported_features,
+};
 use serde_json::json;
 use wire::messages::update_features::FeatureUpdateKey;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest};
@@ -17,7 +20,7 @@ use crate::cluster::client::Client;
 use crate::cluster::errors::{check_error, check_write_error};
 use crate::error::CliError;
 use crate::terminal::table::table;
-use crate::terminal::{Style, print, print_json};
+use crate::terminal::{Style, eprint, print, print_json};
 
 /// Kafka's codes for the upgrade type.
 const UPGRADE: i8 = 1;
@@ -31,7 +34,8 @@ pub enum FeaturesCommand {
     Describe(ControllerArgs),
     /// Finalise higher feature levels atomically. Older releases cannot rejoin the cluster afterwards.
     Upgrade(UpgradeArgs),
-    /// Lower feature levels atomically. If metadata would be lost, the command fails and lists it.
+    /// Lower feature levels atomically. If metadata would be lost or consumer groups need the level, the command fails
+    /// and lists them.
     Downgrade(DowngradeArgs),
 }
 
@@ -61,11 +65,11 @@ pub struct DowngradeArgs {
     /// A feature and its level, such as millrace.version=0; may be repeated.
     #[arg(long = "feature", value_name = "NAME=LEVEL", value_parser = parse_feature_arg, required = true)]
     levels: Vec<(String, i16)>,
-    /// Delete metadata that the lower level cannot represent.
+    /// Delete metadata that the lower level cannot represent, and lower group.version even if consumer groups exist.
     #[arg(long = "unsafe")]
     is_unsafe: bool,
-    /// Validate the change without applying it.
-    #[arg(long)]
+    /// Validate the change without applying it, and show what blocks it.
+    #[arg(long, visible_alias = "what-if")]
     dry_run: bool,
 }
 
@@ -163,6 +167,34 @@ async fn describe(at: &ControllerArgs, style: Style) -> Result<(), CliError> {
     Ok(())
 }
 
+/// Rejects a safe downgrade of `group.version` that consumer groups block, and warns about an unsafe one.
+async fn check_consumer_groups(client: &Client, upgrade_type: i8) -> Result<(), CliError> {
+    // The controller rejects an upgrade to a lower level, with a better message.
+    if upgrade_type == UPGRADE {
+        return Ok(());
+    }
+    // These are the addresses at which this cluster has just answered, which the default bootstrap address may not be.
+    let blockers = consumer_groups::find_blockers(client.conn_config()).await;
+    if upgrade_type == SAFE_DOWNGRADE && !blockers.is_empty() {
+        return Err(consumer_groups::rejection(&blockers));
+    }
+    blockers
+        .iter()
+        .for_each(|blocker| eprint(&format!("warning: {}", blocker.problem)));
+    Ok(())
+}
+
+fn describe_change(name: &str, (from, to): (i16, i16), verb: &str) -> String {
+    match from == to {
+        true => format!("{name} stays at {}", format_level(name, to)),
+        false => format!(
+            "{name} {verb} from {} to {}",
+            format_level(name, from),
+            format_level(name, to)
+        ),
+    }
+}
+
 async fn update(
     at: &ControllerArgs,
     levels: &BTreeMap<&str, i16>,
@@ -172,6 +204,12 @@ async fn update(
 ) -> Result<(), CliError> {
     let mut client = at.admin_client().await?;
     let before = query_levels(&mut client).await?;
+    let lowers_group_version = levels
+        .get(GROUP_VERSION)
+        .is_some_and(|to| *to < finalized_level(&before, GROUP_VERSION));
+    if lowers_group_version {
+        check_consumer_groups(&client, upgrade_type).await?;
+    }
     let requested = levels.get(ELIGIBLE_LEADER_REPLICAS);
     let enables_elr = requested.is_some_and(|to| finalized_level(&before, ELIGIBLE_LEADER_REPLICAS) < *to);
     // The caller may be authorized to alter the cluster but not to read its configuration.
@@ -210,16 +248,7 @@ async fn update(
         return Ok(());
     }
     let verb = if validate_only { "would go" } else { "went" };
-    for (name, from, to) in changes {
-        print(&match from == to {
-            true => format!("{name} stays at {}", format_level(name, to)),
-            false => format!(
-                "{name} {verb} from {} to {}",
-                format_level(name, from),
-                format_level(name, to)
-            ),
-        });
-    }
+    changes.for_each(|(name, from, to)| print(&describe_change(name, (from, to), verb)));
     match (enables_elr, validate_only) {
         (true, true) => print(&min_isr::describe_dry_run()),
         (true, false) => print(&min_isr::describe_change(min_isr_before, min_isr_after)),

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use metadata::feature::{MIN_ISR_CONFIG, format_level};
+use metadata::feature::{GROUP_VERSION, MIN_ISR_CONFIG, format_level};
 use metadata::what_if::UpgradePreview;
 use serde_json::{Value, json};
 
+use super::consumer_groups;
 use crate::cluster::metadata_history::{HistoryDepth, MetadataHistory};
 use crate::cluster::quorum::Quorum;
 use crate::error::CliError;
@@ -37,6 +38,7 @@ pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) ->
     let controller_min_isr = quorum.members[0].1.min_insync_replicas;
     let results: Vec<UpgradePreview> = raised
         .map(|(name, to)| UpgradePreview::new(&image, &controllers, controller_min_isr, name, *to))
+        .map(with_consumer_groups)
         .collect();
     let is_blocked = results.iter().any(|it| !it.blockers.is_empty());
     match style {
@@ -61,6 +63,18 @@ pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) ->
     }
 }
 
+/// The preview knows only the metadata, and groups are not part of it.
+fn with_consumer_groups(mut preview: UpgradePreview) -> UpgradePreview {
+    if preview.feature == GROUP_VERSION {
+        preview.enables.push(consumer_groups::ALLOWS);
+    }
+    preview
+}
+
+fn turns_on(it: &UpgradePreview) -> Option<&'static str> {
+    (it.feature == GROUP_VERSION).then_some(consumer_groups::TURNS_ON)
+}
+
 fn to_json(it: &UpgradePreview) -> Value {
     let blockers: Vec<Value> = it
         .blockers
@@ -70,7 +84,7 @@ fn to_json(it: &UpgradePreview) -> Value {
     json!({
         "feature": it.feature, "from": it.from, "to": it.to, "blockers": blockers, "reversible": it.downgrade_blockers.is_empty(),
         "barred_by": it.downgrade_blockers, "left_changed": it.irreversible_changes, "allows": it.enables,
-        "min_insync_replicas": it.min_isr_written,
+        "min_insync_replicas": it.min_isr_written, "turns_on": turns_on(it),
     })
 }
 
@@ -82,6 +96,7 @@ fn lines(it: &UpgradePreview) -> Vec<String> {
         format_level(name, it.to)
     )];
     lines.extend(it.blockers.iter().map(|blocker| format!("  blocked: {blocker}")));
+    lines.extend(turns_on(it).map(|what| format!("  turns on {what}")));
     lines.extend(it.min_isr_written.map(|value| {
         format!("  sets {MIN_ISR_CONFIG}={value} for all brokers, the highest value that any node has")
     }));

@@ -1,0 +1,147 @@
+//! What `group.version` turns on, and the groups that block its downgrade. Groups are stored by the brokers and are not
+//! part of the metadata, so the controller cannot make this check.
+
+use metadata::feature::GROUP_VERSION;
+
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::coordinator::OFFSETS_TOPIC;
+use crate::cluster::fan_out::BrokerFanOut;
+use crate::cluster::groups::{self, CONSUMER, GroupListing, LIST_TIMEOUT};
+use crate::error::CliError;
+use crate::terminal::table::pluralize;
+
+/// What level 1 turns on.
+pub const TURNS_ON: &str =
+    "the consumer rebalance protocol (KIP-848), for clients with group.protocol=consumer";
+
+/// What blocks a downgrade once it exists.
+pub const ALLOWS: &str = "groups of type consumer";
+
+/// The number of groups that a message names.
+const NAMES_MAX: usize = 20;
+
+/// One reason not to downgrade.
+#[derive(Debug, PartialEq, Eq)]
+pub struct DowngradeBlocker {
+    pub problem: String,
+    next_step: &'static str,
+}
+
+/// Asks all brokers for their groups. A group that cannot be seen may be a consumer group, so that blocks too.
+pub async fn find_blockers(conn_config: &ConnectionConfig) -> Vec<DowngradeBlocker> {
+    match list_all(conn_config).await {
+        Ok((groups, failures)) => blockers(&groups, &failures),
+        Err(error) => blockers(&[], &[error.to_string()]),
+    }
+}
+
+/// Returns the error for a safe downgrade that is blocked.
+pub fn rejection(blockers: &[DowngradeBlocker]) -> CliError {
+    let mut lines = vec![format!(
+        "{GROUP_VERSION} cannot be downgraded safely; nothing was changed"
+    )];
+    for blocker in blockers {
+        lines.extend([blocker.problem.clone(), format!("next: {}", blocker.next_step)]);
+    }
+    lines.push("to downgrade regardless, add --unsafe".to_owned());
+    CliError::Failed(lines.join("\n"))
+}
+
+async fn list_all(conn_config: &ConnectionConfig) -> Result<(Vec<GroupListing>, Vec<String>), CliError> {
+    let mut brokers = BrokerFanOut::connect(conn_config, LIST_TIMEOUT).await?;
+    let (groups, mut failures) = groups::list(&mut brokers).await;
+    // No broker lists the groups of a partition without a leader.
+    let metadata = brokers.cluster.metadata(&[OFFSETS_TOPIC]).await?;
+    let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
+    let leaderless = partitions.filter(|partition| partition.leader_id < 0).count();
+    if 0 < leaderless {
+        failures.push(format!(
+            "{OFFSETS_TOPIC} has {} without a leader",
+            pluralize(leaderless, "partition")
+        ));
+    }
+    Ok((groups, failures))
+}
+
+fn blockers(groups: &[GroupListing], failures: &[String]) -> Vec<DowngradeBlocker> {
+    let (empty, active): (Vec<_>, Vec<_>) = groups
+        .iter()
+        .filter(|group| group.kind.as_deref() == Some(CONSUMER))
+        .partition(|group| group.state.as_deref() == Some("Empty"));
+    let mut blockers = Vec::new();
+    if !active.is_empty() {
+        blockers.push(DowngradeBlocker {
+            problem: format!(
+                "consumer groups with members would stop working: {}",
+                names(&active)
+            ),
+            next_step: "restart their members with group.protocol=classic",
+        });
+    }
+    if !empty.is_empty() {
+        blockers.push(DowngradeBlocker {
+            problem: format!(
+                "empty consumer groups have records that an older release does not know: {}",
+                names(&empty)
+            ),
+            next_step: "start a member with group.protocol=classic in each, which keeps its offsets, or delete them \
+                        with `millrace group delete`",
+        });
+    }
+    if !failures.is_empty() {
+        blockers.push(DowngradeBlocker {
+            problem: format!("not all groups could be listed: {}", failures.join("; ")),
+            next_step: "try again when `millrace status` shows that all brokers respond",
+        });
+    }
+    blockers
+}
+
+fn names(groups: &[&GroupListing]) -> String {
+    let shown: Vec<&str> = groups
+        .iter()
+        .take(NAMES_MAX)
+        .map(|it| it.group.as_str())
+        .collect();
+    match groups.len() - shown.len() {
+        0 => shown.join(", "),
+        more => format!("{} and {more} more (see `millrace group list`)", shown.join(", ")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn group(name: &str, kind: &str, state: &str) -> GroupListing {
+        GroupListing {
+            group: name.to_owned(),
+            state: Some(state.to_owned()),
+            kind: Some(kind.to_owned()),
+            protocol_type: "consumer".to_owned(),
+            coordinator: 1,
+        }
+    }
+
+    #[test]
+    fn classic_groups_do_not_block() {
+        assert_eq!(blockers(&[group("a", "classic", "Stable")], &[]), []);
+    }
+
+    #[test]
+    fn active_groups_empty_groups_and_missing_brokers_block_separately() {
+        let groups = [
+            group("a", "consumer", "Reconciling"),
+            group("b", "consumer", "Empty"),
+        ];
+        let found = blockers(&groups, &["broker 2: no response".to_owned()]);
+        assert_eq!(
+            found.iter().map(|it| it.problem.as_str()).collect::<Vec<_>>(),
+            [
+                "consumer groups with members would stop working: a",
+                "empty consumer groups have records that an older release does not know: b",
+                "not all groups could be listed: broker 2: no response",
+            ]
+        );
+    }
+}
