@@ -2,12 +2,23 @@
 
 use std::time::Duration;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use super::format::RecordFormat;
 use crate::cluster::offsets::{IsolationLevel, OffsetSpec};
 use crate::commands::options::BootstrapArgs;
 use crate::parse::parse_duration;
+
+/// The rebalance protocol of a group member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum GroupProtocol {
+    /// The consumer protocol if the cluster and the group allow it, and otherwise the classic protocol.
+    Auto,
+    /// The members compute the assignment.
+    Classic,
+    /// The coordinator computes the assignment (KIP-848).
+    Consumer,
+}
 
 /// Options of `consume`.
 #[derive(Debug, Args)]
@@ -20,6 +31,9 @@ pub struct ConsumeArgs {
     /// Join this consumer group: share the partitions with its other members and resume from its committed offsets.
     #[arg(long, value_name = "GROUP", conflicts_with = "partitions", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub group: Option<String>,
+    /// The rebalance protocol to use with --group.
+    #[arg(long, value_name = "PROTOCOL", value_enum, ignore_case = true, requires = "group", default_value_t = GroupProtocol::Auto)]
+    pub group_protocol: GroupProtocol,
     /// A partition to read; may be repeated. By default, all partitions are read.
     #[arg(long = "partition", value_name = "N")]
     pub partitions: Vec<i32>,

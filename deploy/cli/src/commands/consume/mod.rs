@@ -13,10 +13,11 @@ mod timeout;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io::Write as _;
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use tokio::time::{Interval, MissedTickBehavior, interval, timeout};
+use tokio::time::{Interval, MissedTickBehavior, interval, sleep, timeout};
 
 use crate::cluster::Cluster;
 use crate::error::CliError;
@@ -30,9 +31,6 @@ use member::{GroupMember, HeartbeatOutcome};
 use reader::Fetcher;
 use record::ConsumerRecord;
 use timeout::ReadTimeout;
-
-/// The heartbeat interval, well below the session timeout of 45 s.
-const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The interval at which a member commits the records it has printed.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
@@ -102,15 +100,8 @@ async fn connect(
     let mut group_cluster = Cluster::connect(&conn_config).await?;
     // Learn the other brokers, in case this one goes down.
     group_cluster.metadata(&[]).await?;
-    Ok((
-        fetcher,
-        Some(GroupMember::new(
-            group_cluster,
-            group,
-            &args.topic,
-            Rc::clone(read_timeout),
-        )),
-    ))
+    let member = GroupMember::new(group_cluster, group, args, Rc::clone(read_timeout)).await?;
+    Ok((fetcher, Some(member)))
 }
 
 async fn consume_in_group(
@@ -125,7 +116,7 @@ async fn consume_in_group(
         let task = run_generation(&mut member, fetcher, printer, &consumed);
         match read_timeout.run(interrupt, task).await {
             Ok(Some(GenerationEnd::Rebalanced)) => {}
-            Ok(Some(GenerationEnd::Lost)) => member.reset_generation(),
+            Ok(Some(GenerationEnd::Lost)) => member.reset(),
             Ok(Some(GenerationEnd::Done) | None) => {
                 return commit_and_leave(&mut member, &consumed, CLOSE_TIMEOUT).await;
             }
@@ -153,7 +144,7 @@ async fn commit_and_leave(
         close_timeout.as_secs_f64()
     )));
     let close = async {
-        committed = member.commit(consumed.take()).await;
+        committed = member.commit(consumed.take()).await.map(drop);
         member.leave().await;
     };
     let _ = timeout(close_timeout, close).await;
@@ -183,14 +174,17 @@ async fn run_generation(
         member.id(),
         member.group()
     ));
-    fetcher.assign(&partitions, &member.fetch_committed(&partitions).await?);
+    let Some(committed) = member.fetch_committed(&partitions).await? else {
+        return Ok(GenerationEnd::Lost);
+    };
+    fetcher.assign(&partitions, &committed);
     // Run concurrently, so that an unresponsive coordinator does not delay records.
     let outcome = tokio::select! {
         printed = print_all(fetcher, printer, consumed) => printed.map(|()| GenerationEnd::Done)?,
         outcome = heartbeat_loop(member, consumed) => outcome?,
     };
     if matches!(outcome, GenerationEnd::Rebalanced) {
-        // Commit before other members take over. If that is rejected, the records are read again.
+        // Commit before the next join lets other members take over. If that is rejected, the records are read again.
         let _ = member.commit(consumed.clone().into_inner()).await;
     }
     Ok(outcome)
@@ -201,15 +195,21 @@ async fn heartbeat_loop(
     member: &mut GroupMember,
     consumed: &ConsumedOffsets,
 ) -> Result<GenerationEnd, CliError> {
-    let (mut heartbeat, mut commit) = (ticker(HEARTBEAT_INTERVAL), ticker(COMMIT_INTERVAL));
+    // The first heartbeat acknowledges the new assignment, so it is due at once.
+    let (mut heartbeat, mut commit) = (pin!(sleep(Duration::ZERO)), ticker(COMMIT_INTERVAL));
     loop {
-        tokio::select! {
+        let outcome = tokio::select! {
             _ = commit.tick() => member.commit(consumed.clone().into_inner()).await?,
-            _ = heartbeat.tick() => match member.heartbeat().await? {
-                HeartbeatOutcome::Stable => {}
-                HeartbeatOutcome::Rebalancing => return Ok(GenerationEnd::Rebalanced),
-                HeartbeatOutcome::UnknownMember => return Ok(GenerationEnd::Lost),
-            },
+            () = &mut heartbeat => {
+                let outcome = member.heartbeat().await?;
+                heartbeat.set(sleep(member.heartbeat_delay()));
+                outcome
+            }
+        };
+        match outcome {
+            HeartbeatOutcome::Stable => {}
+            HeartbeatOutcome::Rebalancing => return Ok(GenerationEnd::Rebalanced),
+            HeartbeatOutcome::UnknownMember => return Ok(GenerationEnd::Lost),
         }
     }
 }
