@@ -163,26 +163,16 @@ async fn probe_brokers(bootstrap: Option<&ConnectionConfig>, quorum: &QuorumView
 /// Fails if no controller serves the metadata or the name is invalid.
 pub async fn run(args: &ExplainArgs, style: Style) -> Result<(), CliError> {
     let conn_config = args.at.bootstrap.conn_config()?;
-    let view = match (
-        explain_with_controllers(args, &conn_config).await,
-        args.kind,
-        &args.name,
-    ) {
-        (Ok(view), ..) => view,
-        (Err(error), Some(ExplainKind::Group), Some(name)) if args.at.names_brokers(&conn_config) => {
-            let Ok((explanation, report)) = group::explain_without_controllers(&conn_config, name).await
-            else {
-                return Err(error);
-            };
-            eprint(&format!(
-                "warning: only the group's coordinator was asked: {error}"
-            ));
-            ExplanationView {
-                group: Some(report),
-                ..ExplanationView::new(explanation)
+    let view = match find_controllers(args, &conn_config).await {
+        Ok((query, set, quorum)) => {
+            // The cluster's identity is known only if a broker has responded.
+            let bootstrap = query.expected.is_some().then_some(&conn_config);
+            match args.kind {
+                None => explain_cluster(&query, &set, bootstrap).await?,
+                Some(kind) => explain_kind(args, &quorum, &set, bootstrap, kind).await?,
             }
         }
-        (Err(error), ..) => return Err(error),
+        Err(error) => explain_without_controllers(args, &conn_config, error).await?,
     };
     match style {
         Style::Json => print_json(&view),
@@ -191,18 +181,35 @@ pub async fn run(args: &ExplainArgs, style: Style) -> Result<(), CliError> {
     Ok(())
 }
 
-async fn explain_with_controllers(
+async fn find_controllers(
     args: &ExplainArgs,
     conn_config: &ConnectionConfig,
-) -> Result<ExplanationView, CliError> {
+) -> Result<(ControllerQuery, ControllerSet, Quorum), CliError> {
     let query = args.at.query(conn_config).await?;
-    // The cluster's identity is known only if a broker has responded.
-    let bootstrap = query.expected.is_some().then_some(conn_config);
     let set = quorum_status::poll(async || query.run().await).await;
-    match args.kind {
-        None => explain_cluster(&query, &set, bootstrap).await,
-        Some(kind) => explain_kind(args, &Quorum::new(&query, &set)?, &set, bootstrap, kind).await,
+    let quorum = Quorum::new(&query, &set)?;
+    Ok((query, set, quorum))
+}
+
+/// Explains a group from its coordinator alone. Anything else needs the controllers, and fails with their `error`.
+async fn explain_without_controllers(
+    args: &ExplainArgs,
+    conn_config: &ConnectionConfig,
+    error: CliError,
+) -> Result<ExplanationView, CliError> {
+    if let (Some(ExplainKind::Group), Some(name)) = (args.kind, &args.name)
+        && args.at.names_brokers(conn_config)
+        && let Ok((explanation, report)) = group::explain_without_controllers(conn_config, name).await
+    {
+        eprint(&format!(
+            "warning: only the group's coordinator was asked: {error}"
+        ));
+        return Ok(ExplanationView {
+            group: Some(report),
+            ..ExplanationView::new(explanation)
+        });
     }
+    Err(error)
 }
 
 async fn explain_kind(

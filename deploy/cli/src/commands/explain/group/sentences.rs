@@ -53,18 +53,7 @@ pub fn cause(cause: &RebalanceCause) -> String {
             group_epoch,
             assignment_epoch,
             delay_ms,
-        } => {
-            let reason = match delay_ms {
-                Some(delay) => format!(
-                    "the assignment interval delays the next one for another {}",
-                    span(*delay)
-                ),
-                None => "the coordinator has not computed the next one yet".to_owned(),
-            };
-            format!(
-                "the group is at epoch {group_epoch} and its target assignment at epoch {assignment_epoch}: {reason}"
-            )
-        }
+        } => assignment_pending((*group_epoch, *assignment_epoch), *delay_ms),
         RebalanceCause::NotRevoked {
             awaited,
             partitions,
@@ -93,7 +82,8 @@ pub fn cause(cause: &RebalanceCause) -> String {
         } => about(
             awaited,
             &format!(
-                "is at epoch {member_epoch} and has sent no heartbeat since the target assignment of epoch {assignment_epoch}"
+                "is at epoch {member_epoch} and has sent no heartbeat since the target assignment of \
+                 epoch {assignment_epoch}"
             ),
         ),
         RebalanceCause::EpochBehind {
@@ -103,7 +93,8 @@ pub fn cause(cause: &RebalanceCause) -> String {
         } => about(
             awaited,
             &format!(
-                "is at epoch {member_epoch}, not {assignment_epoch}: it is revoking partitions or has not sent a heartbeat yet"
+                "is at epoch {member_epoch}, not {assignment_epoch}: it is revoking partitions or has not \
+                 sent a heartbeat yet"
             ),
         ),
         RebalanceCause::NotRejoined { awaited } => about(awaited, "has not rejoined"),
@@ -145,6 +136,19 @@ pub fn next_step(cause: &RebalanceCause) -> Option<String> {
         | RebalanceCause::NotSynced { .. }
         | RebalanceCause::AwaitsPartitions { .. } => None,
     }
+}
+
+fn assignment_pending((group_epoch, assignment_epoch): (i32, i32), delay_ms: Option<i64>) -> String {
+    let reason = match delay_ms {
+        Some(delay) => format!(
+            "the assignment interval delays the next one for another {}",
+            span(delay)
+        ),
+        None => "the coordinator has not computed the next one yet".to_owned(),
+    };
+    format!(
+        "the group is at epoch {group_epoch} and its target assignment at epoch {assignment_epoch}: {reason}"
+    )
 }
 
 /// Says how long a classic group has been in its phase of a rebalance, and when that phase times out.
