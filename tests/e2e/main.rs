@@ -19,6 +19,7 @@ mod directories;
 mod drills;
 mod examples;
 mod file_size_limit;
+mod group_commands;
 mod groups;
 mod image;
 mod import;
