@@ -14,6 +14,7 @@ mod cluster_file;
 mod compaction;
 mod config;
 mod consumer_lag;
+mod consumer_protocol;
 mod cordons;
 mod directories;
 mod drills;

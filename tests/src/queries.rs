@@ -123,3 +123,16 @@ pub fn coordinator(bootstrap: &str, group: &str) -> Result<(i32, String)> {
     }
     Err(last)
 }
+
+/// Connects to a group's coordinator once it has loaded the group's partition.
+pub fn loaded_coordinator(bootstrap: &str, group: &str) -> Result<Connection> {
+    wait::until(
+        &format!("the coordinator of {group}"),
+        Duration::from_secs(60),
+        || {
+            let mut connection = Connection::open(&coordinator(bootstrap, group)?.1)?;
+            connection.fetch_offsets(5, group, None)?;
+            Ok(connection)
+        },
+    )
+}

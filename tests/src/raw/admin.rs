@@ -11,6 +11,8 @@ pub mod resource {
     pub const TOPIC: i8 = 2;
     /// A broker, by number; all of them where the name is empty.
     pub const BROKER: i8 = 4;
+    /// A group, by id.
+    pub const GROUP: i8 = 32;
 }
 
 /// An operation on a configuration key.

@@ -1,12 +1,13 @@
 //! A second, small implementation of the Kafka protocol, for queries and for requests that no client would send.
 //!
 //! It hand-encodes the last versions before the compact encoding and shares no code with the broker, so a bug there
-//! cannot hide here. Only `transactions` borrows the broker's codec. It must never be used where a real client can do
-//! the same.
+//! cannot hide here. Only `transactions` and `consumer_groups` borrow the broker's codec. It must never be used where a
+//! real client can do the same.
 
 pub mod admin;
 pub mod batch;
 pub mod bytes;
+pub mod consumer_groups;
 pub mod groups;
 pub mod members;
 pub mod requests;
