@@ -43,6 +43,7 @@ const TOOLS: &[(&str, &str)] = &[
         "kafka-verifiable-consumer",
         "org.apache.kafka.tools.VerifiableConsumer",
     ),
+    ("kafka-groups", "org.apache.kafka.tools.GroupsCommand"),
     ("kafka-get-offsets", "org.apache.kafka.tools.GetOffsetShell"),
     (
         "kafka-broker-api-versions",

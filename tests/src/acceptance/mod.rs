@@ -6,6 +6,7 @@
 
 pub mod application;
 pub mod compaction;
+pub mod consumer_groups;
 pub mod data_path;
 pub mod drills;
 pub mod exactly_once;
