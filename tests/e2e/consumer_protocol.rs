@@ -361,9 +361,9 @@ fn the_protocol_is_unsupported_if_the_broker_allows_only_classic() {
 
 #[test]
 fn metrics_count_consumer_groups_and_their_rebalances() {
-    const GROUPS: &str = r#"millrace_group_count{protocol="consumer"}"#;
-    const STABLE: &str = r#"millrace_consumer_group_count{state="stable"}"#;
-    const REBALANCES: &str = "millrace_consumer_group_rebalances_total";
+    const GROUPS: &str = r#"kafka_server_group_coordinator_metrics_group_count{protocol="consumer"}"#;
+    const STABLE: &str = r#"kafka_server_group_coordinator_metrics_consumer_group_count{state="stable"}"#;
+    const REBALANCES: &str = "kafka_server_group_coordinator_metrics_consumer_group_rebalance_count_total";
     let (cluster, mut coordinator) = start(builder(1));
     let address = cluster.metrics_address(broker(1)).unwrap();
     let metric = |series| http_probe::value(&http_probe::scrape(&address)?.body, series);
