@@ -110,7 +110,11 @@ impl Cluster {
     ///
     /// # Errors
     /// No broker responds, or the topic does not exist.
-    pub async fn wait_for_topic(&mut self, name: &str) -> Result<TopicLeaders, CliError> {
+    pub async fn wait_for_topic(
+        &mut self,
+        name: &str,
+        mut on_unknown: impl FnMut(),
+    ) -> Result<TopicLeaders, CliError> {
         let mut retry = Retry::every(RETRY_BACKOFF).max_retries(UNKNOWN_TOPIC_RETRIES);
         loop {
             let response = self.metadata(&[name]).await?;
@@ -118,6 +122,7 @@ impl Cluster {
             if code != Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) || retry.is_exhausted() {
                 return self.leaders_in(name, &response);
             }
+            on_unknown();
             retry.backoff().await;
         }
     }

@@ -195,7 +195,8 @@ fn handle_request(
     }
 }
 
-/// The topic `late` is unknown to the first two requests for it, and the topic `missing` to all.
+/// The topic `late` is unknown to the first two requests for it, and the topic `missing` to all. The topic `slow` is
+/// unknown to the first request, and later ones get no response.
 fn handle_metadata(
     header: &RequestHeader,
     reader: &mut Reader,
@@ -208,9 +209,12 @@ fn handle_metadata(
         .into_iter()
         .flatten()
         .filter_map(|topic| topic.name);
-    if let Some(name) = names.find(|name| name == "late" || name == "missing") {
+    if let Some(name) = names.find(|name| ["late", "missing", "slow"].contains(&name.as_str())) {
         let mut request_log = request_log.lock().unwrap();
         request_log.push(format!("Metadata {name}"));
+        if name == "slow" && 1 < request_log.len() {
+            return Bytes::new();
+        }
         if name == "missing" || request_log.len() <= 2 {
             response.topics[0].error_code = ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
         }

@@ -312,3 +312,17 @@ async fn produce_and_consume_wait_for_a_new_topic_and_reject_a_missing_one() {
         );
     }
 }
+
+/// The error said that no broker responds.
+#[tokio::test]
+async fn a_timeout_during_the_wait_for_a_topic_says_that_it_does_not_exist() {
+    let run = async |command| {
+        let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata]).await;
+        err(&broker.command(&[command, "slow", "--timeout", "5"]).await)
+    };
+
+    let (produce, consume) = tokio::join!(run("produce"), run("consume"));
+
+    assert!(produce.contains("the topic does not exist"), "{produce}");
+    assert!(consume.contains("the topic slow does not exist"), "{consume}");
+}

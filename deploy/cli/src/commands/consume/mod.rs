@@ -84,7 +84,9 @@ async fn connect(
     let conn_config = args.at.conn_config()?;
     read_timeout.set_wait_reason(Some("no broker has responded yet".to_owned()));
     let mut cluster = Cluster::connect(&conn_config).await?;
-    let topic = cluster.wait_for_topic(&args.topic).await?;
+    let on_unknown =
+        || read_timeout.set_wait_reason(Some(format!("the topic {} does not exist", args.topic)));
+    let topic = cluster.wait_for_topic(&args.topic, on_unknown).await?;
     for partition in &args.partitions {
         topic.check_partition(*partition)?;
     }

@@ -126,7 +126,8 @@ async fn connect(
     reason: &mut &str,
 ) -> Result<(Cluster, TopicLeaders, Option<IdempotentProducer>), CliError> {
     let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
-    let topic = cluster.wait_for_topic(&args.topic).await?;
+    let on_unknown = || *reason = "the topic does not exist; create it with `millrace topic create`";
+    let topic = cluster.wait_for_topic(&args.topic, on_unknown).await?;
     if let Some(only) = args.partition {
         topic.check_partition(only)?;
     }
