@@ -1,6 +1,13 @@
 //! Tests of the group shard, driven by requests, write outcomes and time.
 
 mod compacted;
+mod consumer_clients;
+mod consumer_epochs;
+mod consumer_fixture;
+mod consumer_migration;
+mod consumer_offsets;
+mod consumer_targets;
+mod consumer_writes;
 mod expiry;
 mod failover;
 pub(crate) mod fixture;

@@ -1,0 +1,122 @@
+//! Tests of a consumer group whose writes are pending, fail, time out or are too large.
+
+use super::consumer_fixture::{ack, beat, full, joining, pair, revoking, shard};
+use super::fixture::Fixture;
+use crate::group::{ConsumerRecord, Record, Refusal};
+use crate::shard::{BatchLimit, WriteError, WriteOutcome};
+
+const REJECTED: WriteOutcome = WriteOutcome::Failed(WriteError::NotEnoughReplicas);
+const TOO_LARGE: WriteOutcome = WriteOutcome::Failed(WriteError::Invalid);
+const UNAVAILABLE: Refusal = Refusal::WriteFailed(WriteError::NotEnoughReplicas);
+
+/// Commits all writes, except that the log rejects those with a matching record as too large.
+fn commit_unless(fixture: &mut Fixture, is_too_large: impl Fn(&ConsumerRecord) -> bool) {
+    while let Some((_, records)) = fixture.pending.first() {
+        let is_rejected = records
+            .iter()
+            .any(|it| matches!(it, Record::Consumer { record, .. } if is_too_large(record)));
+        fixture.complete_write(
+            0,
+            if is_rejected {
+                TOO_LARGE
+            } else {
+                WriteOutcome::Committed
+            },
+        );
+    }
+}
+
+fn is_metadata_of_c(record: &ConsumerRecord) -> bool {
+    matches!(record, ConsumerRecord::Member(id, Some(_)) if id.as_str() == "c")
+}
+
+/// G-2
+#[test]
+fn a_response_waits_for_all_records_of_its_heartbeat() {
+    let mut fixture = shard();
+    fixture.shard.set_batch_limit(BatchLimit::for_log(0));
+
+    let joined = fixture.start(joining("a"));
+    assert_eq!(fixture.consumer_group(), None);
+    while !fixture.pending.is_empty() {
+        assert_eq!(
+            (
+                fixture.pending.len(),
+                fixture.pending[0].1.len(),
+                fixture.outcome(joined)
+            ),
+            (1, 1, None)
+        );
+        fixture.complete_write(0, WriteOutcome::Committed);
+    }
+
+    assert!(fixture.outcome(joined).unwrap().is_ok());
+}
+
+#[test]
+fn a_failed_write_is_retried_and_the_member_continues_with_its_old_epoch() {
+    let mut fixture = revoking();
+    let acked = fixture.start(ack("a", 2, &[0, 1]));
+    let waiting = fixture.start(beat("b", 3));
+
+    fixture.complete_write(0, REJECTED);
+    assert_eq!(
+        [acked, waiting].map(|to| fixture.outcome(to)),
+        [Some(Err(UNAVAILABLE)), Some(Err(UNAVAILABLE))]
+    );
+    assert_eq!(fixture.call(full("b", 3, &[])), Err(UNAVAILABLE));
+    fixture.advance(1);
+    fixture.commit_writes();
+
+    assert_eq!(fixture.progress(full("a", 2, &[0, 1])), (3, Some(vec![0, 1])));
+    assert_eq!(fixture.progress(full("b", 3, &[])), (3, Some(vec![2, 3])));
+    assert_eq!(fixture.fail_over().summary(), ("Stable", 3, 2));
+}
+
+#[test]
+fn a_timed_out_write_is_not_repeated_and_counts_once_it_is_committed() {
+    let mut fixture = shard();
+    let joined = fixture.start(joining("a"));
+
+    fixture.complete_write(0, WriteOutcome::TimedOut);
+    fixture.advance(5);
+    assert_eq!(
+        (fixture.outcome(joined), fixture.pending.len()),
+        (Some(Err(UNAVAILABLE)), 1)
+    );
+    fixture.commit_writes();
+
+    assert_eq!(fixture.progress(joining("a")), (2, Some(vec![0, 1, 2, 3])));
+}
+
+#[test]
+fn members_that_need_no_record_keep_their_partitions_while_writes_fail() {
+    let mut fixture = pair();
+    fixture.start(joining("c"));
+    fixture.complete_write(0, WriteOutcome::TimedOut);
+    let mut at_once = |request| {
+        let to = fixture.start(request);
+        fixture.outcome(to).unwrap().map(|result| result.epoch.0)
+    };
+
+    assert_eq!(at_once(beat("a", 3)), Ok(3));
+    assert_eq!(at_once(beat("a", 3).topics(&["u"])), Err(UNAVAILABLE));
+    assert_eq!(at_once(beat("a", -1)), Err(UNAVAILABLE));
+    assert_eq!(at_once(joining("d")), Err(UNAVAILABLE));
+}
+
+#[test]
+fn a_member_whose_record_is_too_large_is_removed() {
+    let mut fixture = pair();
+    fixture.shard.set_batch_limit(BatchLimit::for_log(0));
+
+    let joined = fixture.start(joining("c"));
+    commit_unless(&mut fixture, is_metadata_of_c);
+
+    assert_eq!(
+        fixture.outcome(joined),
+        Some(Err(Refusal::WriteFailed(WriteError::Invalid)))
+    );
+    assert_eq!(fixture.summary(), ("Reconciling", 5, 2));
+    assert_eq!(fixture.fail_over().summary(), ("Reconciling", 5, 2));
+}
