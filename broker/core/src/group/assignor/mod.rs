@@ -113,7 +113,10 @@ fn solve(problem: &mut Problem, assignor: Assignor) {
     if assignor == Assignor::Range {
         form_ranges(problem);
     }
-    racks::swap_into_racks(problem);
+    // A member that has exchanged its load in one pool may be able to take or pass on a unit of another.
+    while racks::move_into_racks(problem) {
+        balance::balance(problem);
+    }
 }
 
 /// Redistributes the units that move anyway, so that each member receives consecutive ones.

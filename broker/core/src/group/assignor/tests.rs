@@ -103,6 +103,41 @@ fn all_partitions(job: &AssignmentJob) -> Vec<PartitionId> {
         .collect()
 }
 
+fn is_local(job: &AssignmentJob, member: &MemberSpec, partition: PartitionId) -> bool {
+    let replicas = &job.image.partition(partition).unwrap().replicas;
+    replicas
+        .iter()
+        .any(|broker| job.image.brokers[broker].rack.as_deref() == member.rack.as_deref())
+}
+
+fn local_count(job: &AssignmentJob) -> usize {
+    let count = |member: &MemberSpec| {
+        member
+            .target
+            .iter()
+            .filter(|it| is_local(job, member, **it))
+            .count()
+    };
+    job.members.iter().map(count).sum()
+}
+
+/// Returns the most local partitions that any balanced assignment has, by trying all of them.
+fn best_local_count(job: &AssignmentJob) -> usize {
+    let mut best = BTreeMap::from([(vec![0; job.members.len()], 0)]);
+    for partition in all_partitions(job) {
+        for (loads, count) in std::mem::take(&mut best) {
+            for (at, member) in job.members.iter().enumerate() {
+                let mut loads = loads.clone();
+                loads[at] += 1;
+                let known = best.entry(loads).or_default();
+                *known = (count + usize::from(is_local(job, member, partition))).max(*known);
+            }
+        }
+    }
+    best.retain(|loads, _| loads.iter().max().unwrap() - loads.iter().min().unwrap() <= 1);
+    best.into_values().max().unwrap()
+}
+
 fn any_assignor() -> impl Strategy<Value = Assignor> {
     prop_oneof![Just(Uniform), Just(Range)]
 }
@@ -161,6 +196,28 @@ fn a_topic_that_matches_by_name_and_by_regex_counts_once() {
     assign(&mut job);
 
     assert_eq!(indexes(&job, 1), [[0, 1], [2, 3]]);
+}
+
+#[test]
+fn the_spare_partition_goes_to_the_member_in_its_rack() {
+    let mut job = in_racks(Uniform, vec![vec![2]], &[Some(1), Some(2)]);
+
+    assign(&mut job);
+
+    assert_eq!(indexes(&job, 1), [vec![], vec![0]]);
+}
+
+#[test]
+fn local_partitions_make_room_for_one_that_has_a_single_rack() {
+    let mut job = in_racks(
+        Uniform,
+        vec![vec![2], vec![2, 3], vec![3, 1]],
+        &[Some(1), Some(2), Some(3)],
+    );
+
+    assign(&mut job);
+
+    assert_eq!(indexes(&job, 1), [[2], [0], [1]]);
 }
 
 proptest! {
@@ -260,5 +317,18 @@ proptest! {
         assign(&mut without);
 
         prop_assert_eq!(sorted_loads(&with), sorted_loads(&without));
+    }
+
+    #[test]
+    fn no_balanced_assignment_has_more_local_partitions(
+        assignor in any_assignor(), replicas in any_replicas(), racks in vec(any_rack(), 2..6),
+    ) {
+        let mut job = in_racks(assignor, replicas, &racks);
+        assign(&mut job);
+        prop_assert_eq!(local_count(&job), best_local_count(&job));
+
+        job.members.remove(0);
+        assign(&mut job);
+        prop_assert_eq!(local_count(&job), best_local_count(&job));
     }
 }
