@@ -9,6 +9,9 @@ use super::problem::Problem;
 /// A pool and a rack set. Units that agree in both are interchangeable.
 type UnitClass = (usize, usize);
 
+/// Pairs of a load and a member.
+type ByLoad = BTreeSet<(usize, usize)>;
+
 /// The units of each member.
 struct Holdings {
     units: Vec<BTreeMap<UnitClass, Vec<usize>>>,
@@ -62,14 +65,19 @@ impl Holdings {
     /// Lets the most loaded member pass on a unit until none can. Returns true if a unit moved, because a member that
     /// was skipped may then be able to pass one on.
     fn level(&mut self, problem: &mut Problem) -> bool {
-        let mut by_load: BTreeSet<(usize, usize)> = self.loads.iter().copied().zip(0..).collect();
+        let mut by_load: ByLoad = self.loads.iter().copied().zip(0..).collect();
+        let by_load_in =
+            |pool: &Vec<usize>| pool.iter().map(|member| (self.loads[*member], *member)).collect();
+        let mut subscribers: Vec<ByLoad> = problem.pools.iter().map(by_load_in).collect();
         let mut has_moved = false;
         while let Some((load, donor)) = by_load.pop_last() {
-            let mut receivers = by_load.iter().take_while(|(other, _)| other + 1 < load);
-            let found = receivers.find_map(|&(other, receiver)| {
-                Some((other, receiver, self.take_unit_for(problem, donor, receiver)?))
-            });
-            if let Some((receiver_load, receiver, unit)) = found {
+            let pools = self.units[donor].keys();
+            let least = pools
+                .filter_map(|(pool, _)| self.least_loaded(&mut subscribers[*pool]))
+                .min();
+            if let Some((receiver_load, receiver)) = least.filter(|(other, _)| other + 1 < load)
+                && let Some(unit) = self.take_unit_for(problem, donor, receiver)
+            {
                 self.give(problem, unit, receiver);
                 by_load.remove(&(receiver_load, receiver));
                 by_load.extend([(receiver_load + 1, receiver), (load - 1, donor)]);
@@ -77,6 +85,20 @@ impl Holdings {
             }
         }
         has_moved
+    }
+
+    /// Returns the first of a pool's subscribers. An entry is updated only when it comes first, so that a move does not
+    /// touch every pool of its members. A donor that is overlooked for that reason is found in the next pass.
+    fn least_loaded(&self, subscribers: &mut ByLoad) -> Option<(usize, usize)> {
+        while let Some((_, member)) = subscribers
+            .first()
+            .copied()
+            .filter(|(load, member)| *load != self.loads[*member])
+        {
+            subscribers.pop_first();
+            subscribers.insert((self.loads[member], member));
+        }
+        subscribers.first().copied()
     }
 
     /// Takes a unit that the receiver subscribes to, preferably one in the receiver's rack and not in the donor's.
