@@ -151,7 +151,7 @@ impl Shard {
         }
         ctx.check_writable(id)?;
         let consumer = match classic {
-            Some(classic) => ConsumerGroup::upgrade(&mut ctx, classic)?,
+            Some(classic) => ConsumerGroup::upgrade(&mut ctx, classic, request)?,
             None => ConsumerGroup::new(&ctx, id.clone()),
         };
         let group = self

@@ -13,6 +13,7 @@ use crate::group::context::{GroupContext, GroupNotice, Timer};
 use crate::group::record::{MemberValue, Record};
 use crate::group::refusal::Refusal;
 use crate::group::reply::GroupType;
+use crate::group::request::ConsumerHeartbeat;
 use crate::group::tombstones;
 use crate::group::types::{MemberId, Partitions};
 
@@ -26,8 +27,20 @@ struct ParsedMember {
 
 impl ConsumerGroup {
     /// Creates the consumer group that replaces a classic group, and ends the classic group's pending requests.
-    pub fn upgrade(ctx: &mut GroupContext<'_>, classic: &mut ClassicGroup) -> Result<Self, Refusal> {
+    pub fn upgrade(
+        ctx: &mut GroupContext<'_>,
+        classic: &mut ClassicGroup,
+        joining: &ConsumerHeartbeat,
+    ) -> Result<Self, Refusal> {
         let parsed = parse_members(ctx, classic).map_err(Refusal::UpgradeNotPossible)?;
+        let takes_a_place = classic.members.contains_key(&joining.member)
+            || joining
+                .instance
+                .as_ref()
+                .is_some_and(|instance| classic.static_members.contains_key(instance));
+        if ctx.settings.consumer.members_max <= parsed.len() && !takes_a_place {
+            return Err(Refusal::ConsumerGroupFull);
+        }
         let mut group = match parsed.is_empty() {
             true => Self::new(ctx, classic.id.clone()),
             false => Self::at_epoch(ctx, classic.id.clone(), classic.generation),

@@ -170,6 +170,16 @@ fn a_classic_group_above_the_size_limit_is_not_upgraded() {
     ));
 }
 
+/// Nothing would downgrade the group again, because it never gets a member with the consumer protocol.
+#[test]
+fn a_join_for_which_there_is_no_room_does_not_upgrade_the_group() {
+    let fixture = &mut shard_with(|settings| settings.members_max = 2);
+    classic_group(fixture, Kind::Eager);
+
+    assert_eq!(fixture.call(joining("a")), Err(Refusal::ConsumerGroupFull));
+    assert_eq!(fixture.state(), "Stable");
+}
+
 #[test]
 fn a_consumer_group_rejects_other_protocol_types_and_malformed_subscriptions() {
     let mut fixture = pair();
