@@ -82,7 +82,13 @@ impl ConsumerGroup {
             // Members that need no new record keep consuming while `__consumer_offsets` is unavailable.
             let is_unchanged = !is_join && known.is_some_and(|member| member.metadata == metadata);
             let is_committed = || !ctx.write_queues[&self.id].has_record_of(&id);
-            let is_served = is_unchanged && is_committed();
+            // A client repeats its owned partitions only after an error, and the delay is not its fault.
+            let has_revoked = known.is_some_and(|member| member.has_revoked(owned.as_ref()));
+            let is_served = is_unchanged && !has_revoked && is_committed();
+            if has_revoked {
+                self.cancel_rebalance_timeout(ctx, &id);
+                self.start_rebalance_timeout(ctx, &id);
+            }
             self.renew_session(ctx, &id);
             return if is_served {
                 Ok(self.result(&id, is_full))

@@ -9,6 +9,14 @@ use crate::group::context::GroupContext;
 use crate::group::types::{MemberId, Partitions};
 use crate::mutants::{self, Mutant};
 
+impl Member {
+    /// Returns true if the member reports the end of a revocation.
+    pub(super) fn has_revoked(&self, reported: Option<&Partitions>) -> bool {
+        let pending = &self.current.pending_revocation;
+        !pending.is_empty() && !still_owns(reported, pending)
+    }
+}
+
 impl ConsumerGroup {
     /// Takes a member one step further. `reported` is what it says that it owns, or `None` if that has not changed.
     /// Returns true if its assigned partitions changed.

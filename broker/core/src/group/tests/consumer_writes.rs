@@ -105,6 +105,24 @@ fn members_that_need_no_record_keep_their_partitions_while_writes_fail() {
     assert_eq!(at_once(joining("d")), Err(UNAVAILABLE));
 }
 
+/// A client reports its partitions once, and again only after an error. If a report that cannot be stored succeeded,
+/// the member would be fenced at its rebalance timeout.
+#[test]
+fn a_revocation_that_cannot_be_stored_fails_and_does_not_cost_the_membership() {
+    let mut fixture = revoking();
+    fixture.start(joining("c").topics(&["u"]));
+    fixture.complete_write(0, WriteOutcome::TimedOut);
+
+    for _ in 0..3 {
+        let acked = fixture.start(ack("a", 2, &[0, 1]));
+        assert_eq!(fixture.outcome(acked), Some(Err(UNAVAILABLE)));
+        fixture.advance(10);
+    }
+    fixture.commit_writes();
+
+    assert_eq!(fixture.progress(full("a", 2, &[0, 1])), (4, Some(vec![0, 1])));
+}
+
 #[test]
 fn a_member_whose_record_is_too_large_is_removed() {
     let mut fixture = pair();
