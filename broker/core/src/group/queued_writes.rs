@@ -98,21 +98,29 @@ impl Shard {
         }
     }
 
-    /// Gives up a record that is too large for the log, because a retry would block the group for ever. Such a record
-    /// is alone in its write. Its member cannot be stored, and is removed.
+    /// Gives up a record that is too large for the log, because a retry would block the group for ever. Its member
+    /// cannot be stored, and is removed.
     fn drop_rejected_record(&mut self, out: &mut Vec<Effect>, at: Now, group: &GroupId) {
-        self.fail_queue_waiters(out, group, WriteError::Invalid);
-        let queue = self.services.write_queues.get(group);
-        if let Some(Record::Consumer { record, .. }) = queue.and_then(|queue| queue.records.front())
-            && let Some(member) = record.member().cloned()
-        {
-            self.update_consumer_group(out, at, group, |consumer, ctx| {
-                consumer.fence(
-                    ctx,
-                    &member,
-                    "its record exceeds max.message.bytes of __consumer_offsets",
-                );
-            });
+        let Some(queue) = self.services.write_queues.get_mut(group) else {
+            return;
+        };
+        if queue.split_write() {
+            return self.services.context(out, at).write_queued(group);
+        }
+        let member = queue.discard_first_record();
+        if let Some(member) = &member {
+            let reason = Refusal::WriteFailed(WriteError::Invalid);
+            let replies = queue.take_replies_to(member);
+            out.extend(replies.map(|(to, reply)| Effect::Reply {
+                to,
+                reply: reply.with_write_error(reason),
+            }));
+        }
+        // The other members get an error after which they retry.
+        self.fail_queue_waiters(out, group, WriteError::NotEnoughReplicas);
+        if let Some(member) = member {
+            let reason = "its record exceeds max.message.bytes of __consumer_offsets";
+            self.fence(out, at, group, &member, reason);
         }
         self.continue_queue(out, at, group);
     }

@@ -7,6 +7,7 @@
 
 use std::collections::VecDeque;
 
+use super::consumer_record::ConsumerRecord;
 use super::record::Record;
 use super::reply::Reply;
 use super::request::Request;
@@ -19,6 +20,8 @@ pub(super) struct WriteQueue {
     pub records: VecDeque<Record>,
     /// The number of records at the front that are being written.
     in_flight: usize,
+    /// True once the log has rejected a write of several records, which the batch limit should have prevented.
+    writes_singly: bool,
     /// The number of records that have left the queue.
     removed: usize,
     /// Each reply is sent once this many records have left the queue.
@@ -41,9 +44,12 @@ impl WriteQueue {
         if 0 < self.in_flight || self.records.is_empty() {
             return None;
         }
-        self.in_flight = limit
-            .count_fitting(self.records.iter().map(Record::size_bytes))
-            .max(1);
+        self.in_flight = match self.writes_singly {
+            true => 1,
+            false => limit
+                .count_fitting(self.records.iter().map(Record::size_bytes))
+                .max(1),
+        };
         Some(self.records.range(..self.in_flight).cloned().collect())
     }
 
@@ -61,6 +67,41 @@ impl WriteQueue {
     /// Keeps the records of the write in flight for a retry.
     pub fn abort_write(&mut self) {
         self.in_flight = 0;
+    }
+
+    /// Keeps the records of a rejected write for a retry one by one. Returns false if the write had only one.
+    pub fn split_write(&mut self) -> bool {
+        let has_several = 1 < self.in_flight;
+        if has_several {
+            self.writes_singly = true;
+            self.abort_write();
+        }
+        has_several
+    }
+
+    /// Prepares to skip the record in flight, and returns its member. A current assignment becomes a tombstone instead,
+    /// because later records may give away the partitions that it released.
+    pub fn discard_first_record(&mut self) -> Option<MemberId> {
+        let Record::Consumer { record, .. } = self.records.front_mut()? else {
+            return None;
+        };
+        if let ConsumerRecord::Current(_, current) = record
+            && current.take().is_some()
+        {
+            self.in_flight = 0;
+        }
+        record.member().cloned()
+    }
+
+    /// Removes and returns the held replies that confirm this member's heartbeat or join.
+    pub fn take_replies_to(&mut self, member: &MemberId) -> impl Iterator<Item = (ReplyId, Reply)> + use<> {
+        let (taken, kept): (VecDeque<_>, _) = self.replies.drain(..).partition(|(.., reply)| match reply {
+            Reply::ConsumerHeartbeat(Ok(result)) => result.member == *member,
+            Reply::Join(Ok(joined)) => joined.member == *member,
+            _ => false,
+        });
+        self.replies = kept;
+        taken.into_iter().map(|(_, to, reply)| (to, reply))
     }
 
     /// Removes and returns all held replies.

@@ -1,6 +1,6 @@
 //! Tests of a consumer group whose writes are pending, fail, time out or are too large.
 
-use super::consumer_fixture::{ack, beat, full, joining, pair, revoking, shard};
+use super::consumer_fixture::{ack, beat, compact, full, joining, pair, revoking, shard};
 use super::fixture::Fixture;
 use crate::group::{ConsumerRecord, Record, Refusal};
 use crate::shard::{BatchLimit, WriteError, WriteOutcome};
@@ -137,4 +137,56 @@ fn a_member_whose_record_is_too_large_is_removed() {
     );
     assert_eq!(fixture.summary(), ("Reconciling", 5, 2));
     assert_eq!(fixture.fail_over().summary(), ("Reconciling", 5, 2));
+}
+
+/// Clients treat the error for an invalid record as fatal.
+#[test]
+fn a_record_that_is_too_large_gives_other_members_a_retriable_error() {
+    let mut fixture = pair();
+    fixture.shard.set_batch_limit(BatchLimit::for_log(0));
+
+    fixture.start(joining("c"));
+    let other = fixture.start(beat("a", 3));
+    commit_unless(&mut fixture, is_metadata_of_c);
+
+    assert_eq!(fixture.outcome(other), Some(Err(UNAVAILABLE)));
+}
+
+/// The log rejects a write of several records if `max.message.bytes` was lowered after the write was put together.
+#[test]
+fn a_rejected_write_of_several_records_loses_none_of_them() {
+    let (mut fixture, mut undisturbed) = (pair(), pair());
+    undisturbed.call(joining("c")).unwrap();
+
+    fixture.start(joining("c"));
+    fixture.complete_write(0, TOO_LARGE);
+    fixture.commit_writes();
+
+    assert_eq!(compact(&fixture.log), compact(&undisturbed.log));
+}
+
+/// Later records give away the partitions that the dropped record released.
+#[test]
+fn a_dropped_assignment_record_leaves_no_partition_with_two_owners() {
+    let mut fixture = revoking();
+    fixture.shard.set_batch_limit(BatchLimit::for_log(0));
+
+    fixture.start(ack("a", 2, &[0, 1]));
+    fixture.start(beat("b", 3));
+    commit_unless(
+        &mut fixture,
+        |it| matches!(it, ConsumerRecord::Current(id, Some(_)) if id.as_str() == "a"),
+    );
+
+    for end in 1..=fixture.log.len() {
+        let members = fixture
+            .load(&fixture.log[..end])
+            .consumer_group()
+            .unwrap()
+            .members;
+        assert!(
+            members.iter().flat_map(|member| member.current.owned()).count() <= 4,
+            "{members:?}"
+        );
+    }
 }

@@ -90,6 +90,17 @@ impl Fixture {
         Fixture::with_shard(shard, self.now)
     }
 
+    /// Returns a new coordinator that has loaded these records, and continues their log.
+    pub fn load(&self, log: &[Record]) -> Fixture {
+        let mut shard = Shard::new(self.shard.services.settings);
+        shard.set_image(&self.shard.services.image);
+        log.iter().for_each(|record| shard.replay(record.clone()));
+        Fixture {
+            log: log.to_vec(),
+            ..Fixture::with_shard(shard, self.now)
+        }
+    }
+
     fn with_shard(shard: Shard, now: Moment) -> Fixture {
         let mut fixture = Fixture {
             shard,
