@@ -80,8 +80,13 @@ impl Shard {
         for (id, mut loaded) in loading.consumer {
             // The classic record decides the type of a group whose migration was interrupted.
             if !loading.classic.contains(&id)
-                && let Some(consumer) = loaded.take_group(&mut ctx, &id)
+                && let Some(mut consumer) = loaded.take_group(&mut ctx, &id)
             {
+                // The log may end among the records of the last leave, and no heartbeat would complete them.
+                if consumer.is_empty() {
+                    consumer.advance(&mut ctx);
+                    ctx.enqueue(&id, consumer.take_changes());
+                }
                 let group = self
                     .groups
                     .entry(id.clone())

@@ -118,9 +118,9 @@ impl ConsumerGroup {
                 .instance_holder(request.instance.as_ref())
                 .filter(|holder| *holder != request.member);
             // A classic member does not announce its restart, so it is replaced at any time.
-            let is_active = |member: &Member| {
-                member.current.epoch != Epoch::STATIC_LEAVE && member.metadata.classic.is_none()
-            };
+            // A member that was loaded without its current assignment has epoch 0, and owns nothing.
+            let is_active =
+                |member: &Member| Epoch::JOIN < member.current.epoch && member.metadata.classic.is_none();
             match &predecessor {
                 Some(holder) if is_active(&self.members[holder]) => return Err(Refusal::UnreleasedInstance),
                 Some(_) => {}

@@ -41,7 +41,8 @@ impl LoadedGroup {
         let epoch = self.epoch.take()?;
         let mut group = ConsumerGroup::new(ctx, id.clone());
         group.epoch = epoch;
-        group.target = self.target.take().unwrap_or_default();
+        // Members take the target epoch, and a client cannot send heartbeats in epoch 0.
+        group.target = self.target.take().unwrap_or(group.target);
         group.resolved_regexes = std::mem::take(&mut self.regexes);
         for (id, metadata) in std::mem::take(&mut self.members) {
             let member = Member {

@@ -28,9 +28,10 @@ impl ConsumerGroup {
         if !self.needs_rebalance && self.refreshed_at == offset {
             return;
         }
-        self.refreshed_at = offset;
+        let is_first_refresh = std::mem::replace(&mut self.refreshed_at, offset).is_none();
         self.config = GroupConfig::resolve(ctx.image, &ctx.settings.consumer, &self.id);
         self.remove_unused_regexes();
+        self.needs_rebalance |= is_first_refresh && self.has_incomplete_target(ctx.image);
         let metadata_hash = self.metadata_hash(ctx.image);
         if std::mem::take(&mut self.needs_rebalance) || metadata_hash != self.epoch.metadata_hash {
             let epoch = self.epoch.epoch.next();
@@ -58,10 +59,7 @@ impl ConsumerGroup {
         ctx.timers.cancel(&timer);
         let job = self.assignment_job(ctx);
         self.running_job = Some(job.id);
-        let partitions: usize = self
-            .existing_topics(ctx.image)
-            .map(|topic| topic.partitions.len())
-            .sum();
+        let partitions = self.partition_count(ctx.image);
         let is_large = ctx.settings.consumer.offload_size_min <= self.members.len() + partitions;
         if is_large && self.config.offloads_assignor {
             ctx.effects.push(Effect::Assign(Box::new(job)));
@@ -137,6 +135,19 @@ impl ConsumerGroup {
             .values()
             .flat_map(|resolved| resolved.topics.iter());
         self.index.topic_names.keys().chain(matches).collect()
+    }
+
+    /// Returns true if the current target lacks partitions. The replacement of a static member and a downgrade remove a
+    /// member without a new epoch, so a log that ends among their records leaves such a target.
+    fn has_incomplete_target(&self, image: &Image) -> bool {
+        let assigned: usize = self.members.values().map(|member| member.target.len()).sum();
+        self.target.epoch == self.epoch.epoch && assigned < self.partition_count(image)
+    }
+
+    fn partition_count(&self, image: &Image) -> usize {
+        self.existing_topics(image)
+            .map(|topic| topic.partitions.len())
+            .sum()
     }
 
     fn existing_topics<'a>(&'a self, image: &'a Image) -> impl Iterator<Item = &'a Arc<Topic>> {

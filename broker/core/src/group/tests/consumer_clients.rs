@@ -76,6 +76,13 @@ impl Client {
         }
     }
 
+    /// Gives up the request in flight.
+    pub fn disconnect(&mut self) {
+        if self.in_flight.take().is_some() && (self.kind == Kind::Consumer || self.next != Next::Heartbeat) {
+            self.next = Next::Join;
+        }
+    }
+
     /// Leaves the group. A static member keeps its place.
     pub fn close(self, fixture: &mut Fixture) {
         match (self.kind, self.instance) {

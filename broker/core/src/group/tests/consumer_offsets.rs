@@ -216,6 +216,24 @@ fn an_empty_group_expires_one_retention_after_its_last_member_left() {
     assert_eq!((fixture.shard.group_count(), compact(&fixture.log)), (0, vec![]));
 }
 
+/// The records of a leave may take several writes. An empty group gets no heartbeat that would complete them.
+#[test]
+fn offsets_get_their_full_retention_and_then_expire_after_a_partly_written_leave() {
+    let mut before = with_offset();
+    stay(&mut before, 3, 2 * EXPIRY_INTERVAL_S);
+    let start = before.log.len();
+    before.call(beat("a", -1)).unwrap();
+
+    for end in start..=before.log.len() {
+        let fixture = &mut before.load(&before.log[..end]);
+        fixture.commit_writes();
+        fixture.advance(RETENTION_S - 1);
+        assert_eq!(stored(fixture), Some(7), "{end} records");
+        fixture.advance(2 * EXPIRY_INTERVAL_S);
+        assert_eq!(stored(fixture), None, "{end} records");
+    }
+}
+
 /// G-54
 #[test]
 fn only_an_empty_group_can_be_deleted_and_none_of_its_records_remains() {

@@ -190,3 +190,22 @@ fn a_dropped_assignment_record_leaves_no_partition_with_two_owners() {
         );
     }
 }
+
+/// The replacement of a static member bumps no epoch, and its records may take several writes.
+#[test]
+fn a_static_member_gets_its_partitions_after_a_partly_written_replacement() {
+    let mut before = shard();
+    before.call(joining("a").instance("i")).unwrap();
+    before.call(beat("a", -2).instance("i")).unwrap();
+    let start = before.log.len();
+    before.call(joining("b").instance("i")).unwrap();
+
+    for end in start..=before.log.len() {
+        let mut retried = before.load(&before.log[..end]);
+        assert_eq!(
+            retried.progress(joining("b").instance("i")).1,
+            Some(vec![0, 1, 2, 3]),
+            "{end} records"
+        );
+    }
+}

@@ -4,6 +4,7 @@ mod compacted;
 mod consumer_clients;
 mod consumer_epochs;
 mod consumer_fixture;
+mod consumer_histories;
 mod consumer_migration;
 mod consumer_offsets;
 mod consumer_targets;
