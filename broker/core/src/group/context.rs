@@ -206,6 +206,12 @@ impl PendingWrites {
         })
     }
 
+    /// Returns true if a write in flight stores the classic record of this group.
+    pub fn stores_classic_group(&self, id: &GroupId) -> bool {
+        let mut records = self.queue.iter().flat_map(|write| &write.records);
+        records.any(|record| matches!(record, Record::Group { group, value: Some(_) } if group == id))
+    }
+
     /// Returns the write with this ID.
     pub fn get(&mut self, id: WriteId) -> Option<&mut PendingWrite> {
         self.queue.iter_mut().find(|write| write.id == id)

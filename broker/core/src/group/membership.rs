@@ -1,7 +1,7 @@
 //! Routes the requests of members to the rebalance protocol of their group, and changes a group's type (G-4, G-40).
 
 use super::any_group::{Group, Membership};
-use super::classic::dedup_protocols;
+use super::classic::{ClassicGroup, dedup_protocols};
 use super::consumer::{ConsumerGroup, validate_heartbeat};
 use super::consumer_protocol::CONSUMER_PROTOCOL_TYPE;
 use super::context::{AfterWrite, Effect, GroupContext};
@@ -152,6 +152,10 @@ impl Shard {
         ctx.check_writable(id)?;
         let consumer = match classic {
             Some(classic) => ConsumerGroup::upgrade(&mut ctx, classic, request)?,
+            // A dropped classic group's record may still be committed, and needs its tombstone too.
+            None if ctx.writes.stores_classic_group(id) => {
+                ConsumerGroup::upgrade(&mut ctx, &mut ClassicGroup::new(id.clone(), at.wall_ms), request)?
+            }
             None => ConsumerGroup::new(&ctx, id.clone()),
         };
         let group = self

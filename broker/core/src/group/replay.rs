@@ -136,11 +136,14 @@ impl Shard {
     fn apply_committed(&mut self, record: Record, at: Now) {
         match record {
             Record::Offset { .. } => self.replay_offset(record, at.wall_ms),
+            // The group may have been dropped when this write timed out, but its record must be deleted one day.
             Record::Group {
                 group,
                 value: Some(_),
+            } => {
+                self.get_or_create_persisted_group(group, at.wall_ms);
             }
-            | Record::Consumer {
+            Record::Consumer {
                 group,
                 record: ConsumerRecord::Metadata(Some(_)),
             } => {

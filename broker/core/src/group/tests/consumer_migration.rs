@@ -4,6 +4,7 @@ use super::consumer_clients::{Client, Kind, converge};
 use super::consumer_fixture::{beat, compact, joining, pair, shard, shard_with};
 use super::fixture::{Fixture, commit, join};
 use crate::group::{GroupNotice, GroupType, JoinGroup, Record, Refusal, Request};
+use crate::shard::WriteOutcome;
 
 /// Starts a client, and runs all clients until the group is stable. No session timeout may be needed for that.
 fn add(fixture: &mut Fixture, clients: &mut Vec<Client>, client: Client) {
@@ -231,4 +232,22 @@ fn a_member_that_was_fenced_before_a_downgrade_is_told_to_rejoin() {
 
     assert_eq!(fixture.state(), "Stable");
     assert_eq!(fixture.call(beat("a", epoch)), Err(Refusal::UnknownMember));
+}
+
+/// A classic group is dropped if its first write times out. That record may still be committed, and would then make a
+/// new coordinator load the group as classic.
+#[test]
+fn a_new_consumer_group_deletes_a_classic_record_whose_write_timed_out() {
+    for is_committed_before_join in [false, true] {
+        let mut fixture = shard();
+        fixture.send(Request::Join(join("x", "")));
+        fixture.complete_write(0, WriteOutcome::TimedOut);
+        if is_committed_before_join {
+            fixture.commit_writes();
+        }
+
+        fixture.call(joining("a")).unwrap();
+
+        assert_eq!(fixture.fail_over().progress(beat("a", 2)), (2, None));
+    }
 }
