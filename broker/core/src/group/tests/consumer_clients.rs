@@ -15,6 +15,9 @@ use crate::group::{
 };
 use crate::shard::ReplyId;
 
+/// The number of partitions with which `t` is created.
+const INITIAL_SIZE: usize = 4;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Consumer,
@@ -44,6 +47,8 @@ pub struct Client {
     epoch: Generation,
     next: Next,
     in_flight: Option<ReplyId>,
+    /// For the leader of a classic group, the size of `t` that the assignment is known to cover.
+    assigned_size: Option<usize>,
 }
 
 impl Client {
@@ -59,6 +64,7 @@ impl Client {
             epoch: Generation::JOIN,
             next: Next::Join,
             in_flight: None,
+            assigned_size: None,
         }
     }
 
@@ -150,6 +156,7 @@ impl Client {
     }
 
     fn on_reply(&mut self, reply: Reply, image: &Image) {
+        let size = partitions_of(&"t".into(), image).count();
         self.next = match reply {
             Reply::ConsumerHeartbeat(Ok(result)) => {
                 self.epoch = result.epoch;
@@ -160,6 +167,12 @@ impl Client {
                 })
             }
             Reply::Join(Ok(joined)) => {
+                let covered = if joined.skip_assignment {
+                    INITIAL_SIZE
+                } else {
+                    size
+                };
+                self.assigned_size = (joined.leader == joined.member).then_some(covered);
                 (self.member, self.epoch) = (joined.member, joined.generation);
                 Next::Sync(assign_as_leader(&joined.members, image))
             }
@@ -172,6 +185,9 @@ impl Client {
                 let has_revoked = !self.owned.is_subset(&assigned);
                 self.owned = assigned;
                 if has_revoked { Next::Join } else { Next::Heartbeat }
+            }
+            Reply::Heartbeat(Ok(())) if self.assigned_size.is_some_and(|covered| covered < size) => {
+                Next::Join
             }
             Reply::Heartbeat(Ok(())) => Next::Heartbeat,
             Reply::Join(Err(error)) => self.on_error(error.reason),

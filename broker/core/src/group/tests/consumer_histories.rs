@@ -71,7 +71,10 @@ impl History {
             Step::Start(kind, instance, topics) if clients.len() < CLIENTS_MAX => {
                 let mut client = Client::new(&format!("m{number}"), kind);
                 client.instance = instance.map(|instance| instance.to_string().as_str().into());
-                client.topics = topics.into_iter().map(Into::into).collect();
+                // A classic group does not rebalance for a static member that returns with other topics (G-12).
+                if kind == Kind::Consumer || instance.is_none() {
+                    client.topics = topics.into_iter().map(Into::into).collect();
+                }
                 let same = clients
                     .iter()
                     .position(|it| it.instance.is_some() && it.instance == client.instance);
