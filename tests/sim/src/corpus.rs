@@ -30,6 +30,19 @@ pub const VERSION_MARKS: &[Mark] = &[
 /// Marks for metadata rollbacks, which dedicated runs must reach.
 pub const ROLLBACK_MARKS: &[Mark] = &[Mark::QuorumRecovered, Mark::VolumeRestored, Mark::TopicAdopted];
 
+/// Marks for the consumer rebalance protocol, which dedicated runs must reach.
+pub const CONSUMER_GROUP_MARKS: &[Mark] = &[
+    Mark::GroupUpgraded,
+    Mark::GroupDowngraded,
+    Mark::MemberFenced,
+    Mark::PartitionsRevoked,
+    Mark::PartitionsLost,
+    Mark::StaticMemberLeft,
+    Mark::AssignmentOffloaded,
+    Mark::RegexResolved,
+    Mark::ConsumerProtocolDisabled,
+];
+
 /// Marks too rare for the corpus, listed so that they are not mistaken for covered.
 pub const NOT_REQUIRED: &[Mark] = &[
     Mark::TwoQuorumLeaders,
@@ -48,6 +61,7 @@ pub fn missing(coverage: &Coverage) -> Vec<&'static str> {
             CLEANER_MARKS,
             VERSION_MARKS,
             ROLLBACK_MARKS,
+            CONSUMER_GROUP_MARKS,
         ]
         .concat()
         .contains(mark)

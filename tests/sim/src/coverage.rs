@@ -154,6 +154,24 @@ marks! {
     FencedAsUnresponsive = "given_up_for_silence",
     /// A serving broker was isolated from the controller until its session expired.
     IsolatedUntilTimeout = "cut_off_until_timeout",
+    /// A classic group with members became a consumer group.
+    GroupUpgraded = "group_upgraded",
+    /// A consumer group with members became a classic group.
+    GroupDowngraded = "group_downgraded",
+    /// A consumer group removed a member after its session timeout or rebalance timeout.
+    MemberFenced = "member_fenced",
+    /// A member with the consumer protocol revoked partitions that its assignment no longer had.
+    PartitionsRevoked = "partitions_revoked",
+    /// A fenced member with the consumer protocol gave up its partitions.
+    PartitionsLost = "partitions_lost",
+    /// A static member left with epoch -2.
+    StaticMemberLeft = "static_member_left",
+    /// A target assignment was computed in a task of its own.
+    AssignmentOffloaded = "assignment_offloaded",
+    /// The topics of a regular expression were looked up.
+    RegexResolved = "regex_resolved",
+    /// A broker rejected the consumer protocol, because `group.version` was 0.
+    ConsumerProtocolDisabled = "consumer_protocol_off",
 }
 
 /// Hit counts per mark.

@@ -7,6 +7,7 @@
 
 pub mod broker;
 pub mod client;
+pub mod consumer_protocol;
 pub mod controller;
 pub mod corpus;
 pub mod coverage;

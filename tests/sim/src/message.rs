@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use broker_core::coordinator::CoordinatorUnavailable;
 use broker_core::fetch::IsolationLevel;
-use broker_core::group::{JoinGroup, MemberId, OffsetStability, Reply, Request};
+use broker_core::group::{Epoch, JoinGroup, MemberId, OffsetStability, Reply, Request};
 use broker_core::metadata_loader::{Lineage, SnapshotChunk};
 use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
 use broker_core::replica_fetcher::PartitionFetch;
@@ -27,6 +27,8 @@ use partition_log::AbortedTransaction;
 
 /// The topic that transactions write to.
 pub const LEDGER: &str = "ledger";
+/// The group whose members use the consumer rebalance protocol, at least some of the time.
+pub const CONSUMER_GROUP: &str = "consumer-group";
 
 /// A participant in the simulation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -187,8 +189,8 @@ pub enum GroupRequest {
         /// Partition, offset, and a unique name for the commit.
         offsets: Vec<(PartitionId, i64, String)>,
     },
-    /// Fetch committed offsets.
-    Fetch(Vec<PartitionId>, OffsetStability),
+    /// Fetch committed offsets. A member with the consumer protocol sends its ID and its epoch.
+    Fetch(Vec<PartitionId>, OffsetStability, Option<(MemberId, Epoch)>),
 }
 
 /// A broker's response to a client.
@@ -202,6 +204,8 @@ pub enum ResponseBody {
     FindCoordinator(Option<BrokerId>),
     /// A group coordinator's reply, other than fetched offsets, or the reason that the coordinator is unavailable.
     Group(Result<Reply, CoordinatorUnavailable>),
+    /// The broker does not serve the consumer rebalance protocol.
+    UnsupportedVersion,
     Transaction(transaction::Reply),
     /// Committed offsets of existing partitions.
     Offsets(Vec<(PartitionId, Option<i64>)>),

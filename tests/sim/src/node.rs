@@ -90,7 +90,7 @@ pub enum ClientCommand {
     ReadAll,
     /// Submit a full in-flight window to one partition.
     Burst,
-    /// Continue as a new producer, with a new producer ID.
+    /// Continue as a new process, with a new producer ID or member ID.
     Restart,
 }
 

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_core::group::{MemberId, Partitions};
 use broker_core::transaction::TxnResult;
 use controller_core::command::UncleanElection;
 use controller_core::liveness::ExpiredSession;
@@ -411,6 +412,27 @@ pub enum Observation {
         /// The coordinator's time minus the retention.
         cutoff_ms: i64,
     },
+    /// The consumer group's coordinator starts to serve, with these members from its log.
+    MembersLoaded {
+        epoch: LeaderEpoch,
+        members: BTreeSet<MemberId>,
+    },
+    /// The consumer group's coordinator appended a record, after which its log has these members.
+    MembersStored {
+        epoch: LeaderEpoch,
+        members: BTreeSet<MemberId>,
+    },
+    /// The consumer group's coordinator responds to a member with its assignment.
+    PartitionsAssigned {
+        epoch: LeaderEpoch,
+        member: MemberId,
+        partitions: Partitions,
+    },
+    /// A member of the consumer group has received or revoked partitions, and now consumes these.
+    PartitionsOwned {
+        member: MemberId,
+        partitions: Partitions,
+    },
     /// A process raised an alarm.
     Alarm { by: String, message: String },
     /// All faults have healed, and the cluster has had time to converge.
@@ -478,6 +500,13 @@ impl Observation {
             }
             Self::BrokerFenced(expired) => {
                 format!("broker {} is given up: {}", expired.broker, expired.evidence())
+            }
+            Self::MembersLoaded { epoch, members } => {
+                format!("the coordinator in epoch {epoch} loads {members:?}")
+            }
+            Self::PartitionsOwned { member, partitions } => {
+                let names: Vec<String> = partitions.iter().map(ToString::to_string).collect();
+                format!("{} owns [{}]", member.as_str(), names.join(", "))
             }
             Self::UncleanElection(election) => election.to_string(),
             Self::Alarm { by, message: what } => format!("{by} calls for help: {what}"),

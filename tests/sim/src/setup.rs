@@ -16,6 +16,7 @@ use metadata::record::ConfigResource;
 use partition_log::{CleanupPolicy, LogConfig};
 
 use crate::broker::{CLUSTER, Config, CoordinatorConfig, LineageFile};
+use crate::client::HEARTBEAT_INTERVAL;
 use crate::message::LEDGER;
 use crate::plan::{FaultKind, Plan};
 use crate::quorum::{ELECTION_TIMEOUT_MAX, ELECTION_TIMEOUT_MIN};
@@ -118,6 +119,18 @@ fn coordinator_settings(plan: &Plan) -> Settings {
         settings.groups.offsets_retention = retention.offsets_retention;
         settings.groups.expiry_interval = retention.check_interval;
     }
+    if let (Some(groups), Some(group)) = (&plan.groups, plan.consumer_group()) {
+        let consumer = &mut settings.groups.consumer;
+        consumer.defaults = group::GroupConfig {
+            session_timeout: Duration::from_millis(
+                groups.member_config.session_timeout_ms.unsigned_abs().into(),
+            ),
+            heartbeat_interval: HEARTBEAT_INTERVAL,
+            assignment_interval: group.assignment_interval,
+            offloads_assignor: true,
+        };
+        consumer.offload_size_min = group.offload_size_min;
+    }
     settings
 }
 
@@ -199,6 +212,7 @@ pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures, lineage: L
             settings: coordinator_settings(plan),
             write_timeout: groups.commit_timeout,
             skips_verification: plan.transactions.as_ref().is_some_and(|it| it.skips_verification),
+            consumer_group: groups.consumer_group,
             seed: plan.seed,
         }),
     }

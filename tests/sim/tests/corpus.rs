@@ -29,7 +29,8 @@ fn all_extras_except(kept: Extension) -> Vec<Extension> {
         .collect()
 }
 
-/// Runs a seed without restart leases, which would change the order of events that it is kept for.
+/// Runs a seed without restart leases and the consumer protocol, which would change the order of events that it is kept
+/// for.
 fn assert_passes(seed: u64, limits: &Constraints) -> sim::run::RunOutcome {
     let mut limits = limits.clone();
     limits.without.push(Extension::Leases);
@@ -37,6 +38,12 @@ fn assert_passes(seed: u64, limits: &Constraints) -> sim::run::RunOutcome {
 }
 
 fn assert_passes_with_leases(seed: u64, limits: &Constraints) -> sim::run::RunOutcome {
+    let mut limits = limits.clone();
+    limits.without.push(Extension::ConsumerProtocol);
+    assert_passes_as_given(seed, &limits)
+}
+
+fn assert_passes_as_given(seed: u64, limits: &Constraints) -> sim::run::RunOutcome {
     let outcome = run(seed, limits);
     if let Some(violation) = &outcome.violation {
         outcome.trace.iter().for_each(|line| println!("{line}"));
@@ -50,7 +57,7 @@ fn assert_passes_with_leases(seed: u64, limits: &Constraints) -> sim::run::RunOu
 fn fixed_corpus_passes_and_reaches_every_required_mark() {
     let mut coverage = Coverage::default();
     for seed in corpus::SEEDS {
-        coverage.merge(&assert_passes_with_leases(seed, &Constraints::default()).coverage);
+        coverage.merge(&assert_passes_as_given(seed, &Constraints::default()).coverage);
     }
     let missing = corpus::missing(&coverage);
     assert!(missing.is_empty(), "never reached: {missing:?}");
@@ -121,6 +128,21 @@ fn a_metadata_rollback_loses_no_record_and_reuses_no_epoch() {
     let mut coverage = Coverage::default();
     (1..9).for_each(|seed| coverage.merge(&assert_passes(seed, &limits).coverage));
     for mark in corpus::ROLLBACK_MARKS {
+        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
+    }
+}
+
+#[test]
+fn consumer_groups_rebalance_and_migrate_with_one_owner_per_partition() {
+    let mut coverage = Coverage::default();
+    for (kind, seeds) in [(FaultKind::Isolate, 1..9), (FaultKind::Upgrade, 1..4)] {
+        let limits = Constraints {
+            only: Some(vec![FaultKind::MemberCrash, FaultKind::Crash, kind]),
+            ..Constraints::default()
+        };
+        seeds.for_each(|seed| coverage.merge(&assert_passes_as_given(seed, &limits).coverage));
+    }
+    for mark in corpus::CONSUMER_GROUP_MARKS {
         assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
     }
 }

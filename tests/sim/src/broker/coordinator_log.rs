@@ -15,6 +15,7 @@ use wire::codec::Codec;
 
 use super::coordinator_state::{LoadedShard, WriteBatch};
 use super::partition::LocalPartition;
+use super::stored_members::StoredMembers;
 use crate::observation::OffsetKey;
 
 /// Far above the size of any decompressed batch in the simulation.
@@ -53,6 +54,7 @@ pub(super) fn batches(outgoing: &[(WriteId, WriteEntry)], wall_ms: i64) -> Vec<W
 fn build_batch(run: &[(WriteId, WriteEntry)], wall_ms: i64) -> WriteBatch {
     let writes = run.iter().map(|(write, _)| *write).collect();
     let (mut builder, mut transaction, mut offsets) = (BatchBuilder::new(Codec::None), None, Vec::new());
+    let mut other_records = Vec::new();
     for (_, entry) in run {
         let records = match entry {
             WriteEntry::Records(records) => records,
@@ -75,6 +77,7 @@ fn build_batch(run: &[(WriteId, WriteEntry)], wall_ms: i64) -> WriteBatch {
                     transaction,
                     writes,
                     offsets,
+                    other_records,
                 };
             }
         };
@@ -82,7 +85,10 @@ fn build_batch(run: &[(WriteId, WriteEntry)], wall_ms: i64) -> WriteBatch {
             let (key, value) = coordinator_records::encode(record).expect("names here are short");
             let index = i64::try_from(builder.count()).expect("few");
             builder.append(wall_ms, Some(&key), value.as_deref(), &[]);
-            offsets.extend(committed_offset(record).map(|(offset_key, commit)| (index, offset_key, commit)));
+            match committed_offset(record) {
+                Some((offset_key, commit)) => offsets.push((index, offset_key, commit)),
+                None => other_records.push(record.clone()),
+            }
         }
     }
     let batch = Batch::parse(&builder.build()).expect("it was built here");
@@ -91,6 +97,7 @@ fn build_batch(run: &[(WriteId, WriteEntry)], wall_ms: i64) -> WriteBatch {
         transaction,
         writes,
         offsets,
+        other_records,
     }
 }
 
@@ -144,19 +151,24 @@ pub(super) fn load(
         end: LogEnd(bounds.log_end),
         high_watermark: local.high_watermark(),
     });
-    let mut shard = Shard::new(kind, settings);
+    let mut loaded = LoadedShard {
+        shard: Shard::new(kind, settings),
+        stored_members: StoredMembers::default(),
+        end,
+    };
     for batch in scan {
         let batch = batch?;
         if end.0 <= batch.header.base_offset {
             break;
         }
-        replay(&batch, kind, &mut shard).ok_or(LoadError::Corrupt)?;
+        replay(&batch, kind, &mut loaded).ok_or(LoadError::Corrupt)?;
     }
-    Ok(LoadedShard { shard, end })
+    Ok(loaded)
 }
 
 /// Replays one batch. Returns `None` if it is corrupt.
-fn replay(batch: &Batch, kind: CoordinatorType, shard: &mut Shard) -> Option<()> {
+fn replay(batch: &Batch, kind: CoordinatorType, loaded: &mut LoadedShard) -> Option<()> {
+    let shard = &mut loaded.shard;
     batch.check().ok()?;
     let (attributes, producer) = (batch.header.attributes, ProducerId(batch.header.producer_id));
     if let Some(marker) = wire::batch::EndTxnMarker::from_batch(batch) {
@@ -173,6 +185,7 @@ fn replay(batch: &Batch, kind: CoordinatorType, shard: &mut Shard) -> Option<()>
             record.value.map(Bytes::copy_from_slice),
         );
         let record = coordinator_records::decode(kind, &key, value).ok()??;
+        loaded.stored_members.replay(&record);
         shard.replay(record, attributes.is_transactional().then_some(producer));
     }
     Some(())

@@ -5,19 +5,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::coordinator::{
-    CoordinatorContext, CoordinatorContexts, CoordinatorType, Settings, Shard, WriteEntry,
+    CoordinatorContext, CoordinatorContexts, CoordinatorType, Record, Settings, Shard, WriteEntry,
 };
-use broker_core::group::OffsetValue;
+use broker_core::group::{MemberId, OffsetValue};
 use broker_core::produce::WaiterId;
-use broker_core::shard::{ReplyId, WriteId};
+use broker_core::shard::{BatchLimit, ReplyId, WriteId};
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::image::Image;
 use partition_log::TxnAppend;
 use wire::batch::Batch;
 
 use super::pending::RequestKey;
+use super::stored_members::StoredMembers;
 use crate::message::CallKey;
 use crate::observation::OffsetKey;
+use crate::plan::ConsumerGroupPlan;
 use crate::rng::Rng;
 
 /// Coordinator configuration.
@@ -29,6 +31,7 @@ pub struct CoordinatorConfig {
     pub write_timeout: Duration,
     /// If set, a fenced producer's offsets are not verified with its transaction coordinator.
     pub skips_verification: bool,
+    pub consumer_group: Option<ConsumerGroupPlan>,
     /// Seed for scheduling delays.
     pub seed: u64,
 }
@@ -59,11 +62,23 @@ pub(super) struct CoordinatorRuntime {
     pub outgoing: Vec<(WriteId, WriteEntry)>,
     /// Appends that are in the log but have timed out.
     pub overdue: Vec<PendingAppend>,
+    pub batch_limit: BatchLimit,
+    pub stored_members: StoredMembers,
+}
+
+impl CoordinatorRuntime {
+    /// Gives the coordinator the inputs that can change between its steps, and returns it.
+    pub fn prepare_step(&mut self, image: &Arc<Image>) -> &mut CoordinatorContext {
+        self.context.set_batch_limit(self.batch_limit);
+        self.context.set_image(image);
+        &mut self.context
+    }
 }
 
 /// A replayed log that is not yet known to be committed.
 pub(super) struct LoadedShard {
     pub shard: Shard,
+    pub stored_members: StoredMembers,
     pub end: Offset,
 }
 
@@ -81,6 +96,8 @@ pub(super) enum Caller {
     Leader(CallKey),
     /// A transaction coordinator, for a marker.
     Coordinator(CallKey),
+    /// A task of this broker, which ignores the reply.
+    Task,
 }
 
 /// The details of a reply to report to the checkers.
@@ -88,6 +105,8 @@ pub(super) enum ReplyAudit {
     Skip,
     Commit(Vec<(OffsetKey, String)>),
     Fetch(Vec<OffsetKey>),
+    /// The SyncGroup request of this member of the consumer group.
+    Sync(MemberId),
 }
 
 /// A coordinator append that awaits replication.
@@ -105,6 +124,8 @@ pub(super) struct WriteBatch {
     pub writes: Vec<WriteId>,
     /// The offset commits in the batch: record index, key and value.
     pub offsets: Vec<(i64, OffsetKey, OffsetValue)>,
+    /// The records that are not offset commits.
+    pub other_records: Vec<Record>,
 }
 
 impl Coordinators {

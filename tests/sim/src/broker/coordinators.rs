@@ -12,7 +12,7 @@ use broker_core::fetch::WakeReason;
 use broker_core::group::{self, Reply};
 use broker_core::offsets::LogEnd;
 use broker_core::produce::{Acks, WaitOutcome, WaiterId};
-use broker_core::shard::{Now, ReplyId, WriteError, WriteId, WriteOutcome};
+use broker_core::shard::{BatchLimit, Now, ReplyId, WriteError, WriteId, WriteOutcome};
 use broker_core::transaction::{MarkerResult, TxnNotice};
 use ids::{LeaderEpoch, Offset, PartitionId, TopicId};
 use metadata::delta::Delta;
@@ -24,6 +24,7 @@ use super::coordinator_log::{self, LoadError};
 use super::coordinator_state::{
     Caller, CoordinatorRuntime, PendingAppend, ReplyAudit, WaitingRequest, WriteBatch,
 };
+use super::stored_members::StoredMembers;
 use super::{Broker, Task, overdue_requests};
 use crate::coverage::Mark;
 use crate::message::{NodeResponse, ResponseBody};
@@ -36,7 +37,7 @@ const SCHEDULE_DELAY_MAX: Duration = Duration::from_millis(2);
 const TICK_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Broker {
-    fn coordinator_now(&self, at: SimTime) -> Now {
+    pub(super) fn coordinator_now(&self, at: SimTime) -> Now {
         Now {
             now: self.now(at),
             wall_ms: at.wall_ms,
@@ -88,6 +89,7 @@ impl Broker {
         out: &mut Vec<Output>,
         mut notify: impl FnMut(&mut CoordinatorContext) -> Vec<Effect>,
     ) {
+        let image = Arc::clone(self.image());
         let slots = self
             .coordinators
             .iter()
@@ -99,7 +101,7 @@ impl Broker {
                 .as_mut()
                 .and_then(|coordinators| coordinators.runtimes.get_mut(&id));
             if let Some(slot) = slot {
-                let effects = notify(&mut slot.context);
+                let effects = notify(slot.prepare_step(&image));
                 self.apply_coordinator_effects(at, id, effects, out);
             }
         }
@@ -113,6 +115,13 @@ impl Broker {
         leader_epoch: LeaderEpoch,
         image: &Arc<Image>,
     ) {
+        let Some(coordinators) = &mut self.coordinators else {
+            return;
+        };
+        let consumer_group = coordinators
+            .config
+            .consumer_group
+            .filter(|_| kind == CoordinatorType::Groups);
         let slot = CoordinatorRuntime {
             kind,
             context: CoordinatorContext::new(leader_epoch, Arc::clone(image)),
@@ -120,10 +129,10 @@ impl Broker {
             waiting: BTreeMap::new(),
             outgoing: Vec::new(),
             overdue: Vec::new(),
+            batch_limit: consumer_group.map_or_else(BatchLimit::default, |group| group.batch_limit),
+            stored_members: StoredMembers::default(),
         };
-        if let Some(coordinators) = &mut self.coordinators {
-            coordinators.runtimes.insert(partition, slot);
-        }
+        coordinators.runtimes.insert(partition, slot);
         self.schedule_soon(at, Task::LoadCoordinator(partition, leader_epoch));
     }
 
@@ -183,7 +192,7 @@ impl Broker {
         partition: PartitionId,
         out: &mut Vec<Output>,
     ) {
-        let now = self.coordinator_now(at);
+        let (now, image) = (self.coordinator_now(at), Arc::clone(self.image()));
         let Some(coordinators) = &mut self.coordinators else {
             return;
         };
@@ -202,10 +211,13 @@ impl Broker {
             }
             None => CommitStatus::LeadershipLost,
         };
-        let mut effects = Vec::new();
+        let (mut effects, mut has_loaded) = (Vec::new(), false);
         if let Some(loading) = slot.loading.take() {
             match commit_status(loading.end) {
-                CommitStatus::Committed => effects = slot.context.on_loaded(Some(loading.shard), now),
+                CommitStatus::Committed => {
+                    effects = slot.context.on_loaded(Some(loading.shard), now);
+                    (slot.stored_members, has_loaded) = (loading.stored_members, true);
+                }
                 CommitStatus::Pending => slot.loading = Some(loading),
                 CommitStatus::LeadershipLost => {}
             }
@@ -220,15 +232,18 @@ impl Broker {
                 }
             };
             for write in append.writes {
-                effects.extend(slot.context.on_write_completed(write, outcome, now));
+                effects.extend(slot.prepare_step(&image).on_write_completed(write, outcome, now));
             }
+        }
+        if has_loaded {
+            self.report_loaded_members(partition, out);
         }
         self.apply_coordinator_effects(at, partition, effects, out);
     }
 
     /// Executes a coordinator's effects. All appends are queued and all replies observed before the first response can
     /// trigger further work.
-    fn apply_coordinator_effects(
+    pub(super) fn apply_coordinator_effects(
         &mut self,
         at: SimTime,
         partition: PartitionId,
@@ -236,6 +251,7 @@ impl Broker {
         out: &mut Vec<Output>,
     ) {
         self.report_expired_offsets(at, partition, &effects, out);
+        self.apply_consumer_group_effects(at, partition, &effects, out);
         let by = self.incarnation;
         let Some(coordinators) = &mut self.coordinators else {
             return;
@@ -258,7 +274,7 @@ impl Broker {
                     (Some(Caller::Leader(call) | Caller::Coordinator(call)), reply) => {
                         out.push(Output::Response(call, node_response(reply)));
                     }
-                    (None, _) => {}
+                    (Some(Caller::Task) | None, _) => {}
                 },
                 Effect::WriteMarkers(marker_request) => marker_requests.push(marker_request),
                 Effect::Notice(TxnNotice::TimedOut(..)) => out.push(Output::Mark(Mark::TransactionTimedOut)),
@@ -317,6 +333,7 @@ impl Broker {
             Ok(appended) => appended,
             Err(reason) => return self.complete_writes(at, &append, WriteOutcome::Failed(reason), out),
         };
+        self.report_stored_members((partition, leader_epoch), &write_batch.other_records, out);
         for (delta, key, value) in write_batch.offsets {
             let (by, at) = (self.incarnation, Offset(first.0 + delta));
             out.push(Output::Observe(Observation::OffsetAppended {
@@ -470,12 +487,13 @@ impl Broker {
         out: &mut Vec<Output>,
     ) {
         let (now, id) = (self.coordinator_now(at), append.partition);
+        let image = Arc::clone(self.image());
         let slot = self
             .coordinators
             .as_mut()
             .and_then(|coordinators| coordinators.runtime_at(id, append.leader_epoch));
         let Some(slot) = slot else { return };
-        let written = |write: &WriteId| slot.context.on_write_completed(*write, outcome, now);
+        let written = |write: &WriteId| slot.prepare_step(&image).on_write_completed(*write, outcome, now);
         let effects: Vec<Effect> = append.writes.iter().flat_map(written).collect();
         self.apply_coordinator_effects(at, id, effects, out);
     }
@@ -509,7 +527,7 @@ impl Broker {
         out: &mut Vec<Output>,
     ) {
         self.provide_producer_id(at, id, &request, out);
-        let now = self.coordinator_now(at);
+        let (now, image) = (self.coordinator_now(at), Arc::clone(self.image()));
         let (Some(id), Some(coordinators)) = (id, &mut self.coordinators) else {
             return self.reply_unavailable(at, caller, CoordinatorUnavailable::NotCoordinator, out);
         };
@@ -523,7 +541,7 @@ impl Broker {
             at.elapsed,
             overdue_requests::timeout_of(&request, coordinators.config.write_timeout),
         );
-        match slot.context.handle_request(reply, request, now) {
+        match slot.prepare_step(&image).handle_request(reply, request, now) {
             Ok(effects) => {
                 slot.waiting.insert(
                     reply,
@@ -548,6 +566,7 @@ impl Broker {
     ) {
         match caller {
             Caller::Client(id, _) => self.respond(at, id, ResponseBody::Group(Err(reason)), out),
+            Caller::Task => {}
             Caller::Leader(call) => out.push(Output::Response(call, NodeResponse::Verify(None))),
             Caller::Coordinator(call) => out.push(Output::Response(
                 call,

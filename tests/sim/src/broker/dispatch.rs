@@ -38,6 +38,8 @@ impl Broker {
             Task::AppendWrites(partition, leader_epoch, built) => {
                 self.append_writes(at, (partition, leader_epoch), *built, out)
             }
+            Task::Assign(partition, epoch, job) => self.run_assignment(at, (partition, epoch), *job, out),
+            Task::RegexesResolved(matches) => self.on_regexes_resolved(at, matches, out),
             Task::AppendMarker(call, partition, marker) => {
                 self.append_marker(at, call, partition, marker, out)
             }

@@ -7,12 +7,14 @@ use broker_core::group::{
     CommittedOffset, Generation, GroupId, OffsetCommit, OffsetFetch, OffsetFetchTopic, Request,
 };
 use ids::PartitionId;
+use metadata::feature::GROUP_VERSION;
 use metadata::image::Image;
 
 use super::Broker;
 use super::coordinator_state::{Caller, ReplyAudit};
 use super::pending::RequestKey;
-use crate::message::GroupRequest;
+use crate::coverage::Mark;
+use crate::message::{CONSUMER_GROUP, GroupRequest, ResponseBody};
 use crate::node::{Output, SimTime};
 use crate::observation::OffsetKey;
 
@@ -32,6 +34,12 @@ impl Broker {
         out: &mut Vec<Output>,
     ) {
         let image = Arc::clone(self.image());
+        if matches!(group_request, GroupRequest::Member(Request::ConsumerHeartbeat(_)))
+            && image.feature_level(GROUP_VERSION) == 0
+        {
+            out.push(Output::Mark(Mark::ConsumerProtocolDisabled));
+            return self.respond(at, handle, ResponseBody::UnsupportedVersion, out);
+        }
         let coordinator_partition =
             coordinator::local_coordinator_partition(&image, self.config.me, CoordinatorType::Groups, &name);
         let mut unique = String::new();
@@ -64,8 +72,13 @@ fn to_shard_request(
     };
     match group_request {
         GroupRequest::Join(mut join) => {
+            join.random_member_id = unique.as_str().into();
             join.member_id_suffix = unique;
             (Request::Join(*join), ReplyAudit::Skip)
+        }
+        GroupRequest::Member(Request::Sync(sync)) if name == CONSUMER_GROUP => {
+            let audit = ReplyAudit::Sync(sync.member.clone());
+            (Request::Sync(sync), audit)
         }
         GroupRequest::Member(request) => (request, ReplyAudit::Skip),
         GroupRequest::Commit {
@@ -99,7 +112,7 @@ fn to_shard_request(
             };
             (Request::Commit(commit), audit)
         }
-        GroupRequest::Fetch(partitions, stability) => {
+        GroupRequest::Fetch(partitions, stability, member) => {
             let topic = |partition: &PartitionId| {
                 let name = &image.topics.get(&partition.topic)?.name;
                 Some(OffsetFetchTopic {
@@ -115,7 +128,7 @@ fn to_shard_request(
                 group,
                 topics,
                 stability,
-                member: None,
+                member,
             };
             (Request::Fetch(fetch), ReplyAudit::Fetch(audit))
         }

@@ -3,6 +3,7 @@
 //! This module must not decide anything. `broker-core` interprets events, and `partition-log` interprets bytes.
 
 mod cleaner;
+mod consumer_groups;
 mod coordinator_log;
 mod coordinator_state;
 mod coordinators;
@@ -24,6 +25,7 @@ mod pending;
 mod produce;
 mod retention;
 mod rollback;
+mod stored_members;
 mod transactions;
 mod witness_probe;
 
@@ -36,6 +38,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::alter_partition::AlterPartitionManager;
+use broker_core::group::{AssignmentJob, RegexMatches};
 use broker_core::lifecycle::{BrokerLifecycle, BrokerState, LifecycleConfig};
 use broker_core::log_ownership::LogOwners;
 use broker_core::metadata_loader::MetadataLoader;
@@ -134,6 +137,10 @@ enum Task {
     AppendWrites(PartitionId, LeaderEpoch, Box<WriteBatch>),
     /// A coordinator's wait for the ISR times out.
     WriteTimeout(WaiterId),
+    /// Computes a consumer group's target assignment.
+    Assign(PartitionId, LeaderEpoch, Box<AssignmentJob>),
+    /// The lookup of a consumer group's regular expressions ends.
+    RegexesResolved(RegexMatches),
     /// A marker reaches the log.
     AppendMarker(CallKey, PartitionId, TxnMarker),
     /// Notifies a coordinator of markers that were not sent to any broker.

@@ -1,4 +1,4 @@
-//! A consumer group member. It finds its coordinator, joins, gets an assignment, fetches the group's offsets, and
+//! A member of a classic group. It finds its coordinator, joins, gets an assignment, fetches the group's offsets, and
 //! commits its own.
 //!
 //! It reads no records: its position is just a growing number.
@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::coordinator::CoordinatorUnavailable;
 use broker_core::group::{
     ClientInfo, Generation, GroupHeartbeat, JoinCapabilities, JoinGroup, JoinGroupError, JoinGroupResult,
     LeaveGroup, MemberId, OffsetStability, Protocol, Refusal, Reply, Request, SyncGroup,
@@ -15,16 +14,14 @@ use broker_core::shard::WriteError;
 use bytes::Bytes;
 use ids::{BrokerId, PartitionId};
 
-use super::connections::Connections;
-use crate::message::{GroupRequest, NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage};
+use super::coordinator_connection::CoordinatorConnection;
+use crate::message::{GroupRequest, ResponseBody};
 use crate::node::{ClientCommand, Input, Output, Process, SimTime};
-use crate::rng::Rng;
 
-/// After this timeout the connection is closed, because later responses would queue behind the missing one.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(300);
+/// The heartbeat interval with either protocol.
+pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(300);
 /// How long a rebalance may wait for a member, in ms.
-const REBALANCE_TIMEOUT_MS: i32 = 2_000;
+pub(super) const REBALANCE_TIMEOUT_MS: i32 = 2_000;
 /// Maximum number of partitions in one commit.
 const COMMIT_MAX: usize = 3;
 
@@ -50,22 +47,12 @@ enum MemberState {
     Stable,
 }
 
-struct InFlight {
-    number: u64,
-    key: StreamKey,
-    since: Duration,
-}
-
-/// A consumer group member.
+/// A member of a classic group.
 pub struct Member {
     me: u32,
-    group: String,
-    connections: Connections,
-    rng: Rng,
+    link: CoordinatorConnection,
     member_config: MemberConfig,
     state: MemberState,
-    bootstrap_broker: BrokerId,
-    coordinator: Option<BrokerId>,
     member: MemberId,
     generation: Generation,
     is_leader: bool,
@@ -73,56 +60,41 @@ pub struct Member {
     known: Vec<PartitionId>,
     assigned: Vec<PartitionId>,
     positions: BTreeMap<PartitionId, i64>,
-    in_flight: Option<InFlight>,
-    pause_until: Duration,
     next_heartbeat: Duration,
     next_commit: Duration,
     commits: u64,
     settling: bool,
     /// Set once it has fetched the committed offsets after all faults healed.
     has_settled: bool,
-    last_poll: Duration,
 }
 
 impl Member {
     /// Creates a member of `group`.
     #[must_use]
     pub fn new(me: u32, group: &str, brokers: Vec<BrokerId>, member_config: MemberConfig, seed: u64) -> Self {
-        let mut connections = Connections::new(
-            NodeId::Client(me),
-            brokers,
-            Rng::new(seed, &format!("links {me}")),
-        );
         Self {
             me,
-            group: group.to_owned(),
-            bootstrap_broker: connections.any_broker(),
-            connections,
-            rng: Rng::new(seed, &format!("member {me}")),
+            link: CoordinatorConnection::new(me, group, brokers, seed),
             member_config,
             state: MemberState::Joining,
-            coordinator: None,
             member: MemberId::default(),
             generation: Generation(-1),
             is_leader: false,
             known: Vec::new(),
             assigned: Vec::new(),
             positions: BTreeMap::new(),
-            in_flight: None,
-            pause_until: Duration::ZERO,
             next_heartbeat: Duration::ZERO,
             next_commit: Duration::ZERO,
             commits: 0,
             settling: false,
             has_settled: false,
-            last_poll: Duration::ZERO,
         }
     }
 
     /// Returns the group ID.
     #[must_use]
     pub fn group(&self) -> &str {
-        &self.group
+        &self.link.group
     }
 
     /// Returns the assignment, once the member has fetched its offsets after all faults healed.
@@ -132,22 +104,15 @@ impl Member {
     }
 
     fn poll(&mut self, now: Duration, out: &mut Vec<Output>) {
-        self.last_poll = now;
-        self.connections.refresh(now, out);
-        self.expire_requests(now, out);
-        if self.in_flight.is_some() || now < self.pause_until {
+        let Some(coordinator) = self.link.poll(now, out) else {
             return;
-        }
-        let Some(coordinator) = self.coordinator else {
-            let body = RequestBody::FindCoordinator(self.group.clone());
-            return self.send(now, self.bootstrap_broker, body, out);
         };
         let body = match &self.state {
             MemberState::Joining => GroupRequest::Join(Box::new(self.join())),
             MemberState::Syncing(parts) => {
                 let (member, assignments) = (self.member.clone(), parts.clone());
                 GroupRequest::Member(Request::Sync(SyncGroup {
-                    group: self.group.as_str().into(),
+                    group: self.link.group.as_str().into(),
                     member,
                     instance: None,
                     generation: self.generation,
@@ -162,21 +127,12 @@ impl Member {
                 None => return,
             },
         };
-        let body = RequestBody::Group(self.group.clone(), Box::new(body));
-        self.send(now, coordinator, body, out);
-    }
-
-    fn send(&mut self, now: Duration, to: BrokerId, body: RequestBody, out: &mut Vec<Output>) {
-        if let Some(key) = self.connections.connect(to, out) {
-            let number = self.connections.send(key, body, out);
-            let since = now;
-            self.in_flight = Some(InFlight { number, key, since });
-        }
+        self.link.send(now, coordinator, body, out);
     }
 
     fn join(&self) -> JoinGroup {
         JoinGroup {
-            group: self.group.as_str().into(),
+            group: self.link.group.as_str().into(),
             member: self.member.clone(),
             instance: None,
             client: ClientInfo {
@@ -200,17 +156,17 @@ impl Member {
     }
 
     fn fetch(&mut self) -> GroupRequest {
-        let stability = match self.rng.per_mille(500) {
+        let stability = match self.link.rng.per_mille(500) {
             true => OffsetStability::RequireStable,
             false => OffsetStability::Any,
         };
-        GroupRequest::Fetch(self.assigned.clone(), stability)
+        GroupRequest::Fetch(self.assigned.clone(), stability, None)
     }
 
     /// Returns the next request of a stable member.
     fn next_request(&mut self, now: Duration) -> Option<GroupRequest> {
-        let exists = |partition: &PartitionId| self.connections.partitions.contains_key(partition);
-        if self.is_leader && !self.connections.partitions.keys().eq(&self.known) {
+        let exists = |partition: &PartitionId| self.link.connections.partitions.contains_key(partition);
+        if self.is_leader && !self.link.connections.partitions.keys().eq(&self.known) {
             // Like real clients, rebalance when the set of partitions has changed.
             self.state = MemberState::Joining;
             return Some(GroupRequest::Join(Box::new(self.join())));
@@ -218,7 +174,7 @@ impl Member {
         if self.next_heartbeat <= now {
             self.next_heartbeat = now + HEARTBEAT_INTERVAL;
             return Some(GroupRequest::Member(Request::Heartbeat(GroupHeartbeat {
-                group: self.group.as_str().into(),
+                group: self.link.group.as_str().into(),
                 member: self.member.clone(),
                 instance: None,
                 generation: self.generation,
@@ -236,11 +192,11 @@ impl Member {
         }
         let remaining: Vec<PartitionId> = self.assigned.iter().copied().filter(exists).collect();
         let interval = self.member_config.commit_interval;
-        self.next_commit = now + self.rng.duration(interval / 2, interval * 2);
-        if self.rng.per_mille(self.member_config.disruption_per_mille) {
+        self.next_commit = now + self.link.rng.duration(interval / 2, interval * 2);
+        if self.link.rng.per_mille(self.member_config.disruption_per_mille) {
             return self.disrupt(now);
         }
-        let first = usize::try_from(self.rng.below(remaining.len() as u64)).unwrap_or(0);
+        let first = usize::try_from(self.link.rng.below(remaining.len() as u64)).unwrap_or(0);
         let mut offsets = Vec::new();
         for partition in remaining
             .iter()
@@ -249,7 +205,7 @@ impl Member {
             .take(remaining.len().min(COMMIT_MAX))
         {
             let position = self.positions.entry(*partition).or_default();
-            *position += i64::try_from(self.rng.between(1, 9)).unwrap_or(1);
+            *position += i64::try_from(self.link.rng.between(1, 9)).unwrap_or(1);
             self.commits += 1;
             offsets.push((*partition, *position, format!("{}/{}", self.me, self.commits)));
         }
@@ -261,20 +217,21 @@ impl Member {
     }
 
     fn disrupt(&mut self, now: Duration) -> Option<GroupRequest> {
-        match self.rng.below(3) {
+        match self.link.rng.below(3) {
             0 => {
                 let member = std::mem::take(&mut self.member);
                 self.state = MemberState::Joining;
                 Some(GroupRequest::Member(Request::Leave(LeaveGroup {
-                    group: self.group.as_str().into(),
+                    group: self.link.group.as_str().into(),
                     members: vec![(member, None)],
                 })))
             }
             1 => {
                 let stall = self
+                    .link
                     .rng
                     .duration(Duration::from_millis(500), Duration::from_secs(4));
-                self.pause_until = now + stall;
+                self.link.pause_until = now + stall;
                 None
             }
             _ => {
@@ -284,53 +241,8 @@ impl Member {
         }
     }
 
-    fn expire_requests(&mut self, now: Duration, out: &mut Vec<Output>) {
-        if let Some(in_flight) = &self.in_flight
-            && in_flight.since + REQUEST_TIMEOUT <= now
-        {
-            let key = in_flight.key;
-            out.push(Output::Close(key));
-            self.on_disconnect(now, key);
-        }
-    }
-
-    /// Handles a closed connection.
-    fn on_disconnect(&mut self, now: Duration, key: StreamKey) {
-        self.connections.on_closed(now, key);
-        self.bootstrap_broker = self.connections.any_broker();
-        if self.in_flight.take_if(|in_flight| in_flight.key == key).is_some() {
-            self.coordinator = None;
-            // The outcome of a sync is unknown, so it is retried.
-            self.back_off(now);
-        } else if self.in_flight.is_none() {
-            self.coordinator = None;
-            self.back_off(now);
-        }
-    }
-
-    fn back_off(&mut self, now: Duration) {
-        let pause = self
-            .rng
-            .duration(Duration::from_millis(20), Duration::from_millis(150));
-        self.pause_until = self.pause_until.max(now + pause);
-    }
-
     fn on_response(&mut self, now: Duration, response: ResponseBody) {
         match response {
-            ResponseBody::FindCoordinator(found) => {
-                self.coordinator = found;
-                if found.is_none() {
-                    self.bootstrap_broker = self.connections.any_broker();
-                    self.back_off(now);
-                }
-            }
-            ResponseBody::Group(Err(reason)) => {
-                if reason != CoordinatorUnavailable::LoadInProgress {
-                    self.coordinator = None;
-                    self.bootstrap_broker = self.connections.any_broker();
-                }
-                self.back_off(now);
-            }
             ResponseBody::Group(Ok(reply)) => self.on_group_reply(now, reply),
             ResponseBody::Offsets(offsets) => {
                 self.positions = offsets
@@ -368,7 +280,7 @@ impl Member {
         let Some(reason) = refused else { return };
         match reason {
             Refusal::WriteFailed(WriteError::NotLeader | WriteError::NotEnoughReplicas) => {
-                self.coordinator = None
+                self.link.forget_coordinator();
             }
             Refusal::UnknownMember | Refusal::FencedInstance => {
                 self.member = MemberId::default();
@@ -376,7 +288,7 @@ impl Member {
             }
             _ => self.rejoin(),
         }
-        self.back_off(now);
+        self.link.back_off(now);
     }
 
     fn rejoin(&mut self) {
@@ -391,7 +303,7 @@ impl Member {
         self.has_settled = false;
         let mut assignments = Vec::new();
         if self.is_leader {
-            self.known = self.connections.partitions.keys().copied().collect();
+            self.known = self.link.connections.partitions.keys().copied().collect();
             let count = joined.members.len();
             for (index, member) in joined.members.into_iter().enumerate() {
                 let part = self.known.iter().skip(index).step_by(count.max(1));
@@ -426,42 +338,19 @@ fn decode_assignment(bytes: &[u8]) -> Vec<PartitionId> {
 impl Process for Member {
     fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
         let (mut out, now) = (Vec::new(), at.elapsed);
-        match input {
-            Input::StreamReady(key) => self.connections.on_ready(key),
-            Input::StreamClosed(key, _) => self.on_disconnect(now, key),
-            Input::Message(_, StreamMessage::Response(_, ResponseBody::Metadata(up_to, partitions))) => {
-                self.connections.update_metadata(up_to, partitions);
-            }
-            Input::Message(_, StreamMessage::Response(number, response))
-                if self
-                    .in_flight
-                    .take_if(|in_flight| in_flight.number == number)
-                    .is_some() =>
-            {
-                self.on_response(now, response);
-            }
-            Input::Client(ClientCommand::Settle) => self.settling = true,
-            _ => {}
+        if matches!(input, Input::Client(ClientCommand::Settle)) {
+            self.settling = true;
+        }
+        if let Some(response) = self.link.on_input(now, input) {
+            self.on_response(now, response);
         }
         self.poll(now, &mut out);
         out
     }
 
     fn next_tick(&self) -> Option<Duration> {
-        let mut moments = vec![self.connections.refresh_at];
-        if let Some(in_flight) = &self.in_flight {
-            moments.push(in_flight.since + REQUEST_TIMEOUT);
-        } else {
-            let next_commit = if self.settling {
-                Duration::MAX
-            } else {
-                self.next_commit
-            };
-            let own = [self.pause_until, self.next_heartbeat, next_commit];
-            let own = own.into_iter().map(|moment| moment.max(self.pause_until));
-            // Anything that was due at the last poll is blocked on another event.
-            moments.extend(own.filter(|moment| self.last_poll < *moment && *moment < Duration::MAX));
-        }
-        moments.into_iter().min()
+        let next_commit = (!self.settling).then_some(self.next_commit);
+        self.link
+            .next_tick(next_commit.into_iter().chain([self.next_heartbeat]))
     }
 }

@@ -6,6 +6,8 @@
 mod committed_reader;
 mod connections;
 mod consumer;
+mod consumer_member;
+mod coordinator_connection;
 mod member;
 mod pending_requests;
 mod producer;
@@ -15,10 +17,35 @@ use std::time::Duration;
 
 pub use self::committed_reader::CommittedReader;
 pub use self::consumer::{ConsumedRecord, Consumer, decode_records};
-pub use self::member::{Member, MemberConfig};
+pub use self::consumer_member::{ConsumerMember, ProtocolMix};
+pub use self::member::{HEARTBEAT_INTERVAL, Member, MemberConfig};
 pub use self::producer::{Producer, ProducerKind, SentRecord};
 pub use self::txn_producer::{TxnProducer, TxnProducerConfig};
 use crate::node::{Input, Output, Process, SimTime};
+
+/// A group member.
+pub enum GroupClient {
+    /// A member of a group that only uses the classic protocol.
+    Classic(Box<Member>),
+    /// A member of the consumer group.
+    Consumer(Box<ConsumerMember>),
+}
+
+impl Process for GroupClient {
+    fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
+        match self {
+            Self::Classic(member) => member.handle_input(at, input),
+            Self::Consumer(member) => member.handle_input(at, input),
+        }
+    }
+
+    fn next_tick(&self) -> Option<Duration> {
+        match self {
+            Self::Classic(member) => member.next_tick(),
+            Self::Consumer(member) => member.next_tick(),
+        }
+    }
+}
 
 /// A transactional client.
 pub enum TxnClient {

@@ -31,6 +31,7 @@ mod no_sequence_gap;
 mod offline_not_in_isr;
 mod offsets_monotonic;
 mod one_leader_per_epoch;
+mod one_owner_per_partition;
 mod published_between_batches;
 mod published_monotonic;
 mod replay_is_image;
@@ -83,5 +84,6 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<finished_txn_stays_closed::FinishedTxnStaysClosed>::default(),
         Box::<graceful_restarts_keep_min_isr::GracefulRestartsKeepMinIsr>::default(),
         Box::<fenced_writes_nothing::FencedWritesNothing>::default(),
+        Box::<one_owner_per_partition::OneOwnerPerPartition>::default(),
     ]
 }

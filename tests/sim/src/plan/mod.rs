@@ -2,8 +2,10 @@
 //! of the options (swarm testing), so that rare combinations come up.
 
 mod benign_faults;
+mod consumer_group;
 mod retention;
 
+pub use self::consumer_group::ConsumerGroupPlan;
 pub use self::retention::RetentionPlan;
 
 use std::time::Duration;
@@ -87,6 +89,8 @@ pub enum FaultKind {
     LoseCheckpoints,
     /// A broker moves its logs to other log directories, and may crash at any write, sync or rename of a move.
     MoveLogs,
+    /// A member of the consumer group restarts without revoking its partitions or leaving.
+    MemberCrash,
 }
 
 impl FaultKind {
@@ -126,6 +130,7 @@ impl FaultKind {
         Self::Rollback,
         Self::LoseCheckpoints,
         Self::MoveLogs,
+        Self::MemberCrash,
     ];
 
     /// Returns true for an operator's action. These are selected from their own random stream.
@@ -148,6 +153,7 @@ impl FaultKind {
             Self::Rollback => Some(Extension::Rollback),
             Self::LoseCheckpoints => Some(Extension::Retention),
             Self::MoveLogs => Some(Extension::Moves),
+            Self::MemberCrash => Some(Extension::ConsumerProtocol),
             Self::LoseIsr => Some(Extension::Unclean),
             Self::PartitionHosts | Self::BusyController | Self::RestartHalf => Some(Extension::Witnesses),
             _ => None,
@@ -192,6 +198,7 @@ impl FaultKind {
             Self::Rollback => "rollback",
             Self::LoseCheckpoints => "lose-checkpoints",
             Self::MoveLogs => "move-logs",
+            Self::MemberCrash => "member-crash",
         }
     }
 
@@ -260,6 +267,8 @@ pub enum Extension {
     Moves,
     /// Restart leases and maintenance mode.
     Leases,
+    /// A group with the consumer rebalance protocol.
+    ConsumerProtocol,
 }
 
 impl Extension {
@@ -283,6 +292,7 @@ impl Extension {
         Self::Retention,
         Self::Moves,
         Self::Leases,
+        Self::ConsumerProtocol,
     ];
 
     /// The name on the command line.
@@ -307,6 +317,7 @@ impl Extension {
             Self::Retention => "retention",
             Self::Moves => "moves",
             Self::Leases => "leases",
+            Self::ConsumerProtocol => "consumer-protocol",
         }
     }
 
@@ -320,13 +331,15 @@ impl Extension {
 /// Consumer groups, and the topic of their coordinators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupPlan {
-    /// Members of each group.
+    /// Members of each classic group.
     pub members: Vec<usize>,
     /// `offsets.topic.num.partitions`
     pub partitions: usize,
     /// `offsets.commit.timeout.ms`
     pub commit_timeout: Duration,
     pub member_config: MemberConfig,
+    /// One more group, with the consumer protocol; some runs have it.
+    pub consumer_group: Option<ConsumerGroupPlan>,
 }
 
 /// Transactional producers, and the topic of their coordinators.
@@ -469,7 +482,7 @@ impl Plan {
             consumers: count(&mut rng, 1, 2),
             produce_interval: millis(*rng.pick(&[20, 50, 100])),
             follower_reads_per_mille: *rng.pick(&[0, 100, 500]),
-            groups: groups(seed).filter(|_| !limits.without.contains(&Extension::Groups)),
+            groups: groups(seed, limits).filter(|_| !limits.without.contains(&Extension::Groups)),
             compaction: compaction(seed, limits),
             transactions: transactions(seed, limits),
             retention: has_retention(seed, limits).then(|| RetentionPlan::generate(seed)),
@@ -492,6 +505,12 @@ impl Plan {
             false => plan.generate_faults(seed, limits),
         }
         plan.restricted(limits)
+    }
+
+    /// Returns the group with the consumer protocol, if the run has one.
+    #[must_use]
+    pub fn consumer_group(&self) -> Option<ConsumerGroupPlan> {
+        self.groups.as_ref()?.consumer_group
     }
 
     fn restricted(mut self, limits: &Constraints) -> Self {
@@ -556,6 +575,7 @@ impl Plan {
                 FaultKind::CleanerCrash => self.compaction.is_some(),
                 FaultKind::LoseCheckpoints => self.retention.is_some(),
                 FaultKind::MoveLogs => 1 < self.directories && rng.per_mille(500),
+                FaultKind::MemberCrash => self.consumer_group().is_some(),
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseIsr => self.unclean,
                 FaultKind::Rollback => rng.per_mille(200),
@@ -593,7 +613,7 @@ impl Plan {
             .map(|fault| format!("{}@{:.1}s", fault.kind.name(), fault.at.as_secs_f32()))
             .collect();
         format!(
-            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}{}{}, {}+{} producers, {} readers, groups of {:?}, {:.1}s\n  faults: {}",
+            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}{}{}, {}+{} producers, {} readers, groups of {:?}{}, {:.1}s\n  faults: {}",
             self.seed,
             self.topology.controllers,
             self.topology.brokers,
@@ -615,6 +635,10 @@ impl Plan {
             self.groups
                 .as_ref()
                 .map_or(&[][..], |groups| groups.members.as_slice()),
+            self.consumer_group().map_or(String::new(), |it| format!(
+                " and {} {:?}",
+                it.members, it.protocols
+            )),
             self.safety.as_secs_f32(),
             faults.join(" "),
         )
@@ -643,7 +667,7 @@ fn directories(seed: u64, limits: &Constraints) -> usize {
     }
 }
 
-fn groups(seed: u64) -> Option<GroupPlan> {
+fn groups(seed: u64, limits: &Constraints) -> Option<GroupPlan> {
     let mut rng = Rng::new(seed, "groups");
     let count = |rng: &mut Rng, from, to| usize::try_from(rng.between(from, to)).expect("few");
     rng.per_mille(700).then(|| GroupPlan {
@@ -657,6 +681,8 @@ fn groups(seed: u64) -> Option<GroupPlan> {
             commit_interval: Duration::from_millis(*rng.pick(&[50, 100, 300])),
             disruption_per_mille: *rng.pick(&[10, 30, 100]),
         },
+        consumer_group: is_enabled(seed, limits, FaultKind::MemberCrash, 400)
+            .then(|| ConsumerGroupPlan::generate(seed)),
     })
 }
 
@@ -665,7 +691,7 @@ fn transactions(seed: u64, limits: &Constraints) -> Option<TransactionPlan> {
         .iter()
         .all(|extra| !limits.without.contains(extra));
     let mut rng = Rng::new(seed, "transactions");
-    groups(seed).filter(|_| is_enabled && rng.per_mille(700))?;
+    groups(seed, limits).filter(|_| is_enabled && rng.per_mille(700))?;
     let count = u32::try_from(rng.between(1, 3)).expect("few");
     let txn_config = |id: u32| TxnProducerConfig {
         // A producer may share its ID with the previous one.

@@ -93,6 +93,7 @@ impl World {
             FaultKind::RestartHalf => self.restart_half(fault),
             FaultKind::Rollback => self.roll_back(fault),
             FaultKind::MoveLogs => self.move_logs(broker),
+            FaultKind::MemberCrash => self.crash_member(fault),
             FaultKind::LoseCheckpoints => self.lose_checkpoints(broker, fault),
         }
     }

@@ -192,23 +192,6 @@ impl World {
         None
     }
 
-    /// Describes a group whose members do not cover all partitions or have not fetched their offsets.
-    fn unsettled_group(&self) -> Option<String> {
-        let mut shared: BTreeMap<&str, Vec<PartitionId>> = BTreeMap::new();
-        for (id, slot) in &self.members {
-            let member = slot.process.as_ref()?;
-            let Some(assigned) = member.settled() else {
-                return Some(format!("client {id} is not settled in its group"));
-            };
-            shared.entry(member.group()).or_default().extend(assigned);
-        }
-        let all: BTreeSet<PartitionId> = self.live_partitions().into_iter().collect();
-        let uneven = shared.into_iter().find(|(_, partitions)| {
-            partitions.len() != all.len() || !partitions.iter().all(|partition| all.contains(partition))
-        });
-        uneven.map(|(group, partitions)| format!("{group} works at {partitions:?}"))
-    }
-
     fn lag(&self, partition: PartitionId, leader: BrokerId, replicas: &[BrokerId]) -> Option<String> {
         let bounds = |broker: &BrokerId| {
             let process = self.brokers.get(&broker.0)?.process.as_ref()?;
@@ -372,7 +355,7 @@ impl World {
     }
 
     /// The partitions that clients read and write.
-    fn live_partitions(&self) -> Vec<PartitionId> {
+    pub(super) fn live_partitions(&self) -> Vec<PartitionId> {
         let topics = self
             .latest_image
             .topics

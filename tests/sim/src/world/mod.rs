@@ -10,6 +10,7 @@ mod config_changes;
 mod disks;
 mod faults;
 mod final_checks;
+mod group_members;
 mod isr_loss;
 mod log_moves;
 mod outputs;
@@ -31,7 +32,7 @@ use ids::{BrokerId, ControllerId, MetadataOffset, PartitionId, Term};
 use metadata::image::Image;
 
 use crate::broker::{Broker, LineageFile};
-use crate::client::{Consumer, Member, Producer, ProducerKind, TxnClient};
+use crate::client::{Consumer, GroupClient, Producer, ProducerKind, TxnClient};
 use crate::controller::Controller;
 use crate::coverage::{Coverage, Mark};
 use crate::digest::Digest;
@@ -135,7 +136,7 @@ pub struct World {
     is_upgrade_over: bool,
     producers: BTreeMap<u32, NodeSlot<Producer>>,
     consumers: BTreeMap<u32, NodeSlot<Consumer>>,
-    members: BTreeMap<u32, NodeSlot<Member>>,
+    members: BTreeMap<u32, NodeSlot<GroupClient>>,
     txn_clients: BTreeMap<u32, NodeSlot<TxnClient>>,
     /// The time of the last append to any log.
     appended_at: Duration,
@@ -277,21 +278,7 @@ impl World {
             let reader = Consumer::new(100 + id, brokers.clone(), follower_reads, seed);
             self.consumers.insert(100 + id, NodeSlot::running(reader));
         }
-        let groups = self.plan.groups.iter().flat_map(|groups| {
-            let group_sizes = groups.members.iter().enumerate();
-            let members = group_sizes.flat_map(|(group, count)| std::iter::repeat_n(group, *count));
-            members.map(move |group| (group, groups.member_config))
-        });
-        for (id, (group, member_config)) in (200..).zip(groups) {
-            let member = Member::new(
-                id,
-                &format!("group-{group}"),
-                brokers.clone(),
-                member_config,
-                seed,
-            );
-            self.members.insert(id, NodeSlot::running(member));
-        }
+        self.populate_members(&brokers);
         self.populate_txn_clients(&brokers);
         let others = self
             .consumers

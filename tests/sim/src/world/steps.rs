@@ -9,7 +9,8 @@ pub(super) enum UpgradeStep {
     Roll(i32),
     /// Restarts a broker with the older release.
     RollBack(i32),
-    Level(i16, UpgradeType),
+    /// Sets the level of a feature.
+    Level(&'static str, i16, UpgradeType),
     /// Sets or removes a quota.
     Quota(bool),
 }

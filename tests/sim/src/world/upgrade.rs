@@ -6,7 +6,7 @@ use std::time::Duration;
 use controller_core::command::{
     AlterClientQuotas, Command, FeatureUpdate, QuotaAlteration, QuotaOp, UpdateFeatures, UpgradeType,
 };
-use metadata::feature::{self, MILLRACE_VERSION, SupportedFeatures};
+use metadata::feature::{self, GROUP_VERSION, MILLRACE_VERSION, SupportedFeatures};
 use metadata::image::Image;
 use metadata::security::Rate;
 
@@ -25,15 +25,24 @@ impl World {
             .map(|id| (rng.below(1_500), Step::Roll(*id)))
             .collect();
         let actions = [
-            Step::Level(2, UpgradeType::Upgrade),
-            Step::Level(1, UpgradeType::Upgrade),
-            Step::Level(0, UpgradeType::SafeDowngrade),
-            Step::Level(0, UpgradeType::UnsafeDowngrade),
+            Step::Level(MILLRACE_VERSION, 2, UpgradeType::Upgrade),
+            Step::Level(MILLRACE_VERSION, 1, UpgradeType::Upgrade),
+            Step::Level(MILLRACE_VERSION, 0, UpgradeType::SafeDowngrade),
+            Step::Level(MILLRACE_VERSION, 0, UpgradeType::UnsafeDowngrade),
             Step::Quota(true),
             Step::Quota(false),
         ];
         steps.extend((0..24).map(|_| (rng.below(9_000), *rng.pick(&actions))));
         steps.push((rng.between(4_000, 9_000), Step::RollBack(*rng.pick(&brokers))));
+        if self.plan.consumer_group().is_some() {
+            // The older release lacks `group.version`, so the cluster starts at level 0.
+            let raise = Step::Level(GROUP_VERSION, 1, UpgradeType::Upgrade);
+            steps.extend((0..6).map(|_| (rng.below(9_000), raise)));
+            steps.push((
+                rng.below(18_000),
+                Step::Level(GROUP_VERSION, 0, UpgradeType::SafeDowngrade),
+            ));
+        }
         for (after_ms, step) in steps {
             self.queue.schedule(
                 self.now + Duration::from_millis(after_ms),
@@ -55,9 +64,9 @@ impl World {
                 }
                 return;
             }
-            Step::Level(level, kind) => Command::UpdateFeatures(UpdateFeatures {
+            Step::Level(name, level, kind) => Command::UpdateFeatures(UpdateFeatures {
                 updates: vec![FeatureUpdate {
-                    name: MILLRACE_VERSION.to_owned(),
+                    name: name.to_owned(),
                     level,
                     kind: Some(kind),
                 }],
@@ -98,11 +107,12 @@ impl World {
             .for_each(|(_, mark)| self.coverage.hit(mark));
     }
 
-    /// Returns the features of a broker's next process. The operator never starts the older release after seeing the
+    /// Returns the features of a broker's next process. The operator never starts the older release after seeing a
     /// newer level finalized.
     pub(super) fn supported_features(&self, broker: i32) -> SupportedFeatures {
         let is_older = self.plan.upgrades && self.upgraded.get(&broker) != Some(&true);
-        match is_older && self.latest_image.feature_level(MILLRACE_VERSION) == 0 {
+        let levels = [MILLRACE_VERSION, GROUP_VERSION].map(|name| self.latest_image.feature_level(name));
+        match is_older && levels == [0, 0] {
             true => feature::first_release_features(),
             false => feature::supported_features(),
         }

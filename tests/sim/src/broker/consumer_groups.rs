@@ -1,0 +1,181 @@
+//! The shell's work for consumer groups (KIP-848): offloaded assignments and regular expressions. It also reports the
+//! group's assignments and members to the checkers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_core::coordinator::{self, CoordinatorType, Effect, Record};
+use broker_core::group::{
+    AssignmentJob, GroupNotice, GroupType, MemberId, Partitions, RegexMatches, Reply, Request,
+};
+use ids::{LeaderEpoch, PartitionId, PartitionIndex};
+use metadata::image::Image;
+
+use super::coordinator_state::{Caller, ReplyAudit};
+use super::{Broker, Task};
+use crate::consumer_protocol;
+use crate::coverage::Mark;
+use crate::message::CONSUMER_GROUP;
+use crate::node::{Output, SimTime};
+use crate::observation::Observation;
+
+/// The longest that a blocking task takes. Members can join and leave meanwhile.
+const BLOCKING_TASK_MAX: Duration = Duration::from_millis(300);
+
+impl Broker {
+    /// Starts the tasks that a coordinator's effects ask for, and reports the assignments in its replies.
+    pub(super) fn apply_consumer_group_effects(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        effects: &[Effect],
+        out: &mut Vec<Output>,
+    ) {
+        let image = Arc::clone(self.image());
+        let Some(coordinators) = &mut self.coordinators else {
+            return;
+        };
+        let Some(slot) = coordinators.runtimes.get(&partition) else {
+            return;
+        };
+        let epoch = slot.context.leader_epoch();
+        let mut spawn = |task| {
+            let delay = coordinators.rng.duration(Duration::ZERO, BLOCKING_TASK_MAX);
+            self.tasks.schedule(at.elapsed + delay, task);
+        };
+        for effect in effects {
+            match effect {
+                Effect::Assign(job) => spawn(Task::Assign(partition, epoch, job.clone())),
+                Effect::GroupNotice(_, notice) => out.extend(mark_for(notice).map(Output::Mark)),
+                Effect::Reply(to, coordinator::Reply::Group(reply)) => {
+                    if let Reply::ConsumerHeartbeat(Ok(result)) = reply
+                        && !result.regexes_to_resolve.is_empty()
+                    {
+                        spawn(Task::RegexesResolved(resolve(&image, &result.regexes_to_resolve)));
+                    }
+                    let caller = slot.waiting.get(to).map(|waiting| &waiting.caller);
+                    if let Some((member, partitions)) = assignment_in(reply, caller, &image) {
+                        out.push(Output::Observe(Observation::PartitionsAssigned {
+                            epoch,
+                            member,
+                            partitions,
+                        }));
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Runs an assignment job, and passes the result to the coordinator that started it.
+    pub(super) fn run_assignment(
+        &mut self,
+        at: SimTime,
+        (partition, epoch): (PartitionId, LeaderEpoch),
+        job: AssignmentJob,
+        out: &mut Vec<Output>,
+    ) {
+        let (now, image) = (self.coordinator_now(at), Arc::clone(self.image()));
+        let coordinators = self.coordinators.as_mut();
+        if let Some(slot) = coordinators.and_then(|it| it.runtime_at(partition, epoch)) {
+            let effects = slot.prepare_step(&image).on_assigned(job.run(), now);
+            out.push(Output::Mark(Mark::AssignmentOffloaded));
+            self.apply_coordinator_effects(at, partition, effects, out);
+        }
+    }
+
+    /// Passes the matches of regular expressions to the group's coordinator, if this broker still is that.
+    pub(super) fn on_regexes_resolved(&mut self, at: SimTime, matches: RegexMatches, out: &mut Vec<Output>) {
+        out.push(Output::Mark(Mark::RegexResolved));
+        let request = coordinator::Request::Group(Request::RegexesResolved(matches));
+        self.submit_to_coordinator(at, self.consumer_group_partition(), Caller::Task, request, out);
+    }
+
+    /// Reports the members that a coordinator has loaded, if it is that of the consumer group.
+    pub(super) fn report_loaded_members(&self, partition: PartitionId, out: &mut Vec<Output>) {
+        let coordinators = self
+            .coordinators
+            .as_ref()
+            .filter(|it| it.config.consumer_group.is_some());
+        if let Some(slot) = coordinators.and_then(|it| it.runtimes.get(&partition))
+            && self.consumer_group_partition() == Some(partition)
+        {
+            out.push(Output::Observe(Observation::MembersLoaded {
+                epoch: slot.context.leader_epoch(),
+                members: slot.stored_members.members(),
+            }));
+        }
+    }
+
+    /// Reports the members after each appended record that lists some.
+    pub(super) fn report_stored_members(
+        &mut self,
+        (partition, epoch): (PartitionId, LeaderEpoch),
+        records: &[Record],
+        out: &mut Vec<Output>,
+    ) {
+        let Some(slot) = self
+            .coordinators
+            .as_mut()
+            .and_then(|it| it.runtime_at(partition, epoch))
+        else {
+            return;
+        };
+        for record in records {
+            if slot.stored_members.replay(record) {
+                let members = slot.stored_members.members();
+                out.push(Output::Observe(Observation::MembersStored { epoch, members }));
+            }
+        }
+    }
+
+    fn consumer_group_partition(&self) -> Option<PartitionId> {
+        coordinator::local_coordinator_partition(
+            self.image(),
+            self.config.me,
+            CoordinatorType::Groups,
+            CONSUMER_GROUP,
+        )
+    }
+}
+
+fn mark_for(notice: &GroupNotice) -> Option<Mark> {
+    match notice {
+        GroupNotice::Migrated(GroupType::Consumer) => Some(Mark::GroupUpgraded),
+        GroupNotice::Migrated(GroupType::Classic) => Some(Mark::GroupDowngraded),
+        GroupNotice::MemberFenced(..) => Some(Mark::MemberFenced),
+        GroupNotice::Rebalanced(_) | GroupNotice::OffsetsCommitted(_) => None,
+    }
+}
+
+/// Matches regular expressions that consist of a prefix and `.*`.
+fn resolve(image: &Image, regexes: &[String]) -> RegexMatches {
+    let matches = |regex: &String| {
+        let names = image.topic_names.keys();
+        let matching = names.filter(|name| name.starts_with(regex.trim_end_matches(".*")));
+        (regex.clone(), matching.map(|name| name.as_str().into()).collect())
+    };
+    RegexMatches {
+        group: CONSUMER_GROUP.into(),
+        version: image.next_offset.0,
+        matches: regexes.iter().map(matches).collect(),
+    }
+}
+
+/// Returns the member and the partitions if a reply has an assignment of the consumer group.
+fn assignment_in(reply: &Reply, caller: Option<&Caller>, image: &Image) -> Option<(MemberId, Partitions)> {
+    match (reply, caller?) {
+        (Reply::ConsumerHeartbeat(Ok(result)), _) => {
+            Some((result.member.clone(), result.assignment.clone()?))
+        }
+        (Reply::Sync(Ok(synced)), Caller::Client(_, ReplyAudit::Sync(member))) => {
+            let named = consumer_protocol::decode_assignment(&synced.assignment);
+            let partitions = named.into_iter().filter_map(|(name, index)| {
+                let (topic, index) = (image.topic_by_name(&name)?.id, PartitionIndex(index));
+                Some(PartitionId { topic, index })
+            });
+            Some((member.clone(), partitions.collect()))
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,46 @@
+//! The members of the consumer group according to the log, from which the checkers learn of their removal.
+
+use std::collections::BTreeSet;
+
+use broker_core::coordinator;
+use broker_core::group::{ConsumerRecord, MemberId, Record};
+
+use crate::message::CONSUMER_GROUP;
+
+/// The members that the records so far list.
+#[derive(Debug, Default)]
+pub(super) struct StoredMembers {
+    classic: Option<BTreeSet<MemberId>>,
+    consumer: BTreeSet<MemberId>,
+}
+
+impl StoredMembers {
+    /// Applies the next record of the log. Returns true if it is a record that lists members of the group.
+    pub fn replay(&mut self, record: &coordinator::Record) -> bool {
+        match record {
+            coordinator::Record::Group(Record::Group { group, value })
+                if group.as_str() == CONSUMER_GROUP =>
+            {
+                self.classic = value
+                    .as_ref()
+                    .map(|value| value.members.iter().map(|it| it.member.clone()).collect());
+            }
+            coordinator::Record::Group(Record::Consumer {
+                group,
+                record: ConsumerRecord::Member(member, value),
+            }) if group.as_str() == CONSUMER_GROUP => {
+                match value {
+                    Some(_) => self.consumer.insert(member.clone()),
+                    None => self.consumer.remove(member),
+                };
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    /// Returns the members. During a migration, the group is classic as long as its classic record exists.
+    pub fn members(&self) -> BTreeSet<MemberId> {
+        self.classic.as_ref().unwrap_or(&self.consumer).clone()
+    }
+}
