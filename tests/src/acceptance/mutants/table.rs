@@ -36,6 +36,15 @@ const fn by_rollback_sim(name: &'static str, invariant: &'static str) -> Mutant 
     by_sim_with(name, "--only rollback,isolate,hand-over,crash", invariant)
 }
 
+/// A mutant in the consumer rebalance protocol, with options that put a consumer group in every run with groups.
+const fn by_consumer_group_sim(name: &'static str) -> Mutant {
+    by_sim_with(
+        name,
+        "--only member-crash,crash,isolate",
+        "one owner per partition",
+    )
+}
+
 /// A mutant that a test catches. `package` and `program` are as in `cargo test -p PACKAGE --test PROGRAM`.
 const fn by_test(
     name: &'static str,
@@ -81,7 +90,7 @@ pub const ALL: &[Mutant] = &[
         MANY,
         "leaders hold what was acknowledged",
     ),
-    by_sim("read_past_watermark", MANY, "the oracle"),
+    by_sim_with("read_past_watermark", "--without transactions", "the oracle"),
     by_sim(
         "offsets_loaded_to_watermark",
         MANY,
@@ -89,7 +98,11 @@ pub const ALL: &[Mutant] = &[
     ),
     by_sim("truncate_one_too_few", MANY, "convergence after healing"),
     by_sim("duplicate_sequence_accepted", MANY, "the oracle: Duplicate"),
-    by_sim("producer_state_not_rebuilt", MANY, "the oracle"),
+    by_sim_with(
+        "producer_state_not_rebuilt",
+        "--without transactions",
+        "producers go on where they were",
+    ),
     by_sim(
         "barrier_missing_in_pipeline",
         FEW,
@@ -217,6 +230,9 @@ pub const ALL: &[Mutant] = &[
         "--only crash,cut-brokers --topology 3+3",
         "every request gets a response",
     ),
+    by_consumer_group_sim("partition_assigned_before_release"),
+    by_consumer_group_sim("revocation_not_awaited"),
+    by_consumer_group_sim("assignment_sent_before_commit"),
     by_sim_with(
         "fenced_offsets_accepted",
         "--only isolate",
