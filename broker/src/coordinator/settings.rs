@@ -63,6 +63,7 @@ fn consumer_settings(config: &NodeConfig) -> ConsumerSettings {
         allows_upgrade: matches!(policy.as_str(), "upgrade" | "bidirectional"),
         allows_downgrade: matches!(policy.as_str(), "downgrade" | "bidirectional"),
         regex_refresh_interval: config.millis("group.consumer.regex.refresh.interval.ms"),
+        commit_timeout: config.millis("offsets.commit.timeout.ms"),
         ..defaults
     }
 }

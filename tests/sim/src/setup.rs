@@ -129,6 +129,7 @@ fn coordinator_settings(plan: &Plan) -> Settings {
             assignment_interval: group.assignment_interval,
             offloads_assignor: true,
         };
+        consumer.commit_timeout = groups.commit_timeout;
         consumer.offload_size_min = group.offload_size_min;
     }
     settings

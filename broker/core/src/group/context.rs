@@ -102,6 +102,8 @@ pub(super) enum Timer {
     Assignment(GroupId),
     /// The end of the backoff after a write from a group's [`WriteQueue`] failed.
     RetryWrite(GroupId),
+    /// The deadline of the oldest request that waits for a group's [`WriteQueue`].
+    QueueTimeout(GroupId),
     /// The periodic check for expired offsets and groups.
     Expiry,
 }

@@ -35,6 +35,7 @@ impl Shard {
             }
             _ => return Some(request),
         };
+        let id = &id.clone();
         if let Err(reason) = ctx.check_writable(id) {
             ctx.reply(to, rejection(request, reason));
             return None;
@@ -45,7 +46,10 @@ impl Shard {
         }
         match (group.and_then(Group::consumer), ctx.write_queues.get_mut(id)) {
             (None, Some(queue)) => {
-                queue.deferred.push((to, request));
+                queue
+                    .deferred
+                    .push((at.now.after(ctx.settings.consumer.commit_timeout), to, request));
+                ctx.schedule_queue_timeout(id);
                 None
             }
             _ => Some(request),

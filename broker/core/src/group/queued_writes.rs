@@ -9,6 +9,7 @@ use super::reply::{JoinGroupError, Reply};
 use super::request::Request;
 use super::shard::Shard;
 use super::types::{GroupId, Now, ReplyId};
+use super::write_queue::WriteQueue;
 use crate::mutants::{self, Mutant};
 use crate::shard::{WriteError, WriteOutcome};
 
@@ -47,9 +48,24 @@ impl GroupContext<'_> {
             Some(queue)
                 if queue.error.is_none() && !mutants::is_selected(Mutant::AssignmentSentBeforeCommit) =>
             {
-                queue.hold(to, reply);
+                queue.hold(
+                    to,
+                    reply,
+                    self.at.now.after(self.settings.consumer.commit_timeout),
+                );
+                self.schedule_queue_timeout(group);
             }
             _ => self.reply(to, reply),
+        }
+    }
+
+    /// Sets the timer for the oldest request that waits for a group's queue. The timeout of a write does not suffice,
+    /// because a request may wait behind many writes.
+    pub fn schedule_queue_timeout(&mut self, group: &GroupId) {
+        let timer = Timer::QueueTimeout(group.clone());
+        match self.write_queues.get(group).and_then(WriteQueue::next_deadline) {
+            Some(deadline) => self.timers.set(timer, deadline),
+            None => self.timers.cancel(&timer),
         }
     }
 }
@@ -77,6 +93,7 @@ impl Shard {
                 self.services.timers.set(retry, at.now.after(RETRY_BACKOFF));
             }
         }
+        self.services.context(out, at).schedule_queue_timeout(group);
     }
 
     fn continue_queue(&mut self, out: &mut Vec<Effect>, at: Now, group: &GroupId) {
@@ -93,7 +110,7 @@ impl Shard {
         }
         let deferred = std::mem::take(&mut queue.deferred);
         self.services.write_queues.remove(group);
-        for (to, request) in deferred {
+        for (_, to, request) in deferred {
             self.handle_request(out, at, to, request);
         }
     }
@@ -135,7 +152,7 @@ impl Shard {
         let replies = queue
             .take_replies()
             .map(|(to, reply)| (to, reply.with_write_error(reason)))
-            .chain(deferred.map(|(to, request)| (to, rejection(request, reason))));
+            .chain(deferred.map(|(_, to, request)| (to, rejection(request, reason))));
         out.extend(replies.map(|(to, reply)| Effect::Reply { to, reply }));
     }
 }

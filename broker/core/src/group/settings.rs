@@ -48,6 +48,8 @@ pub struct ConsumerSettings {
     pub allows_downgrade: bool,
     /// `group.consumer.regex.refresh.interval.ms`
     pub regex_refresh_interval: Duration,
+    /// `offsets.commit.timeout.ms`: the longest time that a request waits for the group's records.
+    pub commit_timeout: Duration,
     /// The number of members and partitions from which an assignment is computed off the coordinator's lane.
     pub offload_size_min: usize,
 }
@@ -68,6 +70,7 @@ impl ConsumerSettings {
         allows_upgrade: true,
         allows_downgrade: true,
         regex_refresh_interval: Duration::from_mins(10),
+        commit_timeout: Duration::from_secs(5),
         // Below this size, the assignment takes less time than the extra heartbeat that an offloaded one needs.
         offload_size_min: 1_000,
     };

@@ -17,7 +17,7 @@ use super::settings::Settings;
 use super::txn_offsets::PendingTxnOffsets;
 use super::types::{GroupId, Now, ReplyId};
 use super::{expiry, offsets};
-use crate::shard::{BatchLimit, Timers};
+use crate::shard::{BatchLimit, Timers, WriteOutcome};
 
 /// The groups of one partition of `__consumer_offsets`, on the broker that leads it.
 #[derive(Clone, Debug)]
@@ -215,6 +215,7 @@ impl Shard {
             let mut ctx = self.services.context(out, at);
             match timer {
                 Timer::Expiry => expiry::expire_offsets(&mut ctx, self.groups.values_mut()),
+                Timer::QueueTimeout(id) => self.on_queued_write(out, at, &id, WriteOutcome::TimedOut),
                 Timer::RetryWrite(id) => ctx.write_queued(&id),
                 Timer::Join(id) => {
                     if let Some(classic) = self.groups.get_mut(&id).and_then(Group::classic) {

@@ -7,6 +7,8 @@
 
 use std::collections::VecDeque;
 
+use ids::Moment;
+
 use super::consumer_record::ConsumerRecord;
 use super::record::Record;
 use super::reply::Reply;
@@ -24,19 +26,44 @@ pub(super) struct WriteQueue {
     writes_singly: bool,
     /// The number of records that have left the queue.
     removed: usize,
-    /// Each reply is sent once this many records have left the queue.
-    replies: VecDeque<(usize, ReplyId, Reply)>,
-    /// Requests to a former consumer group that write directly, and so must wait until the queue is empty.
-    pub deferred: Vec<(ReplyId, Request)>,
+    replies: VecDeque<HeldReply>,
+    /// Requests to a former consumer group that write directly, and so must wait until the queue is empty. Each has
+    /// a deadline.
+    pub deferred: Vec<(Moment, ReplyId, Request)>,
     /// Set from a failed or timed-out write until the next committed one.
     pub error: Option<WriteError>,
 }
 
+#[derive(Clone, Debug)]
+struct HeldReply {
+    /// The reply is sent once this many records have left the queue.
+    position: usize,
+    deadline: Moment,
+    to: ReplyId,
+    reply: Reply,
+}
+
 impl WriteQueue {
     /// Holds a reply back until the queued records are committed.
-    pub fn hold(&mut self, to: ReplyId, reply: Reply) {
+    pub fn hold(&mut self, to: ReplyId, reply: Reply, deadline: Moment) {
+        let position = self.removed + self.records.len();
+        self.replies.push_back(HeldReply {
+            position,
+            deadline,
+            to,
+            reply,
+        });
+    }
+
+    /// Returns the earliest deadline of a waiting request.
+    pub fn next_deadline(&self) -> Option<Moment> {
+        let deferred = self.deferred.first().map(|(deadline, ..)| *deadline);
         self.replies
-            .push_back((self.removed + self.records.len(), to, reply));
+            .front()
+            .map(|held| held.deadline)
+            .into_iter()
+            .chain(deferred)
+            .min()
     }
 
     /// Returns the records of the next write, unless one is in flight.
@@ -58,10 +85,8 @@ impl WriteQueue {
         self.records.drain(..self.in_flight);
         self.removed += std::mem::take(&mut self.in_flight);
         self.error = None;
-        let ready = self
-            .replies
-            .partition_point(|(position, ..)| *position <= self.removed);
-        self.replies.drain(..ready).map(|(_, to, reply)| (to, reply))
+        let ready = self.replies.partition_point(|held| held.position <= self.removed);
+        self.replies.drain(..ready).map(|held| (held.to, held.reply))
     }
 
     /// Keeps the records of the write in flight for a retry.
@@ -95,18 +120,18 @@ impl WriteQueue {
 
     /// Removes and returns the held replies that confirm this member's heartbeat or join.
     pub fn take_replies_to(&mut self, member: &MemberId) -> impl Iterator<Item = (ReplyId, Reply)> + use<> {
-        let (taken, kept): (VecDeque<_>, _) = self.replies.drain(..).partition(|(.., reply)| match reply {
+        let (taken, kept): (VecDeque<_>, _) = self.replies.drain(..).partition(|held| match &held.reply {
             Reply::ConsumerHeartbeat(Ok(result)) => result.member == *member,
             Reply::Join(Ok(joined)) => joined.member == *member,
             _ => false,
         });
         self.replies = kept;
-        taken.into_iter().map(|(_, to, reply)| (to, reply))
+        taken.into_iter().map(|held| (held.to, held.reply))
     }
 
     /// Removes and returns all held replies.
     pub fn take_replies(&mut self) -> impl Iterator<Item = (ReplyId, Reply)> {
-        self.replies.drain(..).map(|(_, to, reply)| (to, reply))
+        self.replies.drain(..).map(|held| (held.to, held.reply))
     }
 
     /// Returns true if a queued record is about this member.

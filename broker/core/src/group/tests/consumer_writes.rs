@@ -54,6 +54,22 @@ fn a_response_waits_for_all_records_of_its_heartbeat() {
 }
 
 #[test]
+fn a_response_times_out_behind_many_writes_that_each_finish_in_time() {
+    let mut fixture = shard();
+    fixture.shard.set_batch_limit(BatchLimit::for_log(0));
+    let joined = fixture.start(joining("a"));
+
+    fixture.advance(3);
+    fixture.complete_write(0, WriteOutcome::Committed);
+    assert_eq!(fixture.outcome(joined), None);
+    fixture.advance(2);
+    assert_eq!(fixture.outcome(joined), Some(Err(UNAVAILABLE)));
+
+    fixture.commit_writes();
+    assert!(fixture.call(joining("a")).is_ok());
+}
+
+#[test]
 fn a_failed_write_is_retried_and_the_member_continues_with_its_old_epoch() {
     let mut fixture = revoking();
     let acked = fixture.start(ack("a", 2, &[0, 1]));
