@@ -409,6 +409,7 @@ fn responses_report_authorized_operations() {
         let groups = DescribeGroupsRequest {
             groups: vec![EXISTING.group.into()],
             include_authorized_operations: true,
+            ..Default::default()
         };
         let cluster = DescribeClusterRequest {
             include_cluster_authorized_operations: true,

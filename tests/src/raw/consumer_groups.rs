@@ -183,7 +183,7 @@ impl Connection {
     pub fn describe_consumer_group(&mut self, group: &str) -> Result<DescribedGroup> {
         let request = ConsumerGroupDescribeRequest {
             group_ids: vec![group.to_owned()],
-            include_authorized_operations: false,
+            ..Default::default()
         };
         let described = self.call(1, &request)?.groups.pop();
         described.with_context(|| format!("the response does not describe {group}"))

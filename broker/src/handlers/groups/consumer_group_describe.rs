@@ -30,6 +30,9 @@ pub async fn handle(
             described.authorized_operations =
                 authorized_operations::for_resource(&ctx, ResourceType::Group, group);
         }
+        if !request.include_rebalance_details {
+            remove_rebalance_details(&mut described);
+        }
         groups.push(described);
     }
     ConsumerGroupDescribeResponse {
@@ -54,7 +57,8 @@ async fn handle_one(ctx: &RequestContext, group: &str) -> DescribedGroup {
             authorize_topics(ctx, to_response(&ctx.image, group, found))
         }
         Ok(Reply::ConsumerDescribe(None)) => {
-            let message = format!("there is no group {group} of type consumer");
+            // Kafka's tools print this message for an unknown group of any type, and scripts look for it.
+            let message = format!("Group {group} not found.");
             error_result(group, ErrorCode::GROUP_ID_NOT_FOUND, Some(message))
         }
         Ok(_) => error_result(group, group::unexpected_reply(), None),
@@ -82,6 +86,17 @@ fn authorize_topics(ctx: &RequestContext, described: DescribedGroup) -> Describe
         ErrorCode::TOPIC_AUTHORIZATION_FAILED,
         Some(message),
     )
+}
+
+/// Resets the Millrace extensions to their defaults, which are not sent.
+fn remove_rebalance_details(group: &mut DescribedGroup) {
+    group.assignment_delay_ms = -1;
+    for member in &mut group.members {
+        member.pending_revocation.clear();
+        member.revoking_for_ms = -1;
+        member.rebalance_timeout_left_ms = -1;
+        member.session_timeout_left_ms = -1;
+    }
 }
 
 fn to_response(image: &Image, group: &str, found: ConsumerGroupDescription) -> DescribedGroup {

@@ -2,6 +2,8 @@
 //!
 //! This module must not parse member metadata.
 
+use std::time::Duration;
+
 use broker_core::group::{DescribedMember, GroupDescription, Reply, Request};
 use metadata::security::{Operation, ResourceType};
 use server::{ErrorResponse, authorized_operations};
@@ -40,7 +42,7 @@ async fn handle_one(ctx: &RequestContext, request: &DescribeGroupsRequest, group
     match group::call_coordinator(ctx, group, Request::Describe(group.into())).await {
         Ok(Reply::Describe(Some(found))) => DescribedGroup {
             authorized_operations: operations,
-            ..to_response(group, found)
+            ..to_response(group, found, request.include_rebalance_details)
         },
         Ok(Reply::Describe(None)) if GROUP_NOT_FOUND_MIN_VERSION <= ctx.version.0 => DescribedGroup {
             error_message: Some(format!("group {group} not found")),
@@ -57,7 +59,8 @@ async fn handle_one(ctx: &RequestContext, request: &DescribeGroupsRequest, group
     }
 }
 
-fn to_response(group: &str, found: GroupDescription) -> DescribedGroup {
+fn to_response(group: &str, found: GroupDescription, with_details: bool) -> DescribedGroup {
+    let detail = |duration: Option<Duration>| group::optional_millis(duration.filter(|_| with_details));
     let member = |member: DescribedMember| DescribedGroupMember {
         member_id: member.member.as_str().to_owned(),
         group_instance_id: member.instance.map(|instance| instance.as_str().to_owned()),
@@ -65,8 +68,8 @@ fn to_response(group: &str, found: GroupDescription) -> DescribedGroup {
         client_host: member.client.host,
         member_metadata: member.metadata,
         member_assignment: member.assignment,
-        blocks_rebalance: member.blocks_rebalance,
-        session_timeout_left_ms: group::optional_millis(member.session_timeout_left),
+        blocks_rebalance: with_details && member.blocks_rebalance,
+        session_timeout_left_ms: detail(member.session_timeout_left),
     };
     DescribedGroup {
         group_id: group.to_owned(),
@@ -74,8 +77,8 @@ fn to_response(group: &str, found: GroupDescription) -> DescribedGroup {
         protocol_type: found.protocol_type,
         protocol_data: found.protocol,
         members: found.members.into_iter().map(member).collect(),
-        in_state_for_ms: group::optional_millis(Some(found.in_state_for)),
-        rebalance_timeout_left_ms: group::optional_millis(found.rebalance_timeout_left),
+        in_state_for_ms: detail(Some(found.in_state_for)),
+        rebalance_timeout_left_ms: detail(found.rebalance_timeout_left),
         ..Default::default()
     }
 }

@@ -181,6 +181,7 @@ async fn describe_classic(
 ) -> Result<(describe_groups::DescribedGroup, Address), CliError> {
     let request = DescribeGroupsRequest {
         groups: vec![group.to_owned()],
+        include_rebalance_details: true,
         ..Default::default()
     };
     let code = |_: ApiVersion, response: &DescribeGroupsResponse| {
@@ -197,6 +198,7 @@ async fn describe_consumer(
 ) -> Result<(consumer_group_describe::DescribedGroup, Address), CliError> {
     let request = ConsumerGroupDescribeRequest {
         group_ids: vec![group.to_owned()],
+        include_rebalance_details: true,
         ..Default::default()
     };
     let code = |_: ApiVersion, response: &ConsumerGroupDescribeResponse| {
