@@ -27,9 +27,10 @@ use wire::messages::offset_fetch::{OffsetFetchRequestGroup, OffsetFetchRequestTo
 use wire::messages::offset_for_leader_epoch::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use wire::messages::{
     self, AlterClientQuotasRequest, AlterConfigsRequest, AlterUserScramCredentialsRequest,
-    ApiVersionsRequest, CreateAclsRequest, CreateDelegationTokenRequest, CreatePartitionsRequest,
-    CreateTopicsRequest, DeleteAclsRequest, DeleteGroupsRequest, DeleteRecordsRequest, DeleteTopicsRequest,
-    DescribeAclsRequest, DescribeClientQuotasRequest, DescribeClusterRequest, DescribeConfigsRequest,
+    ApiVersionsRequest, ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, CreateAclsRequest,
+    CreateDelegationTokenRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteAclsRequest,
+    DeleteGroupsRequest, DeleteRecordsRequest, DeleteTopicsRequest, DescribeAclsRequest,
+    DescribeClientQuotasRequest, DescribeClusterRequest, DescribeConfigsRequest,
     DescribeDelegationTokenRequest, DescribeGroupsRequest, DescribeLogDirsRequest, DescribeQuorumRequest,
     DescribeTopicPartitionsRequest, DescribeUserScramCredentialsRequest, ElectLeadersRequest,
     ExpireDelegationTokenRequest, FetchRequest, FindCoordinatorRequest, HeartbeatRequest,
@@ -268,6 +269,24 @@ pub const CASES: &[AclCase] = &[
         };
         call_debug(peer, 4, &request)
     }),
+    case(ApiKey::ConsumerGroupHeartbeat, &[on_group(Read)], |peer, at| {
+        let request = ConsumerGroupHeartbeatRequest {
+            group_id: at.group.into(),
+            ..Default::default()
+        };
+        call_debug(peer, 1, &request)
+    }),
+    case(
+        ApiKey::ConsumerGroupDescribe,
+        &[on_group(Describe)],
+        |peer, at| {
+            let request = ConsumerGroupDescribeRequest {
+                group_ids: vec![at.group.into()],
+                ..Default::default()
+            };
+            call_debug(peer, 1, &request)
+        },
+    ),
     case(ApiKey::DescribeGroups, &[on_group(Describe)], |peer, at| {
         let request = DescribeGroupsRequest {
             groups: vec![at.group.into()],

@@ -240,15 +240,11 @@ fn tool_output(cluster: &Cluster, tool: &str, arguments: &str) -> Result<Vec<Str
     Ok(lines)
 }
 
-/// Removes the padding of columns, and masks the id of a classic member, which is its client id and a random UUID.
+/// Removes the padding of columns, and masks the random ids of classic members.
 fn normalize(line: &str) -> String {
+    // In a classic group the id starts with the client id. In a consumer group it is a bare UUID.
+    let is_generated = |word: &&str| word.starts_with("tests-") || word.parse::<ids::Uuid>().is_ok();
     let words = line.split_whitespace();
-    let words = words.map(|word| {
-        if word.starts_with("tests-") {
-            "tests-*"
-        } else {
-            word
-        }
-    });
+    let words = words.map(|word| if is_generated(&word) { "*" } else { word });
     words.collect::<Vec<_>>().join(" ")
 }
