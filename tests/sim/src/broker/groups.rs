@@ -86,18 +86,10 @@ fn to_shard_request(
             generation,
             offsets,
         } => {
-            let known = |(partition, offset, commit): &(PartitionId, i64, String)| {
-                image.partition(*partition)?;
-                Some(CommittedOffset {
-                    topic: image.topics.get(&partition.topic)?.name.as_str().into(),
-                    topic_id: Some(partition.topic),
-                    partition: partition.index.0,
-                    offset: *offset,
-                    leader_epoch: None,
-                    metadata: commit.clone(),
-                })
-            };
-            let committed: Vec<CommittedOffset> = offsets.iter().filter_map(known).collect();
+            let committed = offsets
+                .iter()
+                .filter_map(|offset| known_offset(image, offset))
+                .collect();
             let audit = offsets.iter().filter(|(id, ..)| image.partition(*id).is_some());
             let audit = audit.map(|(partition, _, commit)| (key(*partition), commit.clone()));
             let audit = ReplyAudit::Commit(audit.collect());
@@ -133,4 +125,20 @@ fn to_shard_request(
             (Request::Fetch(fetch), ReplyAudit::Fetch(audit))
         }
     }
+}
+
+/// Converts an offset to commit, unless its partition does not exist.
+fn known_offset(
+    image: &Image,
+    (partition, offset, commit): &(PartitionId, i64, String),
+) -> Option<CommittedOffset> {
+    image.partition(*partition)?;
+    Some(CommittedOffset {
+        topic: image.topics.get(&partition.topic)?.name.as_str().into(),
+        topic_id: Some(partition.topic),
+        partition: partition.index.0,
+        offset: *offset,
+        leader_epoch: None,
+        metadata: commit.clone(),
+    })
 }

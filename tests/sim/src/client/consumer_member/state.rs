@@ -29,6 +29,7 @@ pub(super) enum Protocol {
 }
 
 impl Protocol {
+    /// Returns true if the member uses the classic protocol.
     pub fn is_classic(&self) -> bool {
         matches!(self, Self::Classic(_))
     }
@@ -61,6 +62,7 @@ pub(super) enum Topics {
 }
 
 impl Topics {
+    /// Returns the topics that the subscription covers.
     pub fn names(self) -> &'static [&'static str] {
         match self {
             Self::All | Self::Regex => &["topic-0", "topic-1"],
@@ -97,6 +99,7 @@ pub(super) struct MemberState {
 }
 
 impl MemberState {
+    /// Creates the state of a member that has not joined.
     pub fn new(me: u32, link: CoordinatorConnection, instance: Option<InstanceId>) -> Self {
         Self {
             me,
@@ -170,6 +173,7 @@ impl MemberState {
         self.link.back_off(now);
     }
 
+    /// Returns the client ID and host that the coordinator sees.
     pub fn client(&self) -> ClientInfo {
         ClientInfo {
             id: format!("client-{}", self.me),
