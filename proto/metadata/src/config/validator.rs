@@ -1,6 +1,7 @@
 //! Validators for configuration values, parsed from the notation of the key tables.
 
 use super::decimal::Decimal;
+use super::iso_duration::parse_iso_duration;
 use super::value::{Value, ValueType};
 
 /// A constraint on a key's value, in addition to its type.
@@ -133,7 +134,10 @@ impl Validator {
             }
             (Self::OffsetReset, Value::Text(text)) => {
                 ["earliest", "latest"].contains(&text.as_str())
-                    || text.strip_prefix("by_duration:").is_some_and(is_iso8601_duration)
+                    || text
+                        .strip_prefix("by_duration:")
+                        .and_then(parse_iso_duration)
+                        .is_some()
             }
             (Self::NonEmpty, Value::Text(text)) => !text.is_empty(),
             (Self::ThrottledReplicas, Value::List(items)) => {
@@ -194,44 +198,4 @@ fn is_replica(item: &str) -> bool {
     let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     item.split_once(':')
         .is_some_and(|(partition, broker)| digits(partition) && digits(broker))
-}
-
-/// Accepts `PnDTnHnMn.nS` with at least one of its parts.
-fn is_iso8601_duration(text: &str) -> bool {
-    let has_units = |text: &str, units: &str| {
-        let mut units = units.chars();
-        let mut parts = text.split_inclusive(|ch: char| ch.is_ascii_alphabetic());
-        parts.all(|part| {
-            let number = units.find_map(|unit| part.strip_suffix(unit));
-            let digits = number.map(|it| {
-                if part.ends_with('S') {
-                    it.replacen('.', "", 1)
-                } else {
-                    it.to_owned()
-                }
-            });
-            digits.is_some_and(|it| !it.is_empty() && it.bytes().all(|byte| byte.is_ascii_digit()))
-        })
-    };
-    let text = text.to_ascii_uppercase();
-    text.strip_prefix('P')
-        .is_some_and(|rest| match rest.split_once('T') {
-            Some((days, time)) => has_units(days, "D") && !time.is_empty() && has_units(time, "HMS"),
-            None => !rest.is_empty() && has_units(rest, "D"),
-        })
-}
-
-#[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::is_iso8601_duration;
-
-    proptest! {
-        #[test]
-        fn duration_units_must_be_in_order(days in "([0-9]{1,3}D)?", hours in "[0-9]{1,2}H", seconds in "[0-9](\\.[0-9])?S", any in ".*") {
-            let spans = [format!("P{days}T{hours}{seconds}"), format!("P{days}T{seconds}{hours}"), format!("P{days}T"), format!("P{hours}"), format!("P-{any}")];
-            prop_assert_eq!(spans.map(|span| is_iso8601_duration(&span)), [true, false, false, false, false]);
-        }
-    }
 }
