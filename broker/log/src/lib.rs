@@ -49,11 +49,11 @@ pub use errors::{
 pub use files::LogHost;
 pub use leader_epoch_cache::{EpochEnd, EpochEntry, LeaderEpochCache};
 pub use log::{
-    AbortedTransaction, ActiveProducer, AppendInfo, AppendOrigin, AppendOutcome, CleanableRange,
+    AbortedTransaction, ActiveProducer, AppendInfo, AppendOrigin, AppendOutcome, BatchList, CleanableRange,
     CleaningReason, CompletedCopy, CopyProgress, DeletedSegment, DeletionReason, EmptyTail, FileSlice,
-    FirstBatch, FollowerAppendInfo, FullScan, FutureLog, LeaderAppendParams, Log, LogBounds,
-    ProduceVersionLimits, ReadView, ReplacedFiles, RetentionLimits, SyncAction, SyncJob, SyncReceipt,
-    TimestampedOffset, Writeback, check_payload,
+    FirstBatch, FollowerAppendInfo, FullScan, FutureLog, LeaderAppendParams, ListLimits, ListedBatch, Log,
+    LogBounds, ProduceVersionLimits, ReadView, ReplacedFiles, RetentionLimits, SyncAction, SyncJob,
+    SyncReceipt, TimestampedOffset, Writeback, check_payload,
 };
 pub use producer_state::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
 pub use recovery::{OpenOptions, OpenReport, TruncatedTail};

@@ -6,6 +6,7 @@
 
 mod active;
 mod append;
+mod batch_list;
 mod cleanable;
 mod cleaner_state;
 mod consumer_read;
@@ -50,6 +51,7 @@ use ids::{LeaderEpoch, Offset, TopicId};
 
 pub(crate) use self::active::{ActiveSegment, RollTimestamp};
 pub use self::append::{AppendInfo, AppendOutcome, FollowerAppendInfo, LeaderAppendParams, SyncAction};
+pub use self::batch_list::{BatchList, ListLimits, ListedBatch};
 pub use self::cleanable::{CleanableRange, CleaningReason};
 pub use self::consumer_read::EmptyTail;
 pub use self::file_slice::FileSlice;

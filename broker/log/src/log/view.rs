@@ -12,7 +12,7 @@ use super::file_slice::FileSlice;
 use super::validate::record_timestamp;
 use crate::errors::{LogFault, ReadError};
 use crate::leader_epoch_cache::{EpochEnd, LeaderEpochCache};
-use crate::segment::{BatchLocation, ReadAhead, ScanError, Segment};
+use crate::segment::{AbortedTxn, BatchLocation, ReadAhead, ScanError, Segment};
 use ids::{LeaderEpoch, Offset, ProducerId};
 
 /// The offsets that bound a log, as of one moment: `log_start ≤ last_stable ≤ high_watermark ≤ log_end`.
@@ -403,14 +403,20 @@ impl LogSnapshot {
     }
 
     fn aborted_transactions(&self, from: Offset, upto: Offset) -> Result<Vec<AbortedTransaction>, ScanError> {
+        let entries = self.aborted_entries(from, upto)?.into_iter();
+        let aborted = entries.map(|entry| AbortedTransaction {
+            producer: entry.producer,
+            first_offset: entry.first_offset,
+        });
+        Ok(aborted.collect())
+    }
+
+    pub(super) fn aborted_entries(&self, from: Offset, upto: Offset) -> Result<Vec<AbortedTxn>, ScanError> {
         let mut found = Vec::new();
         for segment in &self.segments[self.segment_index(from)..] {
             let is_done = segment.txn_index.for_each_from(from, |entry| {
                 if entry.first_offset < upto {
-                    found.push(AbortedTransaction {
-                        producer: entry.producer,
-                        first_offset: entry.first_offset,
-                    });
+                    found.push(entry);
                 }
                 upto <= entry.last_stable
             });
