@@ -9,6 +9,7 @@ use broker_core::group;
 use broker_core::produce::{ProduceRefusal, WaitOutcome};
 use broker_core::replica::DeleteRecordsRefusal;
 use broker_core::shard::WriteError;
+use broker_core::share::{self, AcknowledgeRefusal};
 use broker_core::transaction::{self, TransactionVersion};
 use partition_log::{AppendError, AppendRefusal, InvalidRecord, LogFault, ReadError, RecordError};
 pub use server::errors::{HANDLER_PANICKED, TIMED_OUT};
@@ -236,9 +237,11 @@ pub fn code_for_group(refusal: group::Refusal) -> ErrorCode {
         R::IllegalGeneration => ErrorCode::ILLEGAL_GENERATION,
         R::RebalanceInProgress => ErrorCode::REBALANCE_IN_PROGRESS,
         R::InconsistentProtocol => ErrorCode::INCONSISTENT_GROUP_PROTOCOL,
-        R::GroupMaxSizeReached | R::ConsumerGroupFull => ErrorCode::GROUP_MAX_SIZE_REACHED,
+        R::GroupMaxSizeReached | R::ConsumerGroupFull | R::ShareGroupFull => {
+            ErrorCode::GROUP_MAX_SIZE_REACHED
+        }
         R::MemberIdRequired => ErrorCode::MEMBER_ID_REQUIRED,
-        R::GroupNotFound | R::UpgradeNotPossible(_) => ErrorCode::GROUP_ID_NOT_FOUND,
+        R::GroupNotFound | R::NoShareGroup | R::UpgradeNotPossible(_) => ErrorCode::GROUP_ID_NOT_FOUND,
         R::NonEmptyGroup => ErrorCode::NON_EMPTY_GROUP,
         R::SubscribedToTopic => ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC,
         R::MetadataTooLarge => ErrorCode::OFFSET_METADATA_TOO_LARGE,
@@ -248,6 +251,8 @@ pub fn code_for_group(refusal: group::Refusal) -> ErrorCode {
         R::FencedMemberEpoch => ErrorCode::FENCED_MEMBER_EPOCH,
         R::StaleMemberEpoch => ErrorCode::STALE_MEMBER_EPOCH,
         R::UnreleasedInstance => ErrorCode::UNRELEASED_INSTANCE_ID,
+        R::ShareGroupBusy => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
+        R::ShareStateUnavailable => ErrorCode::COORDINATOR_NOT_AVAILABLE,
         R::MemberEpochUnsupported => ErrorCode::UNSUPPORTED_VERSION,
         R::WriteFailed(reason) => code_for_write_error(reason),
     }
@@ -288,6 +293,37 @@ pub fn code_for_transaction(refusal: transaction::Refusal) -> ErrorCode {
         R::NotFound => ErrorCode::TRANSACTIONAL_ID_NOT_FOUND,
         R::NoProducerId => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
         R::WriteFailed(reason) => code_for_write_error(reason),
+    }
+}
+
+/// Returns the code for a request that a share coordinator rejected (H-12, H-13).
+pub fn code_for_share_state(refusal: share::Refusal) -> ErrorCode {
+    use share::Refusal as R;
+    match refusal {
+        R::NegativeNumber | R::Uninitialized => ErrorCode::INVALID_REQUEST,
+        R::UnknownPartition => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+        R::FencedLeaderEpoch => ErrorCode::FENCED_LEADER_EPOCH,
+        R::FencedStateEpoch => ErrorCode::FENCED_STATE_EPOCH,
+        R::WriteFailed(reason) => code_for_write_error(reason),
+    }
+}
+
+/// Returns the code for a request that does not fit its share session (H-1).
+pub fn code_for_share_session(refusal: share::SessionRefusal) -> ErrorCode {
+    match refusal {
+        share::SessionRefusal::NotFound => ErrorCode::SHARE_SESSION_NOT_FOUND,
+        share::SessionRefusal::InvalidEpoch => ErrorCode::INVALID_SHARE_SESSION_EPOCH,
+        share::SessionRefusal::LimitReached => ErrorCode::SHARE_SESSION_LIMIT_REACHED,
+    }
+}
+
+/// Returns the code for rejected acknowledgements (H-9).
+pub fn code_for_acknowledge(refusal: AcknowledgeRefusal) -> ErrorCode {
+    match refusal {
+        AcknowledgeRefusal::NotAcquired | AcknowledgeRefusal::RenewDisabled => {
+            ErrorCode::INVALID_RECORD_STATE
+        }
+        AcknowledgeRefusal::BeyondEnd => ErrorCode::INVALID_REQUEST,
     }
 }
 

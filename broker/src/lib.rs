@@ -6,6 +6,7 @@
 //! the handlers, or protobuf beyond `controller_client` and `replication`.
 #![deny(clippy::unwrap_used)]
 
+mod auto_create;
 mod cleaner;
 mod connections;
 mod controller_client;
@@ -14,13 +15,16 @@ mod coordinator;
 mod critical_task;
 mod errors;
 mod handlers;
+mod high_watermarks;
 mod log_mover;
 mod metrics;
 mod net;
 mod node;
+mod peers;
 mod quotas;
 mod replication;
 pub mod run;
+mod share;
 mod sleep;
 mod small_future_set;
 mod storage;

@@ -100,6 +100,7 @@ const PURE_DEPENDENCIES: &[&str] = &[
     "regex",
     "imbl",
     "prost",
+    "rangemap",
     "smallvec",
     "thiserror",
 ];

@@ -30,6 +30,7 @@ pub mod replica_fetcher;
 pub mod replication_quota;
 pub mod rollback;
 pub mod shard;
+pub mod share;
 #[cfg(test)]
 mod testing;
 pub mod transaction;

@@ -23,6 +23,7 @@ use wire::internal_topics::{
     ConsumerGroupTargetAssignmentMetadataValue as TargetMetadataValue, RecordKey,
 };
 
+use crate::entry::{decode_entry, encode_entry};
 use crate::error::RecordDecodeError;
 use crate::partitions::{group_by_topic_id, partition_ids};
 
@@ -138,25 +139,6 @@ pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Record>, Recor
         group: group.into(),
         record,
     }))
-}
-
-/// Every value of a consumer group has only version 0.
-fn encode_entry<K: RecordKey>(
-    key: &K,
-    value: Option<K::Value>,
-) -> Result<(Bytes, Option<Bytes>), EncodeError> {
-    let value = value.map(|value| internal_topics::encode_value(&value, 0));
-    Ok((internal_topics::encode_key(key)?, value.transpose()?))
-}
-
-fn decode_entry<K: RecordKey>(
-    key: &Bytes,
-    value: Option<Bytes>,
-) -> Result<(K, Option<K::Value>), wire::DecodeError> {
-    Ok((
-        internal_topics::decode_key(key.clone())?,
-        value.map(internal_topics::decode_value).transpose()?,
-    ))
 }
 
 fn member_to_wire(member: &MemberMetadata) -> MemberValue {

@@ -12,4 +12,7 @@ pub enum RecordDecodeError {
     /// The record has an unknown state for a member of a consumer group.
     #[error("unknown member state {0}")]
     UnknownMemberState(i8),
+    /// The record has an unknown state for the records of a share partition.
+    #[error("unknown delivery state {0}")]
+    UnknownDeliveryState(i8),
 }

@@ -8,8 +8,8 @@ use wire::internal_topics::{
     self, GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue, RecordKey,
 };
 
-use crate::consumer_groups;
 use crate::error::RecordDecodeError;
+use crate::{consumer_groups, share_groups};
 
 /// The version for offset values. Only the older version below has a field for an explicit expiry time.
 const OFFSET_VERSION: i16 = 4;
@@ -27,6 +27,7 @@ const NONE: i64 = -1;
 pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
     match record {
         Record::Consumer { group, record } => consumer_groups::encode(group, record),
+        Record::Share { group, record } => share_groups::encode(group, record),
         Record::Group { group, value } => {
             let key = GroupMetadataKey {
                 group: group.as_str().to_owned(),
@@ -86,6 +87,7 @@ pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Record>, Recor
                 value: value.map(group_from_wire),
             }))
         }
+        Some(kind) if share_groups::KINDS.contains(&kind) => share_groups::decode(key, value),
         _ => consumer_groups::decode(key, value),
     }
 }

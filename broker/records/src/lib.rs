@@ -4,9 +4,12 @@
 #![deny(clippy::unwrap_used)]
 
 mod consumer_groups;
+mod entry;
 mod error;
 mod groups;
 mod partitions;
+mod share_groups;
+mod share_state;
 mod transactions;
 
 use broker_core::coordinator::{CoordinatorType, Record};
@@ -15,6 +18,7 @@ use wire::EncodeError;
 
 pub use self::error::RecordDecodeError;
 pub use self::partitions::{group_by_topic, group_by_topic_id, partition_ids, topic_partitions};
+pub use self::share_state::{WireStateBatch, complete_count_to_wire, progress_from_wire, progress_to_wire};
 
 /// Encodes a record's key and value.
 ///
@@ -24,6 +28,7 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
     match record {
         Record::Group(record) => groups::encode(record),
         Record::Transaction(record) => transactions::encode(record),
+        Record::Share(record) => share_state::encode(record),
     }
 }
 
@@ -38,6 +43,7 @@ pub fn decode(
 ) -> Result<Option<Record>, RecordDecodeError> {
     Ok(match kind {
         CoordinatorType::Groups => groups::decode(key, value)?.map(Record::Group),
+        CoordinatorType::Share => share_state::decode(key, value)?.map(Record::Share),
         CoordinatorType::Transactions => match transactions::decode(key, value)? {
             Some(record) => Some(Record::Transaction(
                 record.map_err(RecordDecodeError::UnknownState)?,

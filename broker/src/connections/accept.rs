@@ -137,6 +137,7 @@ impl ListenerContext {
             session: Arc::new(accepted.session),
             authorization_cache: Arc::default(),
             pipelined_errors: Arc::default(),
+            lifetime: tokio::sync::watch::Sender::new(()),
         };
         let transport = Transport {
             socket: accepted.socket,

@@ -109,5 +109,6 @@ pub fn anonymous_client(listener: &Arc<str>, host: IpAddr) -> ConnectionContext 
         session: Arc::new(ClientSession::new(Peer::anonymous())),
         authorization_cache: Arc::default(),
         pipelined_errors: Arc::default(),
+        lifetime: tokio::sync::watch::Sender::new(()),
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
 use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply, Request, Shard};
-use broker_core::group::{self, ComputedAssignment, GroupListing};
+use broker_core::group::{self, ComputedAssignment, GroupListing, ShareStateJob, ShareStateResult};
 use broker_core::shard::{WriteId, WriteOutcome};
 use broker_core::transaction::{MarkerRequest, MarkerResult};
 use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
@@ -43,6 +43,8 @@ pub trait CoordinatorServices: Send + Sync {
     fn next_producer_id(&self) -> Option<ProducerId>;
     /// Sends transaction markers to the partition leaders.
     fn send_markers(&self, marker_request: MarkerRequest, coordinator_handle: CoordinatorHandle);
+    /// Sends a share group's job to the share coordinators.
+    fn change_share_state(&self, job: ShareStateJob, coordinator_handle: CoordinatorHandle);
 }
 
 /// A handle for reporting back to one coordinator partition in one leader epoch.
@@ -97,4 +99,5 @@ pub enum CoordinatorReport {
     Written(Vec<WriteId>, WriteOutcome),
     MarkersWritten(MarkerResult),
     Assigned(ComputedAssignment),
+    ShareStateChanged(ShareStateResult),
 }

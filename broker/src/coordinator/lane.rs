@@ -13,12 +13,11 @@ use broker_core::coordinator::{
 };
 use broker_core::shard::{Now, ReplyId};
 use broker_core::{group, transaction};
-use ids::{LeaderEpoch, Moment, PartitionId};
+use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::config::NodeConfig;
 use metadata::image::Image;
 use tokio::runtime::Handle;
 use tracing::{info, warn};
-use wire::codec::Codec;
 
 use super::event::{CoordinatorHandle, CoordinatorServices, Event, ShardListing};
 use super::load::{self, LoadOptions};
@@ -46,11 +45,6 @@ pub fn start(
     let lane = Lane {
         config: Arc::clone(config),
         metrics: Arc::clone(metrics),
-        offsets_codec: u8::try_from(config.integer("offsets.topic.compression.codec"))
-            .ok()
-            .and_then(Codec::from_id)
-            .unwrap_or(Codec::None),
-        commit_timeout: config.millis("offsets.commit.timeout.ms"),
         sender: sender.clone(),
         runtimes: BTreeMap::new(),
         next_reply: 0,
@@ -67,8 +61,6 @@ pub fn start(
 struct Lane {
     config: Arc<NodeConfig>,
     metrics: Arc<BrokerMetrics>,
-    offsets_codec: Codec,
-    commit_timeout: Duration,
     sender: Sender<Event>,
     runtimes: BTreeMap<PartitionId, CoordinatorRuntime>,
     next_reply: u64,
@@ -189,6 +181,7 @@ impl Lane {
         let request = match kind {
             CoordinatorType::Groups => Request::Group(group::Request::List),
             CoordinatorType::Transactions => Request::Transaction(transaction::Request::List),
+            CoordinatorType::Share => return ShardListing::default(),
         };
         let reply = |effect| match effect {
             Effect::Reply(_, reply) => Some(reply),
@@ -238,6 +231,8 @@ impl Lane {
             metrics: Arc::clone(&self.metrics),
             pending_replies: HashMap::new(),
             pending_writes: Vec::new(),
+            prune_offset: Offset::ZERO,
+            write_settings: settings::write_settings(&self.config, kind),
         };
         self.runtimes.insert(runtime.handle.id, runtime);
     }
@@ -249,11 +244,7 @@ impl Lane {
             .values_mut()
             .filter(|runtime| !runtime.pending_writes.is_empty())
         {
-            let codec = match runtime.kind {
-                CoordinatorType::Groups => self.offsets_codec,
-                CoordinatorType::Transactions => Codec::None,
-            };
-            runtime.flush(codec, self.metrics.clock.wall().0, self.commit_timeout);
+            runtime.flush(self.metrics.clock.wall().0);
         }
     }
 }

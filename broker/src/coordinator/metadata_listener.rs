@@ -6,13 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use broker_core::coordinator::{self, CoordinatorChange, CoordinatorContexts};
+use broker_core::group::ShareStateJob;
 use broker_core::transaction::MarkerRequest;
 use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::delta::Delta;
 use metadata::image::Image;
 
-use super::event::{CoordinatorHandle, CoordinatorServices, Event};
+use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices, Event};
 use crate::node::Node;
+use crate::share::state_client;
 use crate::transactions::markers;
 
 /// Implements [`CoordinatorServices`] on the node.
@@ -29,6 +31,14 @@ impl CoordinatorServices for NodeServices {
 
     fn send_markers(&self, marker_request: MarkerRequest, coordinator_handle: CoordinatorHandle) {
         markers::send(&self.0, marker_request, &coordinator_handle);
+    }
+
+    fn change_share_state(&self, job: ShareStateJob, coordinator_handle: CoordinatorHandle) {
+        let node = Arc::clone(&self.0);
+        tokio::spawn(async move {
+            let result = state_client::run_job(&node, job).await;
+            coordinator_handle.report(CoordinatorReport::ShareStateChanged(result));
+        });
     }
 }
 

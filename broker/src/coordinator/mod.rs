@@ -1,5 +1,5 @@
-//! The coordinators' shell: one shard for each partition of `__consumer_offsets` and `__transaction_state` that this
-//! broker leads.
+//! The coordinators' shell: one shard for each partition of `__consumer_offsets`, `__transaction_state` and
+//! `__share_group_state` that this broker leads.
 //!
 //! ```text
 //!  handlers ─call─► lane (a thread; owns shards) ─records─► storage lane ─► log ─► followers

@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
-use std::time::Duration;
 
 use broker_core::coordinator::{
     CoordinatorContext, CoordinatorType, CoordinatorUnavailable, Effect, Reply, Request, WriteEntry,
@@ -13,15 +12,16 @@ use broker_core::coordinator::{
 use broker_core::group::{ExpiredOffsets, GroupNotice, GroupType};
 use broker_core::produce::Acks;
 use broker_core::shard::{BatchLimit, Now, ReplyId, WriteError, WriteId, WriteOutcome};
+use broker_core::share::PruneStep;
 use broker_core::transaction::{TxnNotice, TxnResult};
-use ids::TopicId;
+use ids::{Offset, TopicId};
 use partition_log::AppendOrigin;
 use tokio::sync::oneshot;
 use tracing::{info, warn};
-use wire::codec::Codec;
 
 use super::batches::BatchAccumulator;
 use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices};
+use super::settings::WriteSettings;
 use super::writes::PendingAppend;
 use crate::metrics::BrokerMetrics;
 use crate::storage::delayed_produce::DelayedProduce;
@@ -35,6 +35,7 @@ pub type ReplySender = oneshot::Sender<Result<Reply, CoordinatorUnavailable>>;
 pub struct CoordinatorRuntime {
     pub kind: CoordinatorType,
     pub handle: Arc<PartitionHandle>,
+    pub write_settings: WriteSettings,
     pub context: CoordinatorContext,
     pub services: Arc<dyn CoordinatorServices>,
     pub coordinator: CoordinatorHandle,
@@ -43,6 +44,8 @@ pub struct CoordinatorRuntime {
     pub pending_replies: HashMap<ReplyId, ReplySender>,
     /// Writes to append at the next flush.
     pub pending_writes: Vec<(WriteId, WriteEntry)>,
+    /// The log end offset at the last [`PruneStep::Mark`].
+    pub prune_offset: Offset,
 }
 
 impl CoordinatorRuntime {
@@ -76,6 +79,10 @@ impl CoordinatorRuntime {
             CoordinatorReport::Assigned(computed) => {
                 self.prepare_step(None);
                 self.context.on_assigned(computed, now)
+            }
+            CoordinatorReport::ShareStateChanged(result) => {
+                self.prepare_step(None);
+                self.context.on_share_state_changed(result, now)
             }
         };
         self.apply_effects(effects);
@@ -141,6 +148,16 @@ impl CoordinatorRuntime {
                         coordinator.report(CoordinatorReport::Assigned(job.run()))
                     });
                 }
+                Effect::ChangeShareState(job) => {
+                    self.services.change_share_state(job, self.coordinator.clone())
+                }
+                Effect::Prune(PruneStep::Mark) => self.prune_offset = self.handle.log.bounds().log_end,
+                // The next round deletes these records if this one fails.
+                Effect::Prune(PruneStep::Delete) => self.handle.lane.send(StorageEvent::DeleteRecords {
+                    partition: self.handle.id,
+                    before: self.prune_offset.0,
+                    reply: oneshot::channel().0,
+                }),
                 Effect::GroupNotice(group, notice) => self.record_group_notice(group.as_str(), notice),
                 Effect::Notice(notice) => self.record_notice(notice),
             }
@@ -152,6 +169,7 @@ impl CoordinatorRuntime {
         match notice {
             GroupNotice::Rebalanced(GroupType::Classic) => metrics.classic_rebalances.inc(),
             GroupNotice::Rebalanced(GroupType::Consumer) => metrics.consumer_rebalances.inc(),
+            GroupNotice::Rebalanced(GroupType::Share) => metrics.share_rebalances.inc(),
             GroupNotice::OffsetsCommitted(count) => metrics.offset_commits.inc_by(count as u64),
             GroupNotice::Migrated(to) => info!(group, "the group now has the type {}", to.name()),
             GroupNotice::MemberFenced(member, reason) => {
@@ -195,7 +213,14 @@ impl CoordinatorRuntime {
     }
 
     /// Appends the pending writes in order. Must be called inside the runtime.
-    pub fn flush(&mut self, codec: Codec, wall_ms: i64, timeout: Duration) {
+    pub fn flush(&mut self, wall_ms: i64) {
+        let WriteSettings { codec, timeout } = self.write_settings;
+        if self.kind == CoordinatorType::Share {
+            self.metrics
+                .share
+                .state_writes
+                .inc_by(self.pending_writes.len() as u64);
+        }
         let mut batches = BatchAccumulator::new(codec, self.batch_limit(), wall_ms);
         for (write, entry) in self.pending_writes.drain(..) {
             if let Err(error) = batches.push(write, &entry) {

@@ -5,12 +5,41 @@
 use std::time::Duration;
 
 use broker_core::coordinator::{CoordinatorType, Settings};
-use broker_core::group::{Assignor, ConsumerSettings, GroupConfig};
-use broker_core::{group, transaction};
+use broker_core::group::{Assignor, ConsumerSettings, GroupConfig, ShareSettings};
+use broker_core::{group, share, transaction};
 use ids::BrokerId;
 use metadata::config::NodeConfig;
 use millrace_proto::v1;
 use tracing::warn;
+use wire::codec::Codec;
+
+/// How a coordinator writes to its log.
+#[derive(Clone, Copy)]
+pub struct WriteSettings {
+    pub codec: Codec,
+    /// The time for which a request waits until its records are replicated.
+    pub timeout: Duration,
+}
+
+/// Reads the write settings of a coordinator type from the node config.
+pub fn write_settings(config: &NodeConfig, kind: CoordinatorType) -> WriteSettings {
+    let (codec_key, timeout_key) = match kind {
+        CoordinatorType::Groups => (
+            Some("offsets.topic.compression.codec"),
+            "offsets.commit.timeout.ms",
+        ),
+        CoordinatorType::Transactions => (None, "offsets.commit.timeout.ms"),
+        CoordinatorType::Share => (
+            Some("share.coordinator.state.topic.compression.codec"),
+            "share.coordinator.write.timeout.ms",
+        ),
+    };
+    let codec_id = codec_key.and_then(|key| u8::try_from(config.integer(key)).ok());
+    WriteSettings {
+        codec: codec_id.and_then(Codec::from_id).unwrap_or(Codec::None),
+        timeout: config.millis(timeout_key),
+    }
+}
 
 /// Reads the shard settings from the node config.
 pub fn shard_settings(config: &NodeConfig) -> Settings {
@@ -26,6 +55,15 @@ pub fn shard_settings(config: &NodeConfig) -> Settings {
         ),
         expiry_interval: config.millis("offsets.retention.check.interval.ms"),
         consumer: consumer_settings(config),
+        share: ShareSettings {
+            defaults: GroupConfig {
+                session_timeout: config.millis("group.share.session.timeout.ms"),
+                heartbeat_interval: config.millis("group.share.heartbeat.interval.ms"),
+                assignment_interval: config.millis("group.share.assignment.interval.ms"),
+                offloads_assignor: false,
+            },
+            members_max: size("group.share.max.size"),
+        },
     };
     let transactions = transaction::Settings {
         timeout_ms_max: config_i32(config, "transaction.max.timeout.ms"),
@@ -34,7 +72,15 @@ pub fn shard_settings(config: &NodeConfig) -> Settings {
         expiry_interval: config.millis("transaction.remove.expired.transaction.cleanup.interval.ms"),
         defer_timeout: config.millis("add.partitions.to.txn.retry.backoff.max.ms"),
     };
-    Settings { groups, transactions }
+    let share = share::Settings {
+        updates_per_snapshot: size("share.coordinator.snapshot.update.records.per.snapshot"),
+        prune_interval: config.millis("share.coordinator.state.topic.prune.interval.ms"),
+    };
+    Settings {
+        groups,
+        transactions,
+        share,
+    }
 }
 
 fn consumer_settings(config: &NodeConfig) -> ConsumerSettings {
@@ -87,6 +133,19 @@ pub fn warn_of_unknown_assignors(config: &NodeConfig) {
             );
         }
     }
+    for name in config.list("group.share.assignors") {
+        if ![
+            "simple",
+            "org.apache.kafka.coordinator.group.assignor.SimpleAssignor",
+        ]
+        .contains(&name.as_str())
+        {
+            warn!(
+                name,
+                "ignoring an entry of group.share.assignors; the supported assignor is simple"
+            );
+        }
+    }
 }
 
 /// Returns the number of bytes to read at a time while loading.
@@ -94,6 +153,7 @@ pub fn load_buffer_size(config: &NodeConfig, kind: CoordinatorType) -> u32 {
     let key = match kind {
         CoordinatorType::Groups => "offsets.load.buffer.size",
         CoordinatorType::Transactions => "transaction.state.log.load.buffer.size",
+        CoordinatorType::Share => "share.coordinator.load.buffer.size",
     };
     u32::try_from(config.integer(key)).unwrap_or(u32::MAX)
 }
@@ -101,19 +161,21 @@ pub fn load_buffer_size(config: &NodeConfig, kind: CoordinatorType) -> u32 {
 /// Returns the creation parameters of a coordinator's internal topic.
 pub fn internal_topic(config: &NodeConfig, kind: CoordinatorType) -> v1::NewTopic {
     let integer_text = |key: &str| config.integer(key).to_string();
-    let (partitions, replicas, extra_configs) = match kind {
+    let (partitions, replicas, configs) = match kind {
         CoordinatorType::Groups => (
             "offsets.topic.num.partitions",
-            "offsets.topic.replication.factor",
+            config_i32(config, "offsets.topic.replication.factor"),
             vec![
+                ("cleanup.policy", "compact".to_owned()),
                 ("compression.type", "producer".to_owned()),
                 ("segment.bytes", integer_text("offsets.topic.segment.bytes")),
             ],
         ),
         CoordinatorType::Transactions => (
             "transaction.state.log.num.partitions",
-            "transaction.state.log.replication.factor",
+            config_i32(config, "transaction.state.log.replication.factor"),
             vec![
+                ("cleanup.policy", "compact".to_owned()),
                 ("compression.type", "uncompressed".to_owned()),
                 (
                     "min.insync.replicas",
@@ -126,21 +188,51 @@ pub fn internal_topic(config: &NodeConfig, kind: CoordinatorType) -> v1::NewTopi
                 ("unclean.leader.election.enable", "false".to_owned()),
             ],
         ),
+        CoordinatorType::Share => {
+            let (replicas, min_isr) = share_state_replication(config);
+            let configs = vec![
+                // An update does not replace the one before it, so the coordinator prunes the log instead.
+                ("cleanup.policy", "delete".to_owned()),
+                ("compression.type", "producer".to_owned()),
+                ("min.insync.replicas", min_isr.to_string()),
+                ("retention.bytes", "-1".to_owned()),
+                ("retention.ms", "-1".to_owned()),
+                (
+                    "segment.bytes",
+                    integer_text("share.coordinator.state.topic.segment.bytes"),
+                ),
+                ("unclean.leader.election.enable", "false".to_owned()),
+            ];
+            ("share.coordinator.state.topic.num.partitions", replicas, configs)
+        }
     };
     let entry = |(key, value): (&str, String)| v1::ConfigEntry {
         key: key.to_owned(),
         value: Some(value),
     };
-    let configs = [("cleanup.policy", "compact".to_owned())]
-        .into_iter()
-        .chain(extra_configs);
     v1::NewTopic {
         name: kind.topic().to_owned(),
         partitions: Some(config_i32(config, partitions)),
-        replication_factor: Some(config_i32(config, replicas)),
-        configs: configs.map(entry).collect(),
+        replication_factor: Some(replicas),
+        configs: configs.into_iter().map(entry).collect(),
         ..Default::default()
     }
+}
+
+/// Returns the replication factor and the minimum ISR size of the share state topic. A cluster that is configured as too
+/// small for three replicas of the offsets topic needs no further keys for share groups.
+fn share_state_replication(config: &NodeConfig) -> (i32, i32) {
+    let configured_or_at_most = |key, limit: i32| match config.raw_value(key) {
+        Some(_) => config_i32(config, key),
+        None => config_i32(config, key).min(limit),
+    };
+    let offsets_replicas = config_i32(config, "offsets.topic.replication.factor");
+    let replicas = configured_or_at_most(
+        "share.coordinator.state.topic.replication.factor",
+        offsets_replicas,
+    );
+    let min_isr = configured_or_at_most("share.coordinator.state.topic.min.isr", (replicas - 1).max(1));
+    (replicas, min_isr)
 }
 
 fn config_i32(config: &NodeConfig, key: &str) -> i32 {

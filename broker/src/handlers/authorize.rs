@@ -11,6 +11,7 @@ use server::Authorize;
 
 use super::context::RequestContext;
 use crate::node::identity::verify_broker;
+use crate::replication::broker_client;
 
 impl Authorize for RequestContext {
     fn image(&self) -> &Image {
@@ -88,7 +89,12 @@ impl RequestContext {
         }
     }
 
-    /// Returns true if the client may send inter-broker transaction requests: it is a node or has ClusterAction.
+    /// Returns true if the client identifies itself as a broker, and may act as one.
+    pub fn is_broker_client(&self) -> bool {
+        self.client_id.as_deref() == Some(broker_client::CLIENT_ID) && self.authorize_inter_broker()
+    }
+
+    /// Returns true if the client may send inter-broker requests: it is a node or has ClusterAction.
     pub fn authorize_inter_broker(&self) -> bool {
         let is_node = self
             .node

@@ -34,6 +34,8 @@ pub struct ConnectionContext {
     pub authorization_cache: Arc<AuthorizationCache>,
     /// The client's batches that recently failed with a transient error.
     pub pipelined_errors: Arc<PipelinedErrors>,
+    /// Dropped when the connection closes.
+    pub lifetime: watch::Sender<()>,
 }
 
 /// The context of one request.
@@ -53,6 +55,8 @@ pub struct RequestContext {
     pub authorization_cache: Arc<AuthorizationCache>,
     /// The client's batches that recently failed with a transient error.
     pub pipelined_errors: Arc<PipelinedErrors>,
+    /// Reports an error once the connection has closed.
+    pub connection: watch::Receiver<()>,
     /// The request's API version.
     pub version: ApiVersion,
     /// Charges the request to the client's quotas.
@@ -78,6 +82,7 @@ impl RequestContext {
             peer: client.session.peer(),
             authorization_cache: Arc::clone(&client.authorization_cache),
             pipelined_errors: Arc::clone(&client.pipelined_errors),
+            connection: client.lifetime.subscribe(),
             version: header.api_version,
             meter,
         }

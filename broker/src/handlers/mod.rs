@@ -6,7 +6,8 @@
 //! |---|---|
 //! | `records` | writing to and reading from partitions |
 //! | `topics` | topics, partitions and leaders |
-//! | `groups` | all group types: coordinators, members, offsets |
+//! | `groups` | classic and consumer groups, and what all group types have in common |
+//! | `share` | share groups: members, delivery, offsets and the share coordinator |
 //! | `transactions` | producer IDs and transactions |
 //! | `configs` | config resources and quotas |
 //! | `cluster` | brokers and log directories |
@@ -30,6 +31,7 @@ mod pipelined_errors;
 mod records;
 pub mod response;
 pub mod session;
+mod share;
 mod topics;
 mod transactions;
 
@@ -47,8 +49,9 @@ use server::topics::{
     list_partition_reassignments,
 };
 use wire::messages::{
-    CreateDelegationTokenRequest, DescribeDelegationTokenRequest, ExpireDelegationTokenRequest,
-    RenewDelegationTokenRequest,
+    CreateDelegationTokenRequest, DeleteShareGroupStateRequest, DescribeDelegationTokenRequest,
+    ExpireDelegationTokenRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
+    ReadShareGroupStateSummaryRequest, RenewDelegationTokenRequest, WriteShareGroupStateRequest,
 };
 use wire::{ApiKey, ApiVersion, Reader, RequestHeader};
 
@@ -63,6 +66,10 @@ use self::groups::{
 };
 use self::records::{delete_records, fetch, list_offsets, offset_for_leader_epoch, produce};
 use self::response::{HandlerResult, HandlerState, respond};
+use self::share::{
+    alter_share_group_offsets, delete_share_group_offsets, describe_share_group_offsets, share_acknowledge,
+    share_fetch, share_group_describe, share_group_heartbeat, share_state,
+};
 use self::topics::{describe_topic_partitions, metadata};
 use self::transactions::{
     add_offsets_to_txn, add_partitions_to_txn, describe_producers, describe_transactions, end_txn,
@@ -136,8 +143,20 @@ const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::ConsumerGroupDescribe, |asked| asked.run_async(consumer_group_describe::handle)),
     (ApiKey::ListConfigResources, |asked| asked.run_sync(list_config_resources::handle)),
     (ApiKey::DescribeTopicPartitions, |asked| asked.run_sync_or_close(RequestContext::has_no_live_brokers, describe_topic_partitions::handle)),
+    (ApiKey::ShareGroupHeartbeat, |asked| asked.run_async(share_group_heartbeat::handle)),
+    (ApiKey::ShareGroupDescribe, |asked| asked.run_async(share_group_describe::handle)),
+    (ApiKey::ShareFetch, |asked| asked.dispatch(share_fetch::start)),
+    (ApiKey::ShareAcknowledge, |asked| asked.run_async(share_acknowledge::handle)),
     (ApiKey::AddRaftVoter, |asked| asked.run_async(voters::add)),
     (ApiKey::RemoveRaftVoter, |asked| asked.run_async(voters::remove)),
+    (ApiKey::InitializeShareGroupState, |asked| asked.run_async(share_state::handle::<InitializeShareGroupStateRequest>)),
+    (ApiKey::ReadShareGroupState, |asked| asked.run_async(share_state::handle::<ReadShareGroupStateRequest>)),
+    (ApiKey::WriteShareGroupState, |asked| asked.run_async(share_state::handle::<WriteShareGroupStateRequest>)),
+    (ApiKey::DeleteShareGroupState, |asked| asked.run_async(share_state::handle::<DeleteShareGroupStateRequest>)),
+    (ApiKey::ReadShareGroupStateSummary, |asked| asked.run_async(share_state::handle::<ReadShareGroupStateSummaryRequest>)),
+    (ApiKey::DescribeShareGroupOffsets, |asked| asked.run_async(describe_share_group_offsets::handle)),
+    (ApiKey::AlterShareGroupOffsets, |asked| asked.run_async(alter_share_group_offsets::handle)),
+    (ApiKey::DeleteShareGroupOffsets, |asked| asked.run_async(delete_share_group_offsets::handle)),
     (ApiKey::UnregisterController, |asked| asked.run_async(voters::unregister)),
 ];
 
@@ -171,6 +190,8 @@ pub fn has_large_response(api: ApiKey) -> bool {
             | ApiKey::OffsetFetch
             | ApiKey::DescribeGroups
             | ApiKey::ConsumerGroupDescribe
+            | ApiKey::ShareGroupDescribe
+            | ApiKey::DescribeShareGroupOffsets
             | ApiKey::ListGroups
             | ApiKey::DescribeProducers
             | ApiKey::DescribeTransactions

@@ -7,9 +7,11 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use futures::FutureExt;
+use partition_log::FileSlice;
 use smallvec::{SmallVec, smallvec};
-use wire::{ApiVersion, Message, RequestHeader};
+use wire::{ApiVersion, Message, RequestHeader, frame};
 
+use crate::metrics::Requester;
 use crate::net::response::Response;
 use crate::quotas::QuotaMeter;
 
@@ -64,6 +66,37 @@ pub fn respond_throttled<M: Message>(
     match respond(header, version, &response) {
         HandlerResult::Send(response) => HandlerResult::Send(response.with_throttle(throttle)),
         other => other,
+    }
+}
+
+/// Encodes a response whose slot `n` refers to slice `n`. A client's response is charged to its fetch quota.
+pub fn respond_with_records<M: Message>(
+    header: &RequestHeader,
+    version: ApiVersion,
+    meter: &QuotaMeter,
+    (mut response, slices): (M, &[FileSlice]),
+    requester: Requester,
+) -> HandlerResult {
+    let encode = |response: &M| frame::response(header.api_key, version, header.correlation_id, response);
+    let mut throttle = Duration::ZERO;
+    let mut encoded = encode(&response);
+    if let (Requester::Client, Ok(whole)) = (requester, &encoded) {
+        throttle = meter.record_fetch(whole.size()).max(meter.throttle_time());
+        if let Some(throttle_ms) = response.throttle_time_ms_mut().filter(|_| !throttle.is_zero()) {
+            *throttle_ms = throttle_time_ms(throttle);
+            encoded = encode(&response);
+        }
+    }
+    match encoded {
+        Ok(encoded) => HandlerResult::Send(
+            Response::with_slices(encoded, slices)
+                .requester(requester)
+                .with_throttle(throttle),
+        ),
+        Err(error) => {
+            tracing::error!(%error, api = %header.api_key, "cannot encode a response; closing the connection");
+            HandlerResult::Close
+        }
     }
 }
 

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
 use super::groups::GroupCounts;
-use super::high_watermarks::{self, HighWatermarks};
+use crate::high_watermarks::{self, HighWatermarks};
 use crate::node::Node;
 
 /// The maximum number of series per broker.

@@ -12,6 +12,7 @@ use super::groups::GroupMetrics;
 use super::idle::BusyTime;
 use super::purgatory::PurgatoryMetrics;
 use super::requests::RequestMetrics;
+use super::share::ShareMetrics;
 use super::traffic::BrokerTopicStats;
 use super::transactions::TransactionMetrics;
 
@@ -46,6 +47,7 @@ pub struct BrokerMetrics {
     /// Partitions that fetch requests read.
     pub partition_reads: Counter,
     pub groups: GroupMetrics,
+    pub share: ShareMetrics,
 }
 
 /// ISR change counters.
@@ -112,6 +114,7 @@ impl BrokerMetrics {
                 "Number of times a fetch request read a partition. A fetch session skips its idle partitions.",
             ),
             groups: GroupMetrics::new(&metrics),
+            share: ShareMetrics::new(&metrics),
             metrics,
         })
     }

@@ -8,13 +8,15 @@ use observe::log_limiter::{LogInterval, LogLimiter};
 use observe::{Collected, Counter, Metrics};
 use parking_lot::Mutex;
 
-const CONSUMER_GROUP_STATES: [&str; 4] = ["Empty", "Assigning", "Reconciling", "Stable"];
-const CLASSIC_GROUP_STATES: [&str; 4] = ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable"];
+const CONSUMER_GROUP_STATES: &[&str] = &["Empty", "Assigning", "Reconciling", "Stable"];
+const CLASSIC_GROUP_STATES: &[&str] = &["Empty", "PreparingRebalance", "CompletingRebalance", "Stable"];
+const SHARE_GROUP_STATES: &[&str] = &["Empty", "Stable"];
 
 /// Counters of this broker as group coordinator.
 pub struct GroupMetrics {
     pub classic_rebalances: Counter,
     pub consumer_rebalances: Counter,
+    pub share_rebalances: Counter,
     pub offset_commits: Counter,
     pub offset_expirations: Counter,
     /// Limits the log line about clients of a disabled rebalance protocol.
@@ -31,6 +33,10 @@ impl GroupMetrics {
             consumer_rebalances: metrics.counter(
                 "kafka_server_group_coordinator_metrics_consumer_group_rebalance_count_total",
                 "New group epochs of consumer groups.",
+            ),
+            share_rebalances: metrics.counter(
+                "kafka_server_group_coordinator_metrics_share_group_rebalance_count_total",
+                "New group epochs of share groups.",
             ),
             offset_commits: metrics.counter(
                 "kafka_server_group_coordinator_metrics_offset_commit_count_total",
@@ -70,10 +76,17 @@ impl GroupCounts {
                 CONSUMER_GROUP_STATES,
                 "kafka_server_group_coordinator_metrics_consumer_group_count",
             ),
+            (
+                GroupType::Share,
+                SHARE_GROUP_STATES,
+                "kafka_server_group_coordinator_metrics_share_group_count",
+            ),
         ];
         for (group_type, states, name) in types {
-            let counts = states.map(|state| self.0.get(&(group_type, state)).copied().unwrap_or(0) as f64);
-            for (state, count) in states.into_iter().zip(counts) {
+            let counts = states
+                .iter()
+                .map(|state| self.0.get(&(group_type, *state)).copied().unwrap_or(0) as f64);
+            for (state, count) in states.iter().zip(counts.clone()) {
                 let labels = [("state", &*state.to_ascii_lowercase())];
                 collected.gauge_with_labels(
                     name,
@@ -86,7 +99,7 @@ impl GroupCounts {
                 "kafka_server_group_coordinator_metrics_group_count",
                 "Groups that this broker coordinates, by rebalance protocol.",
                 &[("protocol", group_type.name())],
-                counts.iter().sum(),
+                counts.sum(),
             );
         }
     }

@@ -14,12 +14,13 @@ mod counters;
 mod gauges;
 mod groups;
 mod health;
-mod high_watermarks;
 mod idle;
 mod partitions;
 mod produce_stages;
 mod purgatory;
 mod requests;
+mod share;
+mod share_gauges;
 #[cfg(test)]
 mod tests;
 mod traffic;

@@ -7,6 +7,7 @@ pub struct PurgatoryMetrics {
     queued: Gauge,
     fetches: Gauge,
     produces: Gauge,
+    share_fetches: Gauge,
 }
 
 /// Counts one waiting request until dropped.
@@ -42,6 +43,7 @@ impl PurgatoryMetrics {
             ),
             fetches: delayed("Fetch"),
             produces: delayed("Produce"),
+            share_fetches: delayed("ShareFetch"),
         }
     }
 
@@ -53,6 +55,11 @@ impl PurgatoryMetrics {
     /// Counts a fetch that waits for more data.
     pub fn fetch(&self) -> GaugeGuard {
         GaugeGuard::new(&self.fetches)
+    }
+
+    /// Counts a ShareFetch that waits for records.
+    pub fn share_fetch(&self) -> GaugeGuard {
+        GaugeGuard::new(&self.share_fetches)
     }
 
     /// Counts a Produce that waits for followers.

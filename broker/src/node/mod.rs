@@ -37,12 +37,14 @@ use crate::coordinator::Coordinators;
 use crate::metrics::{BrokerMetrics, Health};
 use crate::net::connection_limits::ConnectionCounts;
 use crate::net::memory_pool::MemoryPool;
+use crate::peers::Connector;
 use crate::quotas::QuotaManager;
+use crate::share::manager::ShareManager;
 use crate::storage::cleaning::UncleanableLogs;
 use crate::storage::dirs::{LogDirs, LogLoading};
 use crate::storage::moves::LogMoves;
 use crate::storage::partition_handle::PartitionRegistry;
-use crate::transactions::peers::PeerClients;
+use crate::transactions::requests::PeerClients;
 
 /// The broker epoch before registration.
 const NO_EPOCH: i64 = -1;
@@ -78,10 +80,12 @@ pub struct Node {
     pub moves: LogMoves,
     pub fetch_sessions: FetchSessions,
     pub producer_ids: Arc<ProducerIdPool>,
-    /// The group and transaction coordinators.
+    /// The group, transaction and share coordinators.
     pub coordinators: Coordinators,
     /// Clients for transaction requests to other brokers.
     pub peers: PeerClients,
+    /// The share sessions, and the share partitions that this broker leads.
+    pub share: ShareManager,
     pub auto_creations: AutoTopicCreations,
     /// The latest metadata for responses.
     pub published: ArcSwap<PublishedMetadata>,
@@ -142,9 +146,14 @@ impl Node {
             count: parts.settings.limits.quota_windows,
             size: parts.settings.limits.quota_window,
         };
+        let connector = Arc::new(Connector {
+            node_security: parts.node_security.clone(),
+            clock: Arc::clone(&parts.clock),
+        });
         Arc::new(Node {
+            share: ShareManager::new(&parts.config, &parts.metrics, &connector),
             memory_pool: Arc::new(pool),
-            peers: PeerClients::new(parts.node_security.clone(), Arc::clone(&parts.clock)),
+            peers: PeerClients::new(&connector),
             quotas: QuotaManager::new(windows, Arc::clone(&parts.clock)),
             id: BrokerId(parts.settings.node_id.0),
             config: parts.config,

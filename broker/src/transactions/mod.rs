@@ -10,6 +10,5 @@
 //! This module must not make decisions or retry. Clients and the coordinator decide and retry.
 
 pub mod markers;
-pub mod peers;
-mod requests;
+pub mod requests;
 pub mod verify;

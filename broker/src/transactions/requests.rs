@@ -4,6 +4,7 @@
 
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use broker_core::transaction::{
     AddMode, AddPartitions, TopicPartition, TransactionalId, TxnMarker, TxnResult,
@@ -15,25 +16,27 @@ use wire::messages::add_partitions_to_txn::{
 use wire::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
-use wire::{ApiKey, ErrorCode, Request};
+use wire::{ApiKey, ErrorCode};
+
+use crate::peers::{Connector, PeerQueues, PeerRequest};
 
 /// The error codes of a response. A missing partition had no result.
 pub type PartitionErrors = HashMap<TopicPartition, ErrorCode>;
 
-/// A call whose result is an error code per partition.
-pub trait PeerRequest: Send + Sync + Sized + 'static {
-    /// The Kafka request that carries the call.
-    type Request: Request<Response: Send> + Send + Sync;
-    /// The request's API key.
-    const API: ApiKey;
-    /// The usable versions.
-    const VERSIONS: RangeInclusive<i16>;
+/// The queues of transaction calls to all other brokers.
+pub struct PeerClients {
+    pub(super) verifications: PeerQueues<Verification>,
+    pub(super) markers: PeerQueues<WriteMarkers>,
+}
 
-    /// Builds one request for all calls.
-    fn build_request(all: &[Self]) -> Self::Request;
-
-    /// Splits the response into one result per call, in order.
-    fn parse_response(all: &[Self], response: <Self::Request as Request>::Response) -> Vec<PartitionErrors>;
+impl PeerClients {
+    /// Creates empty queues.
+    pub fn new(connector: &Arc<Connector>) -> PeerClients {
+        PeerClients {
+            verifications: PeerQueues::new(connector),
+            markers: PeerQueues::new(connector),
+        }
+    }
 }
 
 /// A call to verify that partitions are in a transaction, or to add them (T-19).
@@ -41,6 +44,7 @@ pub struct Verification(pub TransactionalId, pub AddPartitions);
 
 impl PeerRequest for Verification {
     type Request = AddPartitionsToTxnRequest;
+    type Output = PartitionErrors;
     const API: ApiKey = ApiKey::AddPartitionsToTxn;
     const VERSIONS: RangeInclusive<i16> = 4..=5;
 
@@ -93,6 +97,7 @@ pub struct WriteMarkers(pub TxnMarker, pub Vec<TopicPartition>);
 
 impl PeerRequest for WriteMarkers {
     type Request = WriteTxnMarkersRequest;
+    type Output = PartitionErrors;
     const API: ApiKey = ApiKey::WriteTxnMarkers;
     const VERSIONS: RangeInclusive<i16> = 1..=2;
 

@@ -19,11 +19,11 @@ use partition_log::{ProducerEpoch, TxnProducer, VerificationGuard, VerificationS
 use tokio::sync::oneshot;
 use wire::ErrorCode;
 
-use super::peers::PeerError;
 use super::requests::{PartitionErrors, Verification};
 use crate::convert;
 use crate::errors;
 use crate::node::Node;
+use crate::peers::PeerError;
 use crate::replication::broker_client::BrokerAddress;
 use crate::storage::event::Event;
 use crate::storage::partition_handle::PartitionHandle;
@@ -225,7 +225,7 @@ pub async fn call_local_coordinator(
         .await
     {
         Ok(coordinator::Reply::Transaction(reply)) => reply.map_err(errors::code_for_transaction),
-        Ok(coordinator::Reply::Group(_)) => Err(errors::HANDLER_PANICKED),
+        Ok(_) => Err(errors::HANDLER_PANICKED),
         Err(reason) => Err(errors::code_for_coordinator(reason)),
     }
 }

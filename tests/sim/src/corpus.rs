@@ -43,6 +43,14 @@ pub const CONSUMER_GROUP_MARKS: &[Mark] = &[
     Mark::ConsumerProtocolDisabled,
 ];
 
+/// Marks for share groups, which dedicated runs must reach.
+pub const SHARE_GROUP_MARKS: &[Mark] = &[
+    Mark::ShareRedelivered,
+    Mark::DeadLetterWritten,
+    Mark::ShareLeaderFenced,
+    Mark::ShareStatePruned,
+];
+
 /// Marks too rare for the corpus, listed so that they are not mistaken for covered.
 pub const NOT_REQUIRED: &[Mark] = &[
     Mark::TwoQuorumLeaders,
@@ -62,6 +70,7 @@ pub fn missing(coverage: &Coverage) -> Vec<&'static str> {
             VERSION_MARKS,
             ROLLBACK_MARKS,
             CONSUMER_GROUP_MARKS,
+            SHARE_GROUP_MARKS,
         ]
         .concat()
         .contains(mark)

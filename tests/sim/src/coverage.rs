@@ -172,6 +172,14 @@ marks! {
     RegexResolved = "regex_resolved",
     /// A broker rejected the consumer protocol, because `group.version` was 0.
     ConsumerProtocolDisabled = "consumer_protocol_off",
+    /// A worker of the share group got a record that had been delivered before.
+    ShareRedelivered = "share_redelivered",
+    /// A partition leader wrote a dead letter.
+    DeadLetterWritten = "dead_letter_written",
+    /// The share coordinator fenced a deposed partition leader.
+    ShareLeaderFenced = "share_leader_fenced",
+    /// A share coordinator deleted the start of its log.
+    ShareStatePruned = "share_state_pruned",
 }
 
 /// Hit counts per mark.

@@ -26,5 +26,6 @@ pub mod rng;
 pub mod run;
 pub mod seed_search;
 pub mod setup;
+pub mod share_event;
 pub mod streams;
 pub mod world;

@@ -12,6 +12,7 @@ use broker_core::metadata_loader::{Lineage, SnapshotChunk};
 use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
 use broker_core::replica_fetcher::PartitionFetch;
 use broker_core::shard::WriteError;
+use broker_core::share::{self, Acknowledgement, AcquireBudget, AcquiredRecords, SessionEpoch};
 use broker_core::transaction::{
     self, AddPartitions, ProducerIdAndEpoch, TopicPartition, TransactionVersion, TransactionalId, TxnMarker,
 };
@@ -29,6 +30,9 @@ use partition_log::AbortedTransaction;
 pub const LEDGER: &str = "ledger";
 /// The group whose members use the consumer rebalance protocol, at least some of the time.
 pub const CONSUMER_GROUP: &str = "consumer-group";
+
+/// The share group.
+pub const SHARE_GROUP: &str = "share-group";
 
 /// A participant in the simulation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -155,6 +159,25 @@ pub enum RequestBody {
     Transaction(transaction::Request),
     /// Commit an offset in a transaction.
     TxnOffsetCommit(Box<TxnOffsetCommit>),
+    ShareFetch(Box<ShareFetch>),
+}
+
+/// A worker's acknowledgements, and its request for more records.
+#[derive(Clone, Debug)]
+pub struct ShareFetch {
+    pub member: MemberId,
+    pub epoch: SessionEpoch,
+    pub acknowledgements: Vec<(PartitionId, Vec<Acknowledgement>)>,
+    pub partitions: Vec<PartitionId>,
+    pub budget: AcquireBudget,
+}
+
+/// The response to a [`ShareFetch`] that fits its session.
+#[derive(Clone, Debug, Default)]
+pub struct ShareFetched {
+    /// The partitions whose acknowledgements are confirmed.
+    pub confirmed: Vec<PartitionId>,
+    pub acquired: Vec<(PartitionId, AcquiredRecords)>,
 }
 
 /// The identity of a transactional producer.
@@ -204,7 +227,9 @@ pub enum ResponseBody {
     FindCoordinator(Option<BrokerId>),
     /// A group coordinator's reply, other than fetched offsets, or the reason that the coordinator is unavailable.
     Group(Result<Reply, CoordinatorUnavailable>),
-    /// The broker does not serve the consumer rebalance protocol.
+    /// `None` if the request does not fit its session.
+    ShareFetch(Option<ShareFetched>),
+    /// The broker does not serve the consumer rebalance protocol, or share groups.
     UnsupportedVersion,
     Transaction(transaction::Reply),
     /// Committed offsets of existing partitions.
@@ -268,6 +293,7 @@ pub enum NodeRequest {
     Verify(TransactionalId, AddPartitions),
     /// A coordinator requests a marker.
     WriteMarker(TxnMarker, TopicPartition),
+    ShareState(share::Request),
     /// A witness probe.
     Probe,
 }
@@ -282,6 +308,8 @@ pub enum NodeResponse {
     /// The transaction coordinator's reply, or `None` if it is unavailable.
     Verify(Option<transaction::Reply>),
     WriteMarker(Result<(), WriteError>),
+    /// `None` if the share coordinator is unavailable.
+    ShareState(Option<share::Reply>),
     /// True if the port is open.
     Probe(bool),
 }

@@ -16,6 +16,7 @@ use ids::{
 use metadata::image::{Image, LogEndPosition};
 
 use crate::digest::Digest;
+use crate::share_event::ShareEvent;
 
 /// One run of a broker process.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -182,7 +183,10 @@ pub enum Observation {
         image: Arc<Image>,
     },
     /// A broker published an image to its lanes.
-    Published { by: Incarnation, image: Arc<Image> },
+    Published {
+        by: Incarnation,
+        image: Arc<Image>,
+    },
     /// A broker reported that it has applied all metadata below an offset.
     Applied {
         by: Incarnation,
@@ -245,9 +249,13 @@ pub enum Observation {
         batches: Vec<KeyedBatch>,
     },
     /// A disk damaged a record.
-    BitRot { broker: BrokerId },
+    BitRot {
+        broker: BrokerId,
+    },
     /// A broker got an empty disk.
-    DiskReplaced { broker: BrokerId },
+    DiskReplaced {
+        broker: BrokerId,
+    },
     /// A batch with a bad checksum is below a replica's high watermark, or was read by a coordinator.
     CorruptBatch {
         by: Incarnation,
@@ -255,7 +263,9 @@ pub enum Observation {
         at: Offset,
     },
     /// A disk operation failed for a reason other than lack of space.
-    DiskFailed { broker: BrokerId },
+    DiskFailed {
+        broker: BrokerId,
+    },
     /// A broker took a log directory offline.
     LogDirOffline {
         by: Incarnation,
@@ -340,7 +350,9 @@ pub enum Observation {
         name: Option<TransactionName>,
     },
     /// All writers have stopped, and a reader has read everything.
-    ReadToEnd { reader: u32 },
+    ReadToEnd {
+        reader: u32,
+    },
     /// A client got a response out of request order.
     ResponseOutOfOrder {
         by: Incarnation,
@@ -433,8 +445,12 @@ pub enum Observation {
         member: MemberId,
         partitions: Partitions,
     },
+    Share(ShareEvent),
     /// A process raised an alarm.
-    Alarm { by: String, message: String },
+    Alarm {
+        by: String,
+        message: String,
+    },
     /// All faults have healed, and the cluster has had time to converge.
     Converged {
         /// The brokers that run and are unfenced.
@@ -508,6 +524,7 @@ impl Observation {
                 let names: Vec<String> = partitions.iter().map(ToString::to_string).collect();
                 format!("{} owns [{}]", member.as_str(), names.join(", "))
             }
+            Self::Share(event) => format!("{event:?}"),
             Self::UncleanElection(election) => election.to_string(),
             Self::Alarm { by, message: what } => format!("{by} calls for help: {what}"),
             _ => return None,

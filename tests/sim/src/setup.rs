@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{GROUP_METADATA_TOPIC, Settings, TRANSACTION_STATE_TOPIC};
+use broker_core::coordinator::{GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, Settings, TRANSACTION_STATE_TOPIC};
 use broker_core::lifecycle::LifecycleConfig;
-use broker_core::{group, transaction};
+use broker_core::{group, share, transaction};
 use controller_core::command::{CreateTopics, NewTopic};
 use controller_core::settings;
 use ids::{BrokerId, ControllerId};
@@ -67,13 +67,20 @@ pub fn log_config(config: &Config, image: &Image, topic: &str) -> LogConfig {
 /// Returns true for topics that plain producers and consumers use, and that may be deleted.
 #[must_use]
 pub fn is_plain(topic: &str) -> bool {
-    ![GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, LEDGER].contains(&topic)
+    ![
+        GROUP_METADATA_TOPIC,
+        TRANSACTION_STATE_TOPIC,
+        SHARE_STATE_TOPIC,
+        LEDGER,
+    ]
+    .contains(&topic)
 }
 
-/// Returns true for topics that are compacted when the run enables compaction: the first one, and all non-plain ones.
+/// Returns true for topics that are compacted when the run enables compaction: the first one, and the non-plain
+/// ones except the share state topic.
 #[must_use]
 pub fn may_be_compacted(topic: &str) -> bool {
-    topic == "topic-0" || !is_plain(topic)
+    topic == "topic-0" || !(is_plain(topic) || topic == SHARE_STATE_TOPIC)
 }
 
 /// Returns true if `min.insync.replicas` changed for an existing topic.
@@ -103,7 +110,9 @@ const COORDINATORS: Settings = Settings {
         offsets_retention: Duration::from_secs(7 * 24 * 3600),
         expiry_interval: Duration::from_secs(600),
         consumer: group::ConsumerSettings::DEFAULT,
+        share: group::ShareSettings::DEFAULT,
     },
+    share: share::Settings::DEFAULT,
     transactions: transaction::Settings {
         timeout_ms_max: 60_000,
         abort_interval: Duration::from_millis(300),
@@ -131,6 +140,15 @@ fn coordinator_settings(plan: &Plan) -> Settings {
         };
         consumer.commit_timeout = groups.commit_timeout;
         consumer.offload_size_min = group.offload_size_min;
+    }
+    if let Some(group) = plan.share_group() {
+        settings.share = group.coordinator;
+        settings.groups.share.defaults = group::GroupConfig {
+            session_timeout: Duration::from_secs(3),
+            heartbeat_interval: HEARTBEAT_INTERVAL,
+            assignment_interval: Duration::from_millis(100),
+            offloads_assignor: false,
+        };
     }
     settings
 }
@@ -214,6 +232,7 @@ pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures, lineage: L
             write_timeout: groups.commit_timeout,
             skips_verification: plan.transactions.as_ref().is_some_and(|it| it.skips_verification),
             consumer_group: groups.consumer_group,
+            share_config: groups.share_group.map(|group| group.config()),
             seed: plan.seed,
         }),
     }
@@ -240,6 +259,10 @@ pub fn topics(plan: &Plan) -> Vec<(String, usize)> {
         .chain(
             groups
                 .chain(transactions)
+                .chain(
+                    plan.share_group()
+                        .map(|group| (SHARE_STATE_TOPIC, group.state_partitions)),
+                )
                 .map(|(name, count)| (name.to_owned(), count)),
         )
         .collect()

@@ -39,7 +39,9 @@ fn assert_passes(seed: u64, limits: &Constraints) -> sim::run::RunOutcome {
 
 fn assert_passes_with_leases(seed: u64, limits: &Constraints) -> sim::run::RunOutcome {
     let mut limits = limits.clone();
-    limits.without.push(Extension::ConsumerProtocol);
+    limits
+        .without
+        .extend([Extension::ConsumerProtocol, Extension::ShareGroups]);
     assert_passes_as_given(seed, &limits)
 }
 
@@ -143,6 +145,19 @@ fn consumer_groups_rebalance_and_migrate_with_one_owner_per_partition() {
         seeds.for_each(|seed| coverage.merge(&assert_passes_as_given(seed, &limits).coverage));
     }
     for mark in corpus::CONSUMER_GROUP_MARKS {
+        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
+    }
+}
+
+#[test]
+fn share_groups_survive_crashes_and_isolated_brokers() {
+    let limits = Constraints {
+        only: Some(vec![FaultKind::WorkerCrash, FaultKind::Crash, FaultKind::Isolate]),
+        ..Constraints::default()
+    };
+    let mut coverage = Coverage::default();
+    (1..9).for_each(|seed| coverage.merge(&assert_passes_as_given(seed, &limits).coverage));
+    for mark in corpus::SHARE_GROUP_MARKS {
         assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
     }
 }

@@ -1,25 +1,28 @@
-//! Wrappers that give group shards and transaction shards one set of requests, replies, records and effects.
+//! Wrappers that give the shards of all coordinator types one set of requests, replies, records and effects.
 
 use ids::ProducerId;
 
 use super::partitioning::CoordinatorType;
 use crate::group::{self, TxnCommit, TxnWrite};
 use crate::shard::{BatchLimit, ReplyId, WriteId};
+use crate::share;
 use crate::transaction::{self, MarkerRequest, TxnMarker, TxnNotice, TxnResult};
 
-/// The configuration of both coordinator types.
+/// The configuration of all coordinator types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
     pub groups: group::Settings,
     pub transactions: transaction::Settings,
+    pub share: share::Settings,
 }
 
-/// The state built from one partition of `__consumer_offsets` or `__transaction_state`.
+/// The state built from one partition of an internal topic.
 #[derive(Clone, Debug)]
 #[doc(alias = "CoordinatorShard")]
 pub enum Shard {
     Groups(Box<group::Shard>),
     Transactions(Box<transaction::Shard>),
+    Share(Box<share::Shard>),
 }
 
 impl Shard {
@@ -31,6 +34,7 @@ impl Shard {
             CoordinatorType::Transactions => {
                 Self::Transactions(Box::new(transaction::Shard::new(settings.transactions)))
             }
+            CoordinatorType::Share => Self::Share(Box::new(share::Shard::new(settings.share))),
         }
     }
 
@@ -39,13 +43,15 @@ impl Shard {
         match self {
             Self::Groups(shard) => shard.set_batch_limit(limit),
             Self::Transactions(shard) => shard.set_batch_limit(limit),
+            // Each of its writes is a single record.
+            Self::Share(_) => {}
         }
     }
 
     /// Replays a record from the log. `producer` is set if the record was written in a transaction.
     ///
     /// # Panics
-    /// The record belongs to the other coordinator type.
+    /// The record belongs to another coordinator type.
     pub fn replay(&mut self, record: Record, producer: Option<ProducerId>) {
         match (self, record, producer) {
             (Self::Groups(shard), Record::Group(record), None) => shard.replay(record),
@@ -53,7 +59,8 @@ impl Shard {
                 shard.replay_txn_offset(producer, record)
             }
             (Self::Transactions(shard), Record::Transaction(record), _) => shard.replay(record),
-            (Self::Groups(_), Record::Transaction(_), _) | (Self::Transactions(_), Record::Group(_), _) => {
+            (Self::Share(shard), Record::Share(record), _) => shard.replay(record),
+            (Self::Groups(_) | Self::Transactions(_) | Self::Share(_), ..) => {
                 panic!("a record must be decoded for the type of its shard")
             }
         }
@@ -66,12 +73,13 @@ impl Shard {
         }
     }
 
-    /// Returns the number of groups or transactional IDs.
+    /// Returns the number of groups, transactional IDs or share partitions.
     #[must_use]
     pub fn count(&self) -> usize {
         match self {
             Self::Groups(shard) => shard.group_count(),
             Self::Transactions(shard) => shard.id_count(),
+            Self::Share(shard) => shard.partition_count(),
         }
     }
 }
@@ -81,6 +89,7 @@ impl Shard {
 pub enum Request {
     Group(group::Request),
     Transaction(transaction::Request),
+    Share(share::Request),
 }
 
 /// The reply to a [`Request`] of the same variant.
@@ -88,13 +97,15 @@ pub enum Request {
 pub enum Reply {
     Group(group::Reply),
     Transaction(transaction::Reply),
+    Share(share::Reply),
 }
 
-/// A record of `__consumer_offsets` or `__transaction_state`.
+/// A record of an internal topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
     Group(group::Record),
     Transaction(transaction::Record),
+    Share(share::Record),
 }
 
 /// The contents of one write.
@@ -120,6 +131,9 @@ pub enum Effect {
     Expired(group::ExpiredOffsets),
     /// Run the job off the coordinator's lane, and report its result.
     Assign(Box<group::AssignmentJob>),
+    /// Send the job to the share coordinators, and report its result.
+    ChangeShareState(group::ShareStateJob),
+    Prune(share::PruneStep),
     /// Log and count an event of a group.
     GroupNotice(group::GroupId, group::GroupNotice),
     /// Log a transaction event.
@@ -145,6 +159,7 @@ impl From<group::Effect> for Effect {
             group::Effect::Reply { to, reply } => Self::Reply(to, Reply::Group(reply)),
             group::Effect::Expired(expired) => Self::Expired(expired),
             group::Effect::Assign(job) => Self::Assign(job),
+            group::Effect::ChangeShareState(job) => Self::ChangeShareState(job),
             group::Effect::Notice(group, notice) => Self::GroupNotice(group, notice),
         }
     }
@@ -160,6 +175,18 @@ impl From<transaction::Effect> for Effect {
             transaction::Effect::Reply { to, reply } => Self::Reply(to, Reply::Transaction(reply)),
             transaction::Effect::WriteMarkers(marker_request) => Self::WriteMarkers(marker_request),
             transaction::Effect::Notice(notice) => Self::Notice(notice),
+        }
+    }
+}
+
+impl From<share::Effect> for Effect {
+    fn from(effect: share::Effect) -> Self {
+        match effect {
+            share::Effect::Append(write, record) => {
+                Self::Append(write, WriteEntry::Records(vec![Record::Share(record)]))
+            }
+            share::Effect::Reply(to, reply) => Self::Reply(to, Reply::Share(reply)),
+            share::Effect::Prune(step) => Self::Prune(step),
         }
     }
 }

@@ -1,5 +1,4 @@
-//! Coordinator state for one partition of `__consumer_offsets` or `__transaction_state` during one leader epoch:
-//! loading, active or failed.
+//! Coordinator state for one partition of an internal topic during one leader epoch: loading, active or failed.
 //!
 //! ```text
 //!  apply_image ─► Elect ─► Loading ── log read and committed to its end ──► Active
@@ -94,13 +93,12 @@ impl CoordinatorContext {
             self.state = ContextState::Failed;
             return Vec::new();
         };
+        let is_deleted = |topic: &TopicId| deleted.contains(topic) || !image.topics.contains_key(topic);
         let effects = match &mut shard {
             Shard::Groups(shard) => {
                 shard.resolve_topic_ids(image);
                 shard.set_image(image);
                 let mut effects = shard.on_loaded(at);
-                let is_deleted =
-                    |topic: &TopicId| deleted.contains(topic) || !image.topics.contains_key(topic);
                 let deleted = shard.topics().into_iter().filter(is_deleted).collect();
                 effects.extend(shard.step(group::Event::TopicsDeleted(deleted), at));
                 convert_effects(effects)
@@ -108,6 +106,12 @@ impl CoordinatorContext {
             Shard::Transactions(shard) => {
                 shard.provide_producer_id(TransactionVersion::finalized(image), None, || None);
                 convert_effects(shard.on_loaded(self.leader_epoch, at))
+            }
+            Shard::Share(shard) => {
+                shard.set_image(image);
+                shard.on_loaded(at);
+                let deleted = shard.topics().into_iter().filter(is_deleted).collect();
+                convert_effects(shard.on_topics_deleted(&deleted))
             }
         };
         self.state = ContextState::Active(shard);
@@ -123,7 +127,7 @@ impl CoordinatorContext {
     ) {
         let request = request.and_then(|request| match request {
             Request::Transaction(request) => Some(request),
-            Request::Group(_) => None,
+            Request::Group(_) | Request::Share(_) => None,
         });
         if let Some(Shard::Transactions(shard)) = self.shard() {
             shard.provide_producer_id(TransactionVersion::finalized(image), request, new_id);
@@ -137,26 +141,38 @@ impl CoordinatorContext {
         }
     }
 
-    /// Calls [`group::Shard::set_image`]. Call it before each step.
+    /// Gives the shard the latest metadata. Call it before each step.
     pub fn set_image(&mut self, image: &Arc<Image>) {
-        if let Some(Shard::Groups(shard)) = self.shard() {
-            shard.set_image(image);
+        match self.shard() {
+            Some(Shard::Groups(shard)) => shard.set_image(image),
+            Some(Shard::Share(shard)) => shard.set_image(image),
+            Some(Shard::Transactions(_)) | None => {}
         }
     }
 
     /// Handles the result of an assignment job started in this leader epoch.
     #[must_use]
     pub fn on_assigned(&mut self, computed: group::ComputedAssignment, at: Now) -> Vec<Effect> {
+        self.step_groups(group::Event::Assigned(computed), at)
+    }
+
+    /// Handles the result of a share group's job started in this leader epoch.
+    #[must_use]
+    pub fn on_share_state_changed(&mut self, result: group::ShareStateResult, at: Now) -> Vec<Effect> {
+        self.step_groups(group::Event::ShareStateChanged(result), at)
+    }
+
+    fn step_groups(&mut self, event: group::Event, at: Now) -> Vec<Effect> {
         match self.shard() {
-            Some(Shard::Groups(shard)) => convert_effects(shard.step(group::Event::Assigned(computed), at)),
-            Some(Shard::Transactions(_)) | None => Vec::new(),
+            Some(Shard::Groups(shard)) => convert_effects(shard.step(event, at)),
+            Some(Shard::Transactions(_) | Shard::Share(_)) | None => Vec::new(),
         }
     }
 
     /// Handles a client request.
     ///
     /// # Errors
-    /// [`CoordinatorUnavailable`] if the coordinator is not active, or the request is for the other coordinator type.
+    /// [`CoordinatorUnavailable`] if the coordinator is not active, or the request is for another coordinator type.
     pub fn handle_request(
         &mut self,
         to: ReplyId,
@@ -170,6 +186,9 @@ impl CoordinatorContext {
             (ContextState::Active(Shard::Transactions(shard)), Request::Transaction(request)) => Ok(
                 convert_effects(shard.step(transaction::Event::Request(to, request), at)),
             ),
+            (ContextState::Active(Shard::Share(shard)), Request::Share(request)) => {
+                Ok(convert_effects(shard.handle_request(to, request, at)))
+            }
             (ContextState::Active(_), _) => Err(CoordinatorUnavailable::NotCoordinator),
             (ContextState::Loading { .. }, _) => Err(CoordinatorUnavailable::LoadInProgress),
             (ContextState::Failed, _) => Err(CoordinatorUnavailable::LoadFailed),
@@ -186,6 +205,7 @@ impl CoordinatorContext {
             Some(Shard::Transactions(shard)) => {
                 convert_effects(shard.step(transaction::Event::WriteCompleted(write, outcome), at))
             }
+            Some(Shard::Share(shard)) => convert_effects(shard.on_write_completed(write, outcome)),
             None => Vec::new(),
         }
     }
@@ -208,6 +228,9 @@ impl CoordinatorContext {
             ContextState::Active(Shard::Groups(shard)) => {
                 return convert_effects(shard.step(group::Event::TopicsDeleted(deleted.clone()), at));
             }
+            ContextState::Active(Shard::Share(shard)) => {
+                return convert_effects(shard.on_topics_deleted(deleted));
+            }
             ContextState::Loading {
                 deleted_topics: current,
                 ..
@@ -224,6 +247,7 @@ impl CoordinatorContext {
         match self.shard().filter(|_| is_due) {
             Some(Shard::Groups(shard)) => convert_effects(shard.step(group::Event::Tick, at)),
             Some(Shard::Transactions(shard)) => convert_effects(shard.step(transaction::Event::Tick, at)),
+            Some(Shard::Share(shard)) => convert_effects(shard.tick(at)),
             None => Vec::new(),
         }
     }
@@ -234,6 +258,7 @@ impl CoordinatorContext {
         match &self.state {
             ContextState::Active(Shard::Groups(shard)) => shard.next_tick(),
             ContextState::Active(Shard::Transactions(shard)) => shard.next_tick(),
+            ContextState::Active(Shard::Share(shard)) => shard.next_tick(),
             ContextState::Loading { .. } | ContextState::Failed => None,
         }
     }

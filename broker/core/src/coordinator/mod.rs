@@ -1,8 +1,8 @@
-//! The interface between the shell and both coordinator types. Each internal topic partition that this broker leads has
+//! The interface between the shell and all coordinator types. Each internal topic partition that this broker leads has
 //! a [`CoordinatorContext`], which the shell loads and then feeds with requests and write outcomes.
 //!
-//! The logic is in [`crate::group`] and [`crate::transaction`]. This module must not make their decisions, or read a
-//! log.
+//! The logic is in [`crate::group`], [`crate::transaction`] and [`crate::share`]. This module must not make their
+//! decisions, or read a log.
 
 mod any_shard;
 mod context;
@@ -16,6 +16,6 @@ pub use context::{
     commit_status, detect_pause, is_leader_in_epoch, load_end_offset, write_error_for, write_outcome_for,
 };
 pub use partitioning::{
-    CoordinatorType, GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, coordinator_partition,
+    CoordinatorType, GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC, coordinator_partition,
     defines_partition_count, local_coordinator_partition, partition_for,
 };

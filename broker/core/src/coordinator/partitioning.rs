@@ -1,4 +1,4 @@
-//! Maps a group ID or transactional ID to its internal topic partition and its coordinator.
+//! Maps a group ID, a transactional ID or a share partition to its internal topic partition and its coordinator.
 
 use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::{Image, Partition};
@@ -9,16 +9,20 @@ pub const GROUP_METADATA_TOPIC: &str = "__consumer_offsets";
 /// The internal topic of the transaction coordinator.
 pub const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 
+/// The internal topic of the share coordinator.
+pub const SHARE_STATE_TOPIC: &str = "__share_group_state";
+
 /// The type of a coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CoordinatorType {
     Groups,
     Transactions,
+    Share,
 }
 
 impl CoordinatorType {
     /// All coordinator types.
-    pub const ALL: [Self; 2] = [Self::Groups, Self::Transactions];
+    pub const ALL: [Self; 3] = [Self::Groups, Self::Transactions, Self::Share];
 
     /// Returns the name that operators use for this coordinator type.
     #[must_use]
@@ -26,6 +30,7 @@ impl CoordinatorType {
         match self {
             Self::Groups => "group",
             Self::Transactions => "transaction",
+            Self::Share => "share",
         }
     }
 
@@ -35,6 +40,7 @@ impl CoordinatorType {
         match self {
             Self::Groups => GROUP_METADATA_TOPIC,
             Self::Transactions => TRANSACTION_STATE_TOPIC,
+            Self::Share => SHARE_STATE_TOPIC,
         }
     }
 }

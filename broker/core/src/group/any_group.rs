@@ -13,6 +13,7 @@ use super::record::OffsetValue;
 use super::refusal::Refusal;
 use super::reply::{GroupListing, GroupType};
 use super::request::{OffsetCommit, TxnCommit};
+use super::share::ShareGroup;
 use super::types::{GroupId, TopicName};
 
 /// The members of a group. A group that only stores offsets is an empty classic group.
@@ -20,6 +21,7 @@ use super::types::{GroupId, TopicName};
 pub(super) enum Membership {
     Classic(Box<ClassicGroup>),
     Consumer(Box<ConsumerGroup>),
+    Share(Box<ShareGroup>),
 }
 
 /// A group in a shard.
@@ -54,15 +56,23 @@ impl Group {
     pub fn classic(&mut self) -> Option<&mut ClassicGroup> {
         match &mut self.membership {
             Membership::Classic(classic) => Some(classic),
-            Membership::Consumer(_) => None,
+            Membership::Consumer(_) | Membership::Share(_) => None,
         }
     }
 
     /// Returns the members if the group is a consumer group.
     pub fn consumer(&mut self) -> Option<&mut ConsumerGroup> {
         match &mut self.membership {
-            Membership::Classic(_) => None,
+            Membership::Classic(_) | Membership::Share(_) => None,
             Membership::Consumer(consumer) => Some(consumer),
+        }
+    }
+
+    /// Returns the members if the group is a share group.
+    pub fn share(&mut self) -> Option<&mut ShareGroup> {
+        match &mut self.membership {
+            Membership::Classic(_) | Membership::Consumer(_) => None,
+            Membership::Share(share) => Some(share),
         }
     }
 
@@ -71,6 +81,7 @@ impl Group {
         match &self.membership {
             Membership::Classic(classic) => classic.state == GroupState::Empty,
             Membership::Consumer(consumer) => consumer.is_empty(),
+            Membership::Share(share) => share.is_empty(),
         }
     }
 
@@ -80,12 +91,12 @@ impl Group {
             Membership::Classic(classic) => {
                 classic.members.is_empty() && classic.pending_join_members.is_empty()
             }
-            Membership::Consumer(_) => false,
+            Membership::Consumer(_) | Membership::Share(_) => false,
         };
         is_unused && self.offsets.is_empty() && !self.is_persisted
     }
 
-    /// Turns an empty group of any type into an empty classic group, and queues tombstones for its former records.
+    /// Turns an empty consumer group into an empty classic group, and queues tombstones for its former records.
     pub fn reset_to_classic(&mut self, ctx: &mut GroupContext<'_>) {
         if let Some(consumer) = self.consumer().filter(|consumer| consumer.is_empty()) {
             consumer.dissolve(ctx);
@@ -109,6 +120,7 @@ impl Group {
                 CONSUMER_PROTOCOL_TYPE,
                 consumer.state().name(),
             ),
+            Membership::Share(share) => (GroupType::Share, GroupType::Share.name(), share.state_name()),
         };
         GroupListing {
             group: self.id.clone(),
@@ -132,6 +144,7 @@ impl Group {
                 Ok(())
             }
             Membership::Consumer(consumer) => consumer.validate_offset_commit(commit, txn_commit),
+            Membership::Share(_) => Err(Refusal::GroupNotFound),
         }
     }
 
@@ -145,17 +158,19 @@ impl Group {
             }
             Membership::Classic(classic) => Ok(classic.subscribed_topics()),
             Membership::Consumer(consumer) => Ok(consumer.topics_in_use()),
+            Membership::Share(_) => Err(Refusal::GroupNotFound),
         }
     }
 
     /// Returns `None` if any offset may be in use: during a classic rebalance, or if the subscriptions are unknown.
+    /// A share group never expires.
     pub fn offset_usage(&self) -> Option<OffsetUsage<'_>> {
         let empty_since_ms = match &self.membership {
             Membership::Classic(classic) if classic.state == GroupState::Stable => None,
             Membership::Classic(classic) if self.is_empty() && classic.pending_join_members.is_empty() => {
                 Some(classic.state_timestamp_ms)
             }
-            Membership::Classic(_) => return None,
+            Membership::Classic(_) | Membership::Share(_) => return None,
             Membership::Consumer(consumer) => consumer.empty_since_ms(),
         };
         let subscribed = self.subscribed_topics().ok()??;

@@ -158,16 +158,24 @@ impl MemberMetadata {
     }
 }
 
-fn names_bytes(names: &BTreeSet<TopicName>) -> usize {
+pub(super) fn names_bytes(names: &BTreeSet<TopicName>) -> usize {
     names.iter().map(|name| 3 + name.as_str().len()).sum()
 }
 
 /// A topic takes an ID and a few lengths, and a partition takes an index and an epoch.
-fn partitions_bytes(partitions: impl Iterator<Item = PartitionId>) -> usize {
+pub(super) fn partitions_bytes(partitions: impl Iterator<Item = PartitionId>) -> usize {
     let mut topic = None;
     let size = |partition: PartitionId| match topic.replace(partition.topic) == Some(partition.topic) {
         true => 8,
         false => 8 + 32,
     };
     partitions.map(size).sum()
+}
+
+/// Adds bytes to an FNV-1a hash, which is the same in every release and on every machine.
+pub(super) fn hash_bytes(hash: i64, bytes: &[u8]) -> i64 {
+    const FNV_PRIME: i64 = 0x0100_0000_01b3;
+    bytes.iter().fold(hash, |hash, byte| {
+        (hash ^ i64::from(*byte)).wrapping_mul(FNV_PRIME)
+    })
 }

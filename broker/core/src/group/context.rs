@@ -15,6 +15,7 @@ use super::refusal::Refusal;
 use super::reply::{GroupType, JoinGroupError, Reply};
 use super::request::{OffsetFetch, Request, TxnCommit};
 use super::settings::Settings;
+use super::share_messages::{ShareStateJob, ShareStateResult};
 use super::txn_offsets::PendingTxnOffsets;
 use super::types::{Generation, GroupId, InstanceId, MemberId, Now, OffsetKey, ReplyId, WriteId};
 use super::write_queue::WriteQueue;
@@ -30,6 +31,8 @@ pub enum Event {
     TopicsDeleted(BTreeSet<TopicId>),
     /// The shell has run an [`Effect::Assign`].
     Assigned(ComputedAssignment),
+    /// The shell has run an [`Effect::ChangeShareState`].
+    ShareStateChanged(ShareStateResult),
     /// Timers may be due. Sent only when no earlier event is queued.
     Tick,
 }
@@ -52,19 +55,21 @@ pub enum Effect {
     Expired(ExpiredOffsets),
     /// Run the job off the coordinator's lane, and report its result.
     Assign(Box<AssignmentJob>),
+    /// Send the job to the share coordinators, and report its result.
+    ChangeShareState(ShareStateJob),
     Notice(GroupId, GroupNotice),
 }
 
 /// Something that happened to a group, for the log and the metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupNotice {
-    /// A classic group has a new generation, or a consumer group a new group epoch.
+    /// A classic group has a new generation, or another group a new group epoch.
     Rebalanced(GroupType),
     /// This many offsets are being committed.
     OffsetsCommitted(usize),
     /// A group with members has changed to this type.
     Migrated(GroupType),
-    /// A member of a consumer group was removed for this reason.
+    /// A member of a consumer group or a share group was removed for this reason.
     MemberFenced(MemberId, &'static str),
 }
 
@@ -92,14 +97,18 @@ pub enum TxnWrite {
 pub(super) enum Timer {
     /// The session timeout of a member or a pending member ID.
     Session(GroupId, MemberId),
-    /// The end of the join phase.
+    /// The end of the join phase, or of the wait of a share group's joins.
     Join(GroupId),
     /// The deadline for SyncGroup requests.
     Sync(GroupId),
     /// The deadline for a member of a consumer group to revoke partitions, or to rejoin or sync if it is classic.
     Rebalance(GroupId, MemberId),
-    /// The end of a consumer group's assignment interval.
+    /// The end of a group's assignment interval.
     Assignment(GroupId),
+    /// The end of the backoff after a share group's job failed.
+    ShareStateRetry(GroupId),
+    /// The deadline of an administrator's request to a share group.
+    ShareOperation(GroupId),
     /// The end of the backoff after a write from a group's [`WriteQueue`] failed.
     RetryWrite(GroupId),
     /// The deadline of the oldest request that waits for a group's [`WriteQueue`].
@@ -233,7 +242,7 @@ pub(super) struct ShardServices {
     pub image: Arc<Image>,
     /// The end offset of the first image that had the current set of topics.
     pub topics_changed_at: MetadataOffset,
-    /// The ID of the last assignment job.
+    /// The ID of the last job for the shell.
     pub last_job: u64,
 }
 

@@ -23,6 +23,13 @@ impl Shard {
         to: ReplyId,
         request: Request,
     ) -> Option<Request> {
+        if let Request::Delete(id) = &request
+            && self
+                .update_share_group(out, at, id, |share, ctx| share.delete(ctx, to))
+                .is_some()
+        {
+            return None;
+        }
         let mut ctx = self.services.context(out, at);
         let (id, replaces_empty_group) = match &request {
             Request::Join(join) => (
@@ -94,7 +101,7 @@ impl Shard {
         self.services.context(out, at).reply_when_committed(id, to, reply);
     }
 
-    /// Removes a member of a consumer group.
+    /// Removes a member of a consumer group or a share group.
     pub(super) fn fence(
         &mut self,
         out: &mut Vec<Effect>,
@@ -104,6 +111,7 @@ impl Shard {
         reason: &'static str,
     ) {
         self.update_consumer_group(out, at, id, |consumer, ctx| consumer.fence(ctx, member, reason));
+        self.update_share_group(out, at, id, |share, ctx| share.fence(ctx, member, reason));
     }
 
     /// Handles ConsumerGroupHeartbeat.
@@ -138,6 +146,7 @@ impl Shard {
         let classic = match self.groups.get_mut(id).map(|group| &mut group.membership) {
             Some(Membership::Consumer(_)) => return Ok(()),
             Some(Membership::Classic(classic)) => Some(classic),
+            Some(Membership::Share(_)) => return Err(Refusal::GroupNotFound),
             None => None,
         };
         if request.epoch != Epoch::JOIN {
@@ -196,6 +205,7 @@ impl Shard {
                 }
                 self.remove_if_unused(&id);
             }
+            Membership::Share(_) => ctx.reject_join(to, Refusal::InconsistentProtocol, MemberId::default()),
             // The member rejoins without its ID, and then gets a classic group.
             Membership::Consumer(consumer) if consumer.is_empty() => {
                 ctx.reject_join(to, Refusal::UnknownMember, join.member)
@@ -218,6 +228,7 @@ impl Shard {
                     Reply::Sync(consumer.classic_sync(ctx, &sync))
                 });
             }
+            Ok(Membership::Share(_)) => ctx.reply(to, Reply::Sync(Err(Refusal::UnknownMember))),
             Err(reason) => ctx.reply(to, Reply::Sync(Err(reason))),
         }
     }
@@ -237,6 +248,7 @@ impl Shard {
         let result = find_members(self.groups.get_mut(id), id).and_then(|members| match members {
             Membership::Classic(classic) => classic.heartbeat(&mut ctx, heartbeat),
             Membership::Consumer(consumer) => consumer.classic_heartbeat(&mut ctx, heartbeat),
+            Membership::Share(_) => Err(Refusal::UnknownMember),
         });
         ctx.reply(to, Reply::Heartbeat(result));
     }
@@ -251,7 +263,7 @@ impl Shard {
                     Reply::Leave(Ok(consumer.classic_leave(ctx, leave)))
                 })
             }
-            Err(Refusal::UnknownMember) => {
+            Ok(Membership::Share(_)) | Err(Refusal::UnknownMember) => {
                 let unknown = leave.members.iter().map(|_| Err(Refusal::UnknownMember));
                 ctx.reply(to, Reply::Leave(Ok(unknown.collect())));
             }

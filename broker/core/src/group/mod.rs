@@ -1,4 +1,5 @@
-//! The group coordinator: classic groups, consumer groups and committed offsets of one partition of `__consumer_offsets`.
+//! The group coordinator: classic groups, consumer groups, share groups and committed offsets of one partition of
+//! `__consumer_offsets`.
 //!
 //! A [`Shard`] takes a [`Request`] or a write outcome, updates group membership, and returns what to append and what to
 //! reply. A classic group stores its members when a rebalance ends, and a consumer group stores every change before it
@@ -34,6 +35,10 @@ mod reply;
 mod request;
 mod settings;
 mod shard;
+mod share;
+mod share_messages;
+mod share_record;
+mod share_requests;
 #[cfg(test)]
 pub(crate) mod tests;
 mod tombstones;
@@ -59,9 +64,13 @@ pub use reply::{
 };
 pub use request::{
     ClientInfo, CommittedOffset, ConsumerHeartbeat, GroupHeartbeat, JoinCapabilities, JoinGroup, LeaveGroup,
-    OffsetCommit, OffsetFetch, OffsetFetchTopic, OffsetStability, Protocol, RegexMatches, Request, SyncGroup,
-    TxnCommit,
+    OffsetCommit, OffsetFetch, OffsetFetchTopic, OffsetStability, Protocol, RegexMatches, Request,
+    ShareHeartbeat, SyncGroup, TxnCommit,
 };
-pub use settings::{ConsumerSettings, GroupConfig, Settings};
+pub use settings::{ConsumerSettings, GroupConfig, Settings, ShareSettings};
 pub use shard::Shard;
+pub use share_messages::{
+    ShareGroupDescription, ShareMemberDescription, ShareStateChange, ShareStateJob, ShareStateResult,
+};
+pub use share_record::{NamedPartitions, ShareAssignment, ShareMemberMetadata, ShareRecord, StatePartitions};
 pub use types::{Epoch, Generation, GroupId, InstanceId, MemberId, Partitions, TopicName};

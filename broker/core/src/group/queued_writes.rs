@@ -113,6 +113,8 @@ impl Shard {
         for (_, to, request) in deferred {
             self.handle_request(out, at, to, request);
         }
+        // A share group's next job has waited for these records.
+        self.update_share_group(out, at, group, |_, _| ());
     }
 
     /// Gives up a record that is too large for the log, because a retry would block the group for ever. Its member

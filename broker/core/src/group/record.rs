@@ -1,9 +1,12 @@
 //! The typed records of the group coordinator. The shell encodes them in Kafka's formats.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use ids::TopicId;
 
 use super::consumer_record::ConsumerRecord;
+use super::share_record::ShareRecord;
 use super::types::{Generation, GroupId, InstanceId, MemberId, TopicName};
 
 /// One record of a partition of `__consumer_offsets`. A value of `None` is a tombstone.
@@ -16,6 +19,8 @@ pub enum Record {
     },
     /// A part of a consumer group.
     Consumer { group: GroupId, record: ConsumerRecord },
+    /// A part of a share group.
+    Share { group: GroupId, record: ShareRecord },
     /// A committed offset.
     Offset {
         group: GroupId,
@@ -29,16 +34,31 @@ impl Record {
     /// Returns the ID of the record's group.
     #[must_use]
     pub fn group(&self) -> &GroupId {
-        let (Self::Group { group, .. } | Self::Consumer { group, .. } | Self::Offset { group, .. }) = self;
+        let (Self::Group { group, .. }
+        | Self::Consumer { group, .. }
+        | Self::Share { group, .. }
+        | Self::Offset { group, .. }) = self;
         group
     }
 
-    /// Returns true if the record stores the epoch of a consumer group.
+    /// Returns the member that the record is about.
+    pub(super) fn member(&self) -> Option<&MemberId> {
+        match self {
+            Self::Consumer { record, .. } => record.member(),
+            Self::Share { record, .. } => record.member(),
+            Self::Group { .. } | Self::Offset { .. } => None,
+        }
+    }
+
+    /// Returns true if the record stores the epoch of a consumer group or a share group.
     pub(super) fn is_group_epoch(&self) -> bool {
         matches!(
             self,
             Self::Consumer {
                 record: ConsumerRecord::Metadata(Some(_)),
+                ..
+            } | Self::Share {
+                record: ShareRecord::Metadata(Some(_)),
                 ..
             }
         )
@@ -65,6 +85,7 @@ impl Record {
                 4 * FIXED_BYTES + members.map(member_bytes).sum::<usize>()
             }
             Self::Consumer { record, .. } => record.size_bytes(),
+            Self::Share { record, .. } => record.size_bytes(),
             Self::Offset { topic, value, .. } => {
                 FIXED_BYTES + topic.as_str().len() + value.as_ref().map_or(0, |value| value.metadata.len())
             }
@@ -119,4 +140,12 @@ pub struct OffsetValue {
     pub expire_timestamp_ms: Option<i64>,
     /// The topic ID, which keeps a recreated topic from inheriting the offset.
     pub topic: Option<TopicId>,
+}
+
+/// Applies the value or the tombstone of a record to a map.
+pub(super) fn put<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
+    match value {
+        Some(value) => map.insert(key, value),
+        None => map.remove(&key),
+    };
 }

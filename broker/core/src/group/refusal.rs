@@ -43,7 +43,7 @@ pub enum Refusal {
     /// `offset.metadata.max.bytes` (G-47).
     #[error("the offset metadata exceeds offset.metadata.max.bytes")]
     MetadataTooLarge,
-    /// A field of a ConsumerGroupHeartbeat request is invalid (G-28).
+    /// A field of a ConsumerGroupHeartbeat or ShareGroupHeartbeat request is invalid (G-28).
     #[error("{0}")]
     InvalidRequest(&'static str),
     #[error("the assignor is not listed in group.consumer.assignors")]
@@ -68,6 +68,14 @@ pub enum Refusal {
     /// G-46.
     #[error("a member of a consumer group must use OffsetCommit version 9 or later")]
     MemberEpochUnsupported,
+    #[error("the group does not exist, or is not a share group")]
+    NoShareGroup,
+    #[error("the group has reached group.share.max.size")]
+    ShareGroupFull,
+    #[error("the group's offsets are being changed; retry")]
+    ShareGroupBusy,
+    #[error("the share coordinator is unavailable, and the change may be incomplete; retry")]
+    ShareStateUnavailable,
     /// The request's records were not written (G-2).
     #[error(transparent)]
     WriteFailed(WriteError),

@@ -6,12 +6,12 @@ use metadata::image::Image;
 use super::any_group::{Group, Membership};
 use super::classic::{ClassicGroup, ClassicGroupMember, GroupState};
 use super::consumer::LoadedGroup;
-use super::consumer_record::ConsumerRecord;
 use super::context::{Effect, TxnWrite};
 use super::expiry;
 use super::record::{GroupValue, MemberValue, OffsetValue, Record};
 use super::request::{ClientInfo, Protocol};
 use super::shard::Shard;
+use super::share::LoadedShareGroup;
 use super::types::{GroupId, MemberId, Now, OffsetKey};
 use crate::mutants::{Mutant, is_selected};
 use crate::transaction::TxnResult;
@@ -43,6 +43,13 @@ impl Shard {
                 loaded.replay(record);
                 if *loaded == LoadedGroup::default() {
                     self.loading.consumer.remove(&group);
+                }
+            }
+            Record::Share { group, record } => {
+                let loaded = self.loading.share.entry(group.clone()).or_default();
+                loaded.replay(record);
+                if *loaded == LoadedShareGroup::default() {
+                    self.loading.share.remove(&group);
                 }
             }
         }
@@ -97,6 +104,19 @@ impl Shard {
             ctx.enqueue(&id, loaded.into_tombstones(&id));
         }
         expiry::schedule_expiration(&mut ctx);
+        for (id, mut loaded) in loading.share {
+            let mut ctx = self.services.context(&mut out, at);
+            // A release without share groups may have given the ID to a group of another type.
+            let is_taken =
+                loading.classic.contains(&id) || self.groups.get_mut(&id).and_then(Group::consumer).is_some();
+            let share = (!is_taken).then(|| loaded.take_group(&mut ctx, &id)).flatten();
+            ctx.enqueue(&id, loaded.into_tombstones(&id));
+            if let Some(share) = share {
+                self.get_or_create_persisted_group(id.clone(), at.wall_ms)
+                    .membership = Membership::Share(Box::new(share));
+                self.update_share_group(&mut out, at, &id, |_, _| ());
+            }
+        }
         out
     }
 
@@ -143,16 +163,13 @@ impl Shard {
             } => {
                 self.get_or_create_persisted_group(group, at.wall_ms);
             }
-            Record::Consumer {
-                group,
-                record: ConsumerRecord::Metadata(Some(_)),
-            } => {
-                if let Some(current) = self.groups.get_mut(&group) {
+            _ if record.is_group_epoch() => {
+                if let Some(current) = self.groups.get_mut(record.group()) {
                     current.is_persisted = true;
                 }
             }
             Record::Group { group, value: None } => self.on_group_deleted(&group),
-            Record::Consumer { .. } => {}
+            Record::Consumer { .. } | Record::Share { .. } => {}
         }
     }
 
@@ -215,7 +232,7 @@ fn into_offset_entry(record: Record) -> Option<(OffsetKey, Option<OffsetValue>)>
             partition,
             value,
         } => Some(((group, topic, partition), value)),
-        Record::Group { .. } | Record::Consumer { .. } => None,
+        Record::Group { .. } | Record::Consumer { .. } | Record::Share { .. } => None,
     }
 }
 

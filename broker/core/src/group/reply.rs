@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ids::TopicId;
 
 use super::classic::GroupState;
 use super::consumer_reply::{ConsumerGroupDescription, HeartbeatResult};
 use super::record::OffsetValue;
 use super::refusal::Refusal;
 use super::request::ClientInfo;
+use super::share_messages::ShareGroupDescription;
 use super::types::{Generation, GroupId, InstanceId, MemberId, TopicName};
 
 /// A topic's committed offsets.
@@ -105,6 +107,7 @@ pub struct GroupListing {
 pub enum GroupType {
     Classic,
     Consumer,
+    Share,
 }
 
 impl GroupType {
@@ -114,6 +117,7 @@ impl GroupType {
         match self {
             Self::Classic => "classic",
             Self::Consumer => "consumer",
+            Self::Share => "share",
         }
     }
 }
@@ -135,6 +139,12 @@ pub enum Reply {
     /// `None` if there is no consumer group with this ID.
     ConsumerDescribe(Option<ConsumerGroupDescription>),
     RegexesResolved,
+    ShareHeartbeat(Result<HeartbeatResult, Refusal>),
+    /// `None` if there is no share group with this ID.
+    ShareDescribe(Option<ShareGroupDescription>),
+    AlterShareOffsets(Result<(), Refusal>),
+    /// The requested topics that had offsets.
+    DeleteShareOffsets(Result<BTreeSet<TopicId>, Refusal>),
     /// `None` if there is no classic group with this ID.
     Describe(Option<GroupDescription>),
     List(Vec<GroupListing>),
@@ -159,7 +169,11 @@ impl Reply {
             Self::Delete(_) => Self::Delete(Err(reason)),
             Self::DeleteOffsets(_) => Self::DeleteOffsets(Err(reason)),
             Self::ConsumerHeartbeat(_) => Self::ConsumerHeartbeat(Err(reason)),
-            kept @ (Self::ConsumerDescribe(_)
+            Self::ShareHeartbeat(_) => Self::ShareHeartbeat(Err(reason)),
+            Self::AlterShareOffsets(_) => Self::AlterShareOffsets(Err(reason)),
+            Self::DeleteShareOffsets(_) => Self::DeleteShareOffsets(Err(reason)),
+            kept @ (Self::ShareDescribe(_)
+            | Self::ConsumerDescribe(_)
             | Self::RegexesResolved
             | Self::Join(Err(_))
             | Self::Heartbeat(_)

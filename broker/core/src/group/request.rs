@@ -1,10 +1,10 @@
 //! The requests to a group shard: Kafka's requests without their wire format.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ids::TopicId;
+use ids::{Offset, PartitionId, TopicId};
 
 use super::types::{Epoch, Generation, GroupId, InstanceId, MemberId, Partitions, TopicName};
 use crate::transaction::{ProducerIdAndEpoch, TxnMarker, VerificationToken};
@@ -28,6 +28,12 @@ pub enum Request {
     ConsumerDescribe(GroupId),
     /// Stores the matches of the regular expressions that a heartbeat reply asked for.
     RegexesResolved(RegexMatches),
+    ShareHeartbeat(Box<ShareHeartbeat>),
+    ShareDescribe(GroupId),
+    /// Sets the start offsets of an empty share group in these partitions, which exist.
+    AlterShareOffsets(GroupId, BTreeMap<PartitionId, Offset>),
+    /// Deletes the state of an empty share group for these topics.
+    DeleteShareOffsets(GroupId, BTreeSet<TopicId>),
     List,
     /// Deletes an empty group.
     Delete(GroupId),
@@ -99,6 +105,17 @@ pub struct ConsumerHeartbeat {
     pub assignor: Option<String>,
     /// The partitions that the member owns.
     pub owned: Option<Partitions>,
+}
+
+/// A ShareGroupHeartbeat request. A field that is `None` has not changed since the last heartbeat.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ShareHeartbeat {
+    pub group: GroupId,
+    pub member: MemberId,
+    pub epoch: Epoch,
+    pub rack: Option<String>,
+    pub client: ClientInfo,
+    pub topic_names: Option<BTreeSet<TopicName>>,
 }
 
 /// The topics that match a group's regular expressions, and that the requesting member may describe (G-38).

@@ -28,6 +28,35 @@ pub struct Settings {
     /// `offsets.retention.check.interval.ms`; greater than zero.
     pub expiry_interval: Duration,
     pub consumer: ConsumerSettings,
+    pub share: ShareSettings,
+}
+
+impl Settings {
+    /// Returns the configuration of a consumer group.
+    pub(super) fn consumer_group_config(&self, image: &Image, group: &GroupId) -> GroupConfig {
+        (self.consumer.defaults).resolve(image, self.consumer.broker, "consumer", group)
+    }
+
+    /// Returns the configuration of a share group.
+    pub(super) fn share_group_config(&self, image: &Image, group: &GroupId) -> GroupConfig {
+        (self.share.defaults).resolve(image, self.consumer.broker, "share", group)
+    }
+}
+
+/// The broker's static configuration for the members of share groups.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ShareSettings {
+    pub defaults: GroupConfig,
+    /// `group.share.max.size`
+    pub members_max: usize,
+}
+
+impl ShareSettings {
+    /// Kafka's defaults.
+    pub const DEFAULT: Self = Self {
+        defaults: ConsumerSettings::DEFAULT.defaults,
+        members_max: 200,
+    };
 }
 
 /// The broker's static configuration for consumer groups.
@@ -82,7 +111,7 @@ impl ConsumerSettings {
     }
 }
 
-/// The configuration of one consumer group (G-37).
+/// The configuration of one consumer group (G-37). A share group has the same keys with the prefix `share`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GroupConfig {
     /// `consumer.session.timeout.ms`
@@ -96,15 +125,15 @@ pub struct GroupConfig {
 }
 
 impl GroupConfig {
-    /// Takes each value from the group, the broker's dynamic configuration, the cluster default or the broker's file.
-    pub(super) fn resolve(image: &Image, settings: &ConsumerSettings, group: &GroupId) -> Self {
+    /// Takes each value from the group, the broker's dynamic configuration, the cluster default or these defaults.
+    fn resolve(self, image: &Image, broker: BrokerId, protocol: &str, group: &GroupId) -> Self {
         let resource = ConfigResource::Group(group.as_str().to_owned());
-        let value = |broker_key: &str| {
-            let group_key = broker_key.trim_start_matches("group.");
+        let value = |key: &str| {
+            let broker_key = format!("group.{protocol}.{key}");
             image
-                .config(&resource, group_key)
-                .or_else(|| image.config(&ConfigResource::Broker(settings.broker), broker_key))
-                .or_else(|| image.config(&ConfigResource::ClusterDefault, broker_key))
+                .config(&resource, broker_key.trim_start_matches("group."))
+                .or_else(|| image.config(&ConfigResource::Broker(broker), &broker_key))
+                .or_else(|| image.config(&ConfigResource::ClusterDefault, &broker_key))
                 .map(str::trim)
         };
         let millis = |key, default| {
@@ -112,21 +141,12 @@ impl GroupConfig {
                 .and_then(|text| text.parse().ok())
                 .map_or(default, Duration::from_millis)
         };
-        let defaults = settings.defaults;
         Self {
-            session_timeout: millis("group.consumer.session.timeout.ms", defaults.session_timeout),
-            heartbeat_interval: millis(
-                "group.consumer.heartbeat.interval.ms",
-                defaults.heartbeat_interval,
-            ),
-            assignment_interval: millis(
-                "group.consumer.assignment.interval.ms",
-                defaults.assignment_interval,
-            ),
-            offloads_assignor: value("group.consumer.assignor.offload.enable")
-                .map_or(defaults.offloads_assignor, |text| {
-                    text.eq_ignore_ascii_case("true")
-                }),
+            session_timeout: millis("session.timeout.ms", self.session_timeout),
+            heartbeat_interval: millis("heartbeat.interval.ms", self.heartbeat_interval),
+            assignment_interval: millis("assignment.interval.ms", self.assignment_interval),
+            offloads_assignor: value("assignor.offload.enable")
+                .map_or(self.offloads_assignor, |text| text.eq_ignore_ascii_case("true")),
         }
     }
 }

@@ -14,6 +14,7 @@ use super::refusal::Refusal;
 use super::reply::Reply;
 use super::request::{OffsetCommit, Request, TxnCommit};
 use super::settings::Settings;
+use super::share::LoadedShareGroup;
 use super::txn_offsets::PendingTxnOffsets;
 use super::types::{GroupId, Now, ReplyId};
 use super::{expiry, offsets};
@@ -34,6 +35,7 @@ pub struct Shard {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Loading {
     pub consumer: BTreeMap<GroupId, LoadedGroup>,
+    pub share: BTreeMap<GroupId, LoadedShareGroup>,
     /// The groups that have a classic record.
     pub classic: BTreeSet<GroupId>,
 }
@@ -91,6 +93,11 @@ impl Shard {
                     consumer.on_assigned(ctx, computed)
                 });
             }
+            Event::ShareStateChanged(result) => {
+                self.update_share_group(&mut out, at, &result.group, |share, ctx| {
+                    share.on_job_done(ctx, &result)
+                });
+            }
             Event::Tick => self.tick(&mut out, at),
         }
         out
@@ -121,7 +128,7 @@ impl Shard {
     /// Returns the number of groups.
     #[must_use]
     pub fn group_count(&self) -> usize {
-        let loading = self.loading.consumer.keys();
+        let loading = self.loading.consumer.keys().chain(self.loading.share.keys());
         self.groups.len() + loading.filter(|id| !self.groups.contains_key(*id)).count()
     }
 
@@ -151,19 +158,28 @@ impl Shard {
                 ctx.reply_when_written(to, Reply::CompleteTxn(Ok(())));
             }
             Request::Fetch(fetch) => self.fetch(out, to, fetch),
+            Request::ShareHeartbeat(heartbeat) => self.share_heartbeat(out, at, to, *heartbeat),
+            Request::AlterShareOffsets(id, offsets) => self.alter_share_offsets(out, at, (to, &id), offsets),
+            Request::DeleteShareOffsets(id, topics) => {
+                if self
+                    .update_share_group(out, at, &id, |share, ctx| share.delete_offsets(ctx, to, topics))
+                    .is_none()
+                {
+                    let reply = Reply::DeleteShareOffsets(Err(Refusal::NoShareGroup));
+                    out.push(Effect::Reply { to, reply });
+                }
+            }
             Request::Describe(id) => {
-                let group = self.groups.get_mut(&id).filter(|group| group.is_persisted);
-                let description = group
-                    .and_then(Group::classic)
-                    .map(|classic| classic.describe(&ctx));
-                ctx.reply(to, Reply::Describe(description));
+                let classic = visible(&mut self.groups, &id).and_then(Group::classic);
+                ctx.reply(to, Reply::Describe(classic.map(|classic| classic.describe(&ctx))));
             }
             Request::ConsumerDescribe(id) => {
-                let group = self.groups.get_mut(&id).filter(|group| group.is_persisted);
-                let description = group
-                    .and_then(Group::consumer)
-                    .map(|consumer| consumer.describe(&ctx));
-                ctx.reply(to, Reply::ConsumerDescribe(description));
+                let consumer = visible(&mut self.groups, &id).and_then(Group::consumer);
+                ctx.reply(to, Reply::ConsumerDescribe(consumer.map(|it| it.describe(&ctx))));
+            }
+            Request::ShareDescribe(id) => {
+                let share = visible(&mut self.groups, &id).and_then(Group::share);
+                ctx.reply(to, Reply::ShareDescribe(share.map(|share| share.describe())));
             }
             Request::List => {
                 let written = self.groups.values().filter(|group| group.is_persisted);
@@ -221,6 +237,7 @@ impl Shard {
                     if let Some(classic) = self.groups.get_mut(&id).and_then(Group::classic) {
                         classic.on_join_timeout(&mut ctx);
                     }
+                    self.update_share_group(out, at, &id, |_, _| ());
                 }
                 Timer::Sync(id) => {
                     if let Some(classic) = self.groups.get_mut(&id).and_then(Group::classic) {
@@ -230,7 +247,7 @@ impl Shard {
                 Timer::Session(id, member) => {
                     match self.groups.get_mut(&id).map(|group| &mut group.membership) {
                         Some(Membership::Classic(classic)) => classic.on_session_timeout(&mut ctx, &member),
-                        Some(Membership::Consumer(_)) => {
+                        Some(Membership::Consumer(_) | Membership::Share(_)) => {
                             self.fence(out, at, &id, &member, "its session timed out")
                         }
                         None => {}
@@ -247,8 +264,17 @@ impl Shard {
                 }
                 Timer::Assignment(id) => {
                     self.update_consumer_group(out, at, &id, |_, _| ());
+                    self.update_share_group(out, at, &id, |_, _| ());
+                }
+                Timer::ShareStateRetry(id) | Timer::ShareOperation(id) => {
+                    self.update_share_group(out, at, &id, |_, _| ());
                 }
             }
         }
     }
+}
+
+/// Returns a group if administrators may see it.
+fn visible<'a>(groups: &'a mut BTreeMap<GroupId, Group>, id: &GroupId) -> Option<&'a mut Group> {
+    groups.get_mut(id).filter(|group| group.is_persisted)
 }

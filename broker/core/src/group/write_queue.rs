@@ -1,4 +1,4 @@
-//! The records of a consumer group that are applied in memory but not committed yet.
+//! The records of a consumer group or a share group that are applied in memory but not committed yet.
 //!
 //! A consumer group's records depend on each other: a member may get a partition only after the record in which its
 //! last owner released it. So a group has one write in flight at a time, and a failed write is retried before any later
@@ -107,21 +107,24 @@ impl WriteQueue {
     /// Prepares to skip the record in flight, and returns its member. A current assignment becomes a tombstone instead,
     /// because later records may give away the partitions that it released.
     pub fn discard_first_record(&mut self) -> Option<MemberId> {
-        let Record::Consumer { record, .. } = self.records.front_mut()? else {
-            return None;
-        };
-        if let ConsumerRecord::Current(_, current) = record
+        let first = self.records.front_mut()?;
+        if let Record::Consumer {
+            record: ConsumerRecord::Current(_, current),
+            ..
+        } = first
             && current.take().is_some()
         {
             self.in_flight = 0;
         }
-        record.member().cloned()
+        first.member().cloned()
     }
 
     /// Removes and returns the held replies that confirm this member's heartbeat or join.
     pub fn take_replies_to(&mut self, member: &MemberId) -> impl Iterator<Item = (ReplyId, Reply)> + use<> {
         let (taken, kept): (VecDeque<_>, _) = self.replies.drain(..).partition(|held| match &held.reply {
-            Reply::ConsumerHeartbeat(Ok(result)) => result.member == *member,
+            Reply::ConsumerHeartbeat(Ok(result)) | Reply::ShareHeartbeat(Ok(result)) => {
+                result.member == *member
+            }
             Reply::Join(Ok(joined)) => joined.member == *member,
             _ => false,
         });
@@ -136,7 +139,6 @@ impl WriteQueue {
 
     /// Returns true if a queued record is about this member.
     pub fn has_record_of(&self, member: &MemberId) -> bool {
-        let is_about = |queued: &Record| matches!(queued, Record::Consumer { record, .. } if record.member() == Some(member));
-        self.records.iter().any(is_about)
+        self.records.iter().any(|record| record.member() == Some(member))
     }
 }

@@ -76,7 +76,7 @@ pub async fn run(handle: Arc<PartitionHandle>, options: LoadOptions, coordinator
             }
             let count_for = |kind| (options.kind == kind).then(|| shard.count());
             info!(partition = %handle.name, epoch = leader_epoch.0, groups = count_for(CoordinatorType::Groups), ids = count_for(CoordinatorType::Transactions),
-                log_end = end.0, "{kind_name} coordinator loaded");
+                share_partitions = count_for(CoordinatorType::Share), log_end = end.0, "{kind_name} coordinator loaded");
             Some(shard)
         }
         Ok(Err(reason)) => {

@@ -16,6 +16,7 @@ use super::*;
 
 const SETTINGS: Settings = Settings {
     groups: GROUPS,
+    share: broker_core::share::Settings::DEFAULT,
     transactions: transaction::Settings {
         timeout_ms_max: 1,
         abort_interval: Duration::MAX,
@@ -34,6 +35,7 @@ const GROUPS: group::Settings = group::Settings {
     offsets_retention: Duration::MAX,
     expiry_interval: Duration::MAX,
     consumer: group::ConsumerSettings::DEFAULT,
+    share: broker_core::group::ShareSettings::DEFAULT,
 };
 
 /// The batch attribute bit that marks a delete horizon.

@@ -1,18 +1,19 @@
-//! FindCoordinator: returns the leader of the partition that a group or transactional ID maps to. Share
-//! groups have no coordinator yet and get an error.
+//! FindCoordinator: returns the leader of the partition that a group, a transactional ID or a share partition maps to
+//!
 //!
 //! This module must not return a node that would not respond.
 
 use broker_core::coordinator::{self, CoordinatorType};
+use metadata::feature::SHARE_VERSION;
 use metadata::security::{Operation, ResourceType};
 use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 
 use super::group;
+use crate::auto_create;
 use crate::handlers::context::RequestContext;
 use crate::handlers::partitions::{self, LeaderStatus};
-use crate::handlers::topics::auto_create;
 
 /// Groups.
 const GROUP: i8 = 0;
@@ -63,11 +64,9 @@ fn find(ctx: &RequestContext, key_type: i8, key: &str) -> Coordinator {
         SHARE if !ctx.authorize_cluster(Operation::ClusterAction) => {
             error_result(key, ErrorCode::CLUSTER_AUTHORIZATION_FAILED, UNAUTHORIZED_MESSAGE)
         }
-        SHARE if !is_share_key(key) => invalid(
-            key,
-            "a share coordinator key must have the form group:topicId:partition",
-        ),
-        SHARE => unavailable(ctx, key, "this cluster does not run share coordinators yet"),
+        SHARE if !is_share_key(key) => invalid(key, ""),
+        SHARE if ctx.image.feature_level(SHARE_VERSION) == 0 => unavailable(ctx, key, ""),
+        SHARE => find_leader(ctx, CoordinatorType::Share, key),
         other => invalid(key, &format!("unknown coordinator type {other}")),
     }
 }
@@ -75,7 +74,7 @@ fn find(ctx: &RequestContext, key_type: i8, key: &str) -> Coordinator {
 /// Returns the leader of the key's partition, and creates the internal topic on first use (G-1).
 fn find_leader(ctx: &RequestContext, kind: CoordinatorType, key: &str) -> Coordinator {
     let Some((_, partition)) = coordinator::coordinator_partition(&ctx.image, kind, key) else {
-        auto_create::create_internal_topic(ctx, kind);
+        auto_create::create_internal_topic(&ctx.node, kind);
         return unavailable(ctx, key, "the coordinator's internal topic is being created");
     };
     let LeaderStatus::Available(leader) = partitions::leader_status(&ctx.image, &ctx.listener, partition)

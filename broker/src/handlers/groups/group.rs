@@ -40,7 +40,7 @@ pub async fn call_coordinator(
         .await
     {
         Ok(coordinator::Reply::Group(reply)) => Ok(reply),
-        Ok(coordinator::Reply::Transaction(_)) => Err(unexpected_reply()),
+        Ok(_) => Err(unexpected_reply()),
         Err(reason) => Err(errors::code_for_coordinator(reason)),
     }
 }

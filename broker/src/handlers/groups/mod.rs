@@ -6,7 +6,7 @@ mod consumer_protocol;
 pub mod delete_groups;
 pub mod describe_groups;
 pub mod find_coordinator;
-mod group;
+pub mod group;
 pub mod heartbeat;
 pub mod join_group;
 pub mod leave_group;

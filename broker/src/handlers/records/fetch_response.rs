@@ -4,7 +4,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use broker_core::fetch_session::{
     PartitionKey, PartitionReadResult, RecordsPresent as HasRecords, ResponseHint, SessionId, TopicKey,
@@ -17,13 +16,12 @@ use wire::messages::fetch::{
     AbortedTransaction, EpochEndOffset, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch,
     NodeEndpoint, PartitionData,
 };
-use wire::{ErrorCode, Records, RequestHeader, frame};
+use wire::{ErrorCode, Records, RequestHeader};
 
 use super::fetch_read::{PartitionFetchError, PartitionRead, Resolved};
 use crate::handlers::context::RequestContext;
-use crate::handlers::response::{HandlerResult, throttle_time_ms};
+use crate::handlers::response::{HandlerResult, respond_with_records};
 use crate::metrics::Requester;
-use crate::net::response::Response;
 
 /// First version with leader hints.
 const LEADER_HINTS_MIN_VERSION: i16 = 16;
@@ -57,32 +55,8 @@ pub fn encode_response<'a>(
     listed: impl Iterator<Item = (&'a PartitionKey, Result<PartitionRead, PartitionFetchError>)>,
     requester: Requester,
 ) -> HandlerResult {
-    let (mut response, slices) = build_response(ctx, session, listed);
-    let encode = |response: &FetchResponse| {
-        frame::response(header.api_key, ctx.version, header.correlation_id, response)
-    };
-    let mut throttle = Duration::ZERO;
-    let mut encoded = encode(&response);
-    if let (Requester::Client, Ok(whole)) = (requester, &encoded) {
-        throttle = ctx
-            .meter
-            .record_fetch(whole.size())
-            .max(ctx.meter.throttle_time());
-        if !throttle.is_zero() {
-            response.throttle_time_ms = throttle_time_ms(throttle);
-            encoded = encode(&response);
-        }
-    }
-    match encoded {
-        Ok(encoded) => {
-            let response = Response::with_slices(encoded, &slices).requester(requester);
-            HandlerResult::Send(response.with_throttle(throttle))
-        }
-        Err(error) => {
-            tracing::error!(%error, "cannot encode a Fetch response; closing the connection");
-            HandlerResult::Close
-        }
-    }
+    let (response, slices) = build_response(ctx, session, listed);
+    respond_with_records(header, ctx.version, &ctx.meter, (response, &slices), requester)
 }
 
 /// Builds the response message and the file slices for its slots.

@@ -19,7 +19,6 @@ use wire::messages::list_offsets::{
 use crate::errors;
 use crate::handlers::context::RequestContext;
 use crate::handlers::partitions;
-use crate::replication::broker_client;
 use crate::storage::partition_handle::{PartitionHandle, ReplicaSnapshot};
 
 const CONSUMER_REPLICA_ID: i32 = -1;
@@ -86,8 +85,7 @@ fn list_offsets(ctx: &RequestContext, request: &ListOffsetsRequest) -> ListOffse
     }
     let mut reported_duplicates = BTreeSet::new();
     // A broker may query every topic: as a replica, or as a consumer to measure consumer lag.
-    let is_broker = 0 <= request.replica_id
-        || (ctx.client_id.as_deref() == Some(broker_client::CLIENT_ID) && ctx.authorize_inter_broker());
+    let is_broker = 0 <= request.replica_id || ctx.is_broker_client();
     let is_authorized =
         |name: &str| is_broker || ctx.authorize(Operation::Describe, ResourceType::Topic, name);
     let topics = request

@@ -30,6 +30,7 @@ use crate::handlers::context::RequestContext;
 use crate::handlers::partitions;
 use crate::handlers::response::{HandlerResult, HandlerState, HandlerStep, PendingStep, respond_throttled};
 use crate::metrics::AppendTimings;
+use crate::share::dead_letters::is_dead_letter_topic;
 use crate::storage::delayed_produce::{AppendState, DelayedProduce};
 use crate::storage::event::{AppendOptions, Event};
 use crate::storage::partition_handle::PartitionUnavailable;
@@ -240,13 +241,15 @@ fn authorize_transactional(ctx: &RequestContext, request: &ProduceRequest) -> bo
 }
 
 /// Returns true if the client may write to the topic. An unknown topic ID has no name to authorize, so it passes.
+/// Brokers write to dead-letter topics.
 fn authorize_write(ctx: &RequestContext, topic: &TopicProduceData) -> bool {
     let name = match resolve_topic(ctx, topic) {
         Some(found) => &found.name,
         None if TOPIC_IDS_MIN_VERSION <= ctx.version.0 => return true,
         None => &topic.name,
     };
-    ctx.authorize_topic(Operation::Write, name)
+    (ctx.is_broker_client() && is_dead_letter_topic(&ctx.image, name))
+        || ctx.authorize_topic(Operation::Write, name)
 }
 
 type PendingBatches = Vec<(PartitionId, Batch)>;

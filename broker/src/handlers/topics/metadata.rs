@@ -15,7 +15,7 @@ use wire::messages::metadata::{
     MetadataResponsePartition, MetadataResponseTopic,
 };
 
-use super::auto_create;
+use crate::auto_create;
 use crate::handlers::context::RequestContext;
 use crate::handlers::partitions::{self, LeaderStatus, SupportsListenerNotFound};
 
@@ -161,7 +161,7 @@ fn by_name(
             .iter()
             .copied()
             .filter(|name| topic_names::is_valid(name));
-        auto_create::create_topics(ctx, valid);
+        auto_create::create_topics(&ctx.node, ctx.caller(), valid);
         missing = creatable;
         unauthorized.extend(not_creatable);
     }

@@ -1,4 +1,4 @@
-//! Lists and describes groups of the types `classic` and `consumer`. Each type has its own describe request.
+//! Lists and describes groups of the types `classic`, `consumer` and `share`. Each type has its own describe request.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,7 +7,8 @@ use serde::Serialize;
 use wire::messages::consumer_group_describe::{self, TopicPartitions};
 use wire::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribeGroupsRequest,
-    DescribeGroupsResponse, ListGroupsRequest, describe_groups,
+    DescribeGroupsResponse, ListGroupsRequest, ShareGroupDescribeRequest, ShareGroupDescribeResponse,
+    describe_groups, share_group_describe,
 };
 use wire::{ApiVersion, ErrorCode};
 
@@ -24,6 +25,9 @@ pub const CLASSIC: &str = "classic";
 
 /// Kafka's name for the group type, and the protocol, in which the coordinator computes the assignment (KIP-848).
 pub const CONSUMER: &str = "consumer";
+
+/// Kafka's name for the group type whose members share partitions and acknowledge each record (KIP-932).
+pub const SHARE: &str = "share";
 
 /// The state that DescribeGroups before version 6 reports for anything but a classic group.
 pub const DEAD: &str = "Dead";
@@ -53,6 +57,7 @@ pub enum GroupDescription {
     /// A classic group, or a group that does not exist.
     Classic(describe_groups::DescribedGroup),
     Consumer(consumer_group_describe::DescribedGroup),
+    Share(share_group_describe::DescribedGroup),
 }
 
 impl GroupDescription {
@@ -64,6 +69,7 @@ impl GroupDescription {
         match self {
             Self::Classic(it) => check_error(it.error_code, it.error_message.as_deref(), group),
             Self::Consumer(it) => check_error(it.error_code, it.error_message.as_deref(), group),
+            Self::Share(it) => check_error(it.error_code, it.error_message.as_deref(), group),
         }
     }
 
@@ -72,6 +78,7 @@ impl GroupDescription {
         match self {
             Self::Classic(_) => CLASSIC,
             Self::Consumer(_) => CONSUMER,
+            Self::Share(_) => SHARE,
         }
     }
 
@@ -80,6 +87,7 @@ impl GroupDescription {
         match self {
             Self::Classic(it) => &it.group_state,
             Self::Consumer(it) => &it.group_state,
+            Self::Share(it) => &it.group_state,
         }
     }
 
@@ -88,6 +96,7 @@ impl GroupDescription {
         match self {
             Self::Classic(it) => it.members.len(),
             Self::Consumer(it) => it.members.len(),
+            Self::Share(it) => it.members.len(),
         }
     }
 }
@@ -106,7 +115,7 @@ pub async fn list(brokers: &mut BrokerFanOut) -> (Vec<GroupListing>, Vec<String>
     (groups, failures)
 }
 
-/// Returns the description of a group of either type, and the address of its coordinator.
+/// Returns the description of a group of any type, and the address of its coordinator.
 ///
 /// # Errors
 /// No coordinator responds.
@@ -115,17 +124,28 @@ pub async fn describe(cluster: &mut Cluster, group: &str) -> Result<(GroupDescri
     if classic.error_code != ErrorCode::GROUP_ID_NOT_FOUND && classic.group_state != DEAD {
         return Ok((GroupDescription::Classic(classic), address));
     }
-    let (classic, address) = match describe_consumer(cluster, group).await {
-        Err(CliError::Client(ClientError::UnsupportedApi { .. })) => (classic, address),
-        Err(error) => return Err(error),
-        Ok((consumer, coordinator)) => match consumer.error_code {
-            ErrorCode::UNSUPPORTED_VERSION => (classic, address),
-            // The group may have migrated to the classic type between the two requests.
-            ErrorCode::GROUP_ID_NOT_FOUND => describe_classic(cluster, group).await?,
-            _ => return Ok((GroupDescription::Consumer(consumer), coordinator)),
-        },
-    };
+    if let Some((consumer, address)) = if_found(describe_consumer(cluster, group).await, |it| it.error_code)?
+    {
+        return Ok((GroupDescription::Consumer(consumer), address));
+    }
+    if let Some((share, address)) = if_found(describe_share(cluster, group).await, |it| it.error_code)? {
+        return Ok((GroupDescription::Share(share), address));
+    }
+    // The group may have migrated to the classic type between the requests.
+    let (classic, address) = describe_classic(cluster, group).await?;
     Ok((GroupDescription::Classic(classic), address))
+}
+
+/// Returns `None` if the cluster has no such group of the requested type, or lacks that type.
+fn if_found<T>(
+    described: Result<(T, Address), CliError>,
+    code: impl Fn(&T) -> ErrorCode,
+) -> Result<Option<(T, Address)>, CliError> {
+    const ABSENT: [ErrorCode; 2] = [ErrorCode::UNSUPPORTED_VERSION, ErrorCode::GROUP_ID_NOT_FOUND];
+    match described {
+        Err(CliError::Client(ClientError::UnsupportedApi { .. })) => Ok(None),
+        described => Ok(Some(described?).filter(|(group, _)| !ABSENT.contains(&code(group)))),
+    }
 }
 
 /// Converts the partitions in a ConsumerGroupDescribe response. A topic without a name was deleted, and goes by its ID.
@@ -204,6 +224,24 @@ async fn describe_consumer(
     let code = |_: ApiVersion, response: &ConsumerGroupDescribeResponse| {
         let described = response.groups.first();
         described.map_or(ErrorCode::NONE, |group| group.error_code)
+    };
+    let reply = coordinator::call(cluster, CoordinatorKey::Group(group), 1, &request, code).await?;
+    Ok((only_entry(reply.response.groups, group)?, reply.coordinator))
+}
+
+async fn describe_share(
+    cluster: &mut Cluster,
+    group: &str,
+) -> Result<(share_group_describe::DescribedGroup, Address), CliError> {
+    let request = ShareGroupDescribeRequest {
+        group_ids: vec![group.to_owned()],
+        ..Default::default()
+    };
+    let code = |_: ApiVersion, response: &ShareGroupDescribeResponse| {
+        response
+            .groups
+            .first()
+            .map_or(ErrorCode::NONE, |group| group.error_code)
     };
     let reply = coordinator::call(cluster, CoordinatorKey::Group(group), 1, &request, code).await?;
     Ok((only_entry(reply.response.groups, group)?, reply.coordinator))

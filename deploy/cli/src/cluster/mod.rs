@@ -5,7 +5,7 @@
 //! 1. `connection_config`, `sasl_client`, `client` (one connection), `errors` and `retry`.
 //! 2. `describe`, `acls`, `users`, `quotas`, `connections` (one per broker) and `fan_out` (several brokers at once).
 //! 3. Requests that need a specific broker: `temp_topic`, `unavailable`, `sizes`, `offsets`, `producer_id`,
-//!    `coordinator`, `group_offsets`, `groups`, `following` and `transactions`.
+//!    `coordinator`, `group_offsets`, `groups`, `share_groups`, `following` and `transactions`.
 //!
 //! `controllers`, `controller_set`, `quorum` and `metadata_history` connect directly to controllers. `voters` and
 //! `quorum_status` use either route, and `broker_report` gets the status of the controllers through a broker.
@@ -34,6 +34,7 @@ pub mod quotas;
 pub mod restart_lease;
 pub mod retry;
 pub mod sasl_client;
+pub mod share_groups;
 pub mod sizes;
 pub mod temp_topic;
 pub mod transactions;

@@ -14,6 +14,9 @@ pub const TRANSACTION_VERSION: &str = "transaction.version";
 /// At level 1, brokers serve consumer groups with the server-side rebalance protocol, and write their records (G-27).
 pub const GROUP_VERSION: &str = "group.version";
 
+/// At level 1, brokers serve share groups and write their records. Level 2 adds dead-letter topics (H-1, H-14).
+pub const SHARE_VERSION: &str = "share.version";
+
 /// The feature that gates records that Kafka or the first Millrace release lacks. [`super::RequiredLevel`] lists them.
 pub const MILLRACE_VERSION: &str = "millrace.version";
 
@@ -33,10 +36,13 @@ pub const METADATA_VERSION_MAX: i16 = 33;
 pub type SupportedFeatures = Vec<(String, LevelRange)>;
 
 /// Kafka features that Millrace does not support, with their highest levels.
-const UNSUPPORTED: &[(&str, i16)] = &[(KRAFT_VERSION, 1), ("share.version", 2), ("streams.version", 1)];
+const UNSUPPORTED: &[(&str, i16)] = &[(KRAFT_VERSION, 1), ("streams.version", 1)];
 
 /// 4.1-IV0. A cluster bootstrapped at this level or later has the ELR enabled by default.
 const ELR_DEFAULT_SINCE: i16 = 26;
+
+/// 4.2-IV0 and 4.4-IV0. A cluster bootstrapped at these levels has `share.version` 1 and 2 by default.
+const SHARE_DEFAULTS_SINCE: [i16; 2] = [28, 31];
 
 const SUPPORTED: &[(&str, LevelRange)] = &[
     (ELIGIBLE_LEADER_REPLICAS, LevelRange { min: 0, max: 1 }),
@@ -49,6 +55,7 @@ const SUPPORTED: &[(&str, LevelRange)] = &[
         },
     ),
     (MILLRACE_VERSION, LevelRange { min: 0, max: 4 }),
+    (SHARE_VERSION, LevelRange { min: 0, max: 2 }),
     (TRANSACTION_VERSION, LevelRange { min: 0, max: 2 }),
 ];
 
@@ -183,12 +190,16 @@ pub fn bootstrap_records(min_isr: u32, requested: &[(String, i16)]) -> Vec<Recor
     };
     let version = given(METADATA_VERSION).unwrap_or(METADATA_VERSION_MAX);
     let elr = given(ELIGIBLE_LEADER_REPLICAS).unwrap_or((ELR_DEFAULT_SINCE <= version).into());
-    // Users set `millrace.version` so that an older release can join, and those releases lack `group.version`.
-    let groups = given(GROUP_VERSION).unwrap_or(given(MILLRACE_VERSION).is_none().into());
+    // Users set `millrace.version` so that an older release can join, and those releases lack these two features.
+    let is_unpinned = given(MILLRACE_VERSION).is_none();
+    let groups = given(GROUP_VERSION).unwrap_or(is_unpinned.into());
+    let share_levels = SHARE_DEFAULTS_SINCE.map(|since| i16::from(is_unpinned && since <= version));
+    let share = given(SHARE_VERSION).unwrap_or(share_levels.iter().sum());
     let derived = [
         (METADATA_VERSION, version),
         (ELIGIBLE_LEADER_REPLICAS, elr),
         (GROUP_VERSION, groups),
+        (SHARE_VERSION, share),
     ];
     let others = SUPPORTED
         .iter()
@@ -251,6 +262,22 @@ mod tests {
     }
 
     #[test]
+    fn share_version_follows_the_metadata_version_unless_the_cluster_is_pinned() {
+        let level = |name: &str, level| {
+            let mut image = Image::default();
+            image
+                .replay_all(&bootstrap_records(1, &[(name.to_owned(), level)]))
+                .unwrap();
+            image.feature_level(SHARE_VERSION)
+        };
+        assert_eq!(
+            [27, 28, 30, 31].map(|version| level(METADATA_VERSION, version)),
+            [0, 1, 1, 2]
+        );
+        assert_eq!(level(MILLRACE_VERSION, 4), 0);
+    }
+
+    #[test]
     fn levels_parse_as_in_kafka_tools() {
         let named =
             ["4.1", " 4.1.2", "4.1-iv0", "26"].map(|text| parse_level(METADATA_VERSION, text).unwrap());
@@ -265,7 +292,7 @@ mod tests {
         }
         assert!(parse_level(TRANSACTION_VERSION, "4.1").is_err());
         assert!(
-            parse_level("share.version", "1")
+            parse_level("streams.version", "1")
                 .unwrap_err()
                 .contains(MILLRACE_VERSION)
         );
@@ -288,8 +315,8 @@ mod tests {
         assert!(is_supported(METADATA_VERSION, 25));
         assert!(!is_supported(METADATA_VERSION, 24));
         assert!(!is_supported(METADATA_VERSION, 34));
-        assert!(!is_supported("share.version", 1));
-        assert!(is_supported("share.version", 0));
+        assert!(!is_supported("streams.version", 1));
+        assert!(is_supported("streams.version", 0));
     }
 
     #[test]

@@ -144,7 +144,9 @@ fn mark_for(notice: &GroupNotice) -> Option<Mark> {
         GroupNotice::Migrated(GroupType::Consumer) => Some(Mark::GroupUpgraded),
         GroupNotice::Migrated(GroupType::Classic) => Some(Mark::GroupDowngraded),
         GroupNotice::MemberFenced(..) => Some(Mark::MemberFenced),
-        GroupNotice::Rebalanced(_) | GroupNotice::OffsetsCommitted(_) => None,
+        GroupNotice::Migrated(GroupType::Share)
+        | GroupNotice::Rebalanced(_)
+        | GroupNotice::OffsetsCommitted(_) => None,
     }
 }
 

@@ -10,6 +10,7 @@ use broker_core::coordinator::{
 use broker_core::group::{MemberId, OffsetValue};
 use broker_core::produce::WaiterId;
 use broker_core::shard::{BatchLimit, ReplyId, WriteId};
+use broker_core::share::ShareConfig;
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::image::Image;
 use partition_log::TxnAppend;
@@ -32,6 +33,7 @@ pub struct CoordinatorConfig {
     /// If set, a fenced producer's offsets are not verified with its transaction coordinator.
     pub skips_verification: bool,
     pub consumer_group: Option<ConsumerGroupPlan>,
+    pub share_config: Option<ShareConfig>,
     /// Seed for scheduling delays.
     pub seed: u64,
 }
@@ -64,6 +66,8 @@ pub(super) struct CoordinatorRuntime {
     pub overdue: Vec<PendingAppend>,
     pub batch_limit: BatchLimit,
     pub stored_members: StoredMembers,
+    /// The log end offset when a share coordinator started its last round of snapshots.
+    pub prune_offset: Offset,
 }
 
 impl CoordinatorRuntime {
@@ -96,6 +100,8 @@ pub(super) enum Caller {
     Leader(CallKey),
     /// A transaction coordinator, for a marker.
     Coordinator(CallKey),
+    /// A partition leader or a group coordinator, for the state of a share partition.
+    ShareClient(CallKey),
     /// A task of this broker, which ignores the reply.
     Task,
 }

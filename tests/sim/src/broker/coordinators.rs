@@ -131,6 +131,7 @@ impl Broker {
             overdue: Vec::new(),
             batch_limit: consumer_group.map_or_else(BatchLimit::default, |group| group.batch_limit),
             stored_members: StoredMembers::default(),
+            prune_offset: Offset::ZERO,
         };
         coordinators.runtimes.insert(partition, slot);
         self.schedule_soon(at, Task::LoadCoordinator(partition, leader_epoch));
@@ -252,6 +253,7 @@ impl Broker {
     ) {
         self.report_expired_offsets(at, partition, &effects, out);
         self.apply_consumer_group_effects(at, partition, &effects, out);
+        self.apply_share_effects(at, partition, &effects);
         let by = self.incarnation;
         let Some(coordinators) = &mut self.coordinators else {
             return;
@@ -271,14 +273,22 @@ impl Broker {
                     (Some(Caller::Client(id, _)), coordinator::Reply::Transaction(reply)) => {
                         responses.push((id, ResponseBody::Transaction(reply)));
                     }
-                    (Some(Caller::Leader(call) | Caller::Coordinator(call)), reply) => {
+                    (
+                        Some(Caller::Leader(call) | Caller::Coordinator(call) | Caller::ShareClient(call)),
+                        reply,
+                    ) => {
                         out.push(Output::Response(call, node_response(reply)));
                     }
-                    (Some(Caller::Task) | None, _) => {}
+                    (Some(Caller::Task | Caller::Client(..)) | None, _) => {}
                 },
                 Effect::WriteMarkers(marker_request) => marker_requests.push(marker_request),
                 Effect::Notice(TxnNotice::TimedOut(..)) => out.push(Output::Mark(Mark::TransactionTimedOut)),
-                Effect::Assign(_) | Effect::Expired(_) | Effect::GroupNotice(..) | Effect::Notice(_) => {}
+                Effect::ChangeShareState(_)
+                | Effect::Prune(_)
+                | Effect::Assign(_)
+                | Effect::Expired(_)
+                | Effect::GroupNotice(..)
+                | Effect::Notice(_) => {}
             }
         }
         if was_idle && !slot.outgoing.is_empty() {
@@ -567,6 +577,7 @@ impl Broker {
         match caller {
             Caller::Client(id, _) => self.respond(at, id, ResponseBody::Group(Err(reason)), out),
             Caller::Task => {}
+            Caller::ShareClient(call) => out.push(Output::Response(call, NodeResponse::ShareState(None))),
             Caller::Leader(call) => out.push(Output::Response(call, NodeResponse::Verify(None))),
             Caller::Coordinator(call) => out.push(Output::Response(
                 call,
@@ -627,6 +638,7 @@ impl Broker {
 fn node_response(reply: coordinator::Reply) -> NodeResponse {
     match reply {
         coordinator::Reply::Transaction(reply) => NodeResponse::Verify(Some(reply)),
+        coordinator::Reply::Share(reply) => NodeResponse::ShareState(Some(reply)),
         coordinator::Reply::Group(Reply::CompleteTxn(Ok(()))) => NodeResponse::WriteMarker(Ok(())),
         coordinator::Reply::Group(Reply::CompleteTxn(Err(group::Refusal::WriteFailed(reason)))) => {
             NodeResponse::WriteMarker(Err(reason))

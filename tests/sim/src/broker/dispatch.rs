@@ -44,6 +44,7 @@ impl Broker {
                 self.append_marker(at, call, partition, marker, out)
             }
             Task::MarkerResult(owner, marker_result) => self.on_marker_result(at, owner, marker_result, out),
+            Task::Share(task) => self.run_share_task(at, task, out),
             Task::WriteTimeout(waiter) => self.on_write_timeout(at, waiter, out),
         }
     }
@@ -115,6 +116,7 @@ impl Process for Broker {
             self.report_directories(at, &mut out);
         }
         if !self.stopped {
+            self.drive_share_partitions(at, &mut out);
             self.send_due(at, &mut out);
         }
         // Drop any output after the process has exited.
@@ -137,6 +139,7 @@ impl Process for Broker {
                 .filter_map(|local| local.replica.next_tick())
                 .min(),
             self.next_send_at(),
+            self.share.next_tick(),
             self.coordinators.as_ref().and_then(Coordinators::next_tick),
             self.held_produces.iter().map(|existing| existing.until).min(),
             self.delayed_produces

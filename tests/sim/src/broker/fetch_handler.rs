@@ -141,6 +141,7 @@ impl Broker {
             NodeRequest::WriteMarker(marker, partition) => {
                 self.on_marker_request(at, call, marker, &partition, out)
             }
+            NodeRequest::ShareState(request) => self.on_share_request(at, call, request, out),
             NodeRequest::Probe => out.push(Output::Response(call, self.probe_response())),
             NodeRequest::Command(..) => {}
         }

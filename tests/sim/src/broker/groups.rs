@@ -7,7 +7,7 @@ use broker_core::group::{
     CommittedOffset, Generation, GroupId, OffsetCommit, OffsetFetch, OffsetFetchTopic, Request,
 };
 use ids::PartitionId;
-use metadata::feature::GROUP_VERSION;
+use metadata::feature::{GROUP_VERSION, SHARE_VERSION};
 use metadata::image::Image;
 
 use super::Broker;
@@ -38,6 +38,11 @@ impl Broker {
             && image.feature_level(GROUP_VERSION) == 0
         {
             out.push(Output::Mark(Mark::ConsumerProtocolDisabled));
+            return self.respond(at, handle, ResponseBody::UnsupportedVersion, out);
+        }
+        if matches!(group_request, GroupRequest::Member(Request::ShareHeartbeat(_)))
+            && image.feature_level(SHARE_VERSION) == 0
+        {
             return self.respond(at, handle, ResponseBody::UnsupportedVersion, out);
         }
         let coordinator_partition =

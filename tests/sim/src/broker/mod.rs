@@ -25,12 +25,17 @@ mod pending;
 mod produce;
 mod retention;
 mod rollback;
+mod share_calls;
+mod share_delivery;
+mod share_partitions;
+mod share_state;
 mod stored_members;
 mod transactions;
 mod witness_probe;
 
 pub use self::lineage_file::LineageFile;
 pub use self::partition::log_end_position;
+pub use self::share_state::list_batches;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroUsize;
@@ -64,6 +69,7 @@ use self::coordinator_state::{Coordinators, WriteBatch};
 use self::dirs::LogDirs;
 use self::partition::LocalPartition;
 use self::pending::{Connection, DelayedFetch, FollowerWrite, HeldProduce, InFlight, LogMoves, RequestKey};
+use self::share_state::{ShareState, ShareTask};
 use crate::event_queue::EventQueue;
 use crate::message::{CallKey, NodeId, StreamKey};
 use crate::node::{Exit, Output, SimTime};
@@ -145,6 +151,7 @@ enum Task {
     AppendMarker(CallKey, PartitionId, TxnMarker),
     /// Notifies a coordinator of markers that were not sent to any broker.
     MarkerResult((PartitionId, LeaderEpoch), MarkerResult),
+    Share(ShareTask),
 }
 
 /// A broker's process.
@@ -199,6 +206,7 @@ pub struct Broker {
     held_produces: Vec<HeldProduce>,
     delayed_fetches: VecDeque<DelayedFetch>,
     coordinators: Option<Coordinators>,
+    share: ShareState,
     moves: LogMoves,
     cleaner_run: Option<CleanerRun>,
     /// If set, the cleaner starts no new pass.
@@ -279,6 +287,7 @@ impl Broker {
             next_waiter: 0,
             held_produces: Vec::new(),
             delayed_fetches: VecDeque::new(),
+            share: ShareState::default(),
             moves: LogMoves::default(),
             cleaner_run: None,
             cleaner_paused: false,

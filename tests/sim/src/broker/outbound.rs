@@ -191,6 +191,10 @@ impl Broker {
             (Some(InFlight::Verify(handle, guard)), reply) => {
                 self.on_verify_response(at, handle, guard, reply, out)
             }
+            (Some(InFlight::ShareState(call)), Some(NodeResponse::ShareState(reply))) => {
+                self.on_share_reply(at, call, reply, out)
+            }
+            (Some(InFlight::ShareState(call)), _) => self.on_share_reply(at, call, None, out),
             (Some(InFlight::WriteMarker(coordinator, id, partition)), reply) => {
                 self.on_marker_response(at, coordinator, (id, partition), reply, out)
             }

@@ -17,7 +17,9 @@ const DISK_BACKLOG_MAX: Duration = Duration::from_millis(100);
 /// Returns the time within which a coordinator must respond to a request.
 pub(super) fn timeout_of(request: &Request, write_timeout: Duration) -> Duration {
     match request {
-        Request::Group(group::Request::Join(_) | group::Request::Sync(_)) => REBALANCE_MAX + write_timeout,
+        Request::Group(
+            group::Request::Join(_) | group::Request::Sync(_) | group::Request::ShareHeartbeat(_),
+        ) => REBALANCE_MAX + write_timeout,
         _ => write_timeout,
     }
 }

@@ -15,6 +15,7 @@ use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
 use partition_log::{FutureLog, PartitionDir, VerificationGuard};
 
 use super::dirs::DirIndex;
+use super::share_calls::ShareCall;
 use crate::message::{CallKey, ClientRequest, ResponseBody, StreamKey};
 
 /// An outbound request that awaits its response.
@@ -31,6 +32,7 @@ pub(super) enum InFlight {
     Verify(RequestKey, VerificationGuard),
     /// A marker for the coordinator of this partition and leader epoch.
     WriteMarker((PartitionId, LeaderEpoch), TransactionalId, TopicPartition),
+    ShareState(ShareCall),
 }
 
 /// A pending write to a follower's log.

@@ -42,7 +42,8 @@ impl Broker {
         self.connections.insert(key, connection);
     }
 
-    pub(super) fn on_client_closed(&mut self, _at: SimTime, key: StreamKey, _out: &mut Vec<Output>) {
+    pub(super) fn on_client_closed(&mut self, _at: SimTime, key: StreamKey, out: &mut Vec<Output>) {
+        self.close_share_sessions(key, out);
         self.connections.remove(&key);
         self.held_produces.retain(|held| held.handle.connection != key);
         self.delayed_fetches
@@ -256,6 +257,7 @@ impl Broker {
                 );
                 self.respond(at, handle, ResponseBody::Metadata(up_to, metadata), out);
             }
+            RequestBody::ShareFetch(request) => self.on_share_fetch(at, handle, *request, out),
             RequestBody::InitProducerId => {
                 let now = self.now(at);
                 let (id, effect) = self.producer_ids.generate(now);

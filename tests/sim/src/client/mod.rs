@@ -11,6 +11,8 @@ mod coordinator_connection;
 mod member;
 mod pending_requests;
 mod producer;
+mod share_session;
+mod share_worker;
 mod txn_producer;
 
 use std::time::Duration;
@@ -20,6 +22,7 @@ pub use self::consumer::{ConsumedRecord, Consumer, decode_records};
 pub use self::consumer_member::{ConsumerMember, ProtocolMix};
 pub use self::member::{HEARTBEAT_INTERVAL, Member, MemberConfig};
 pub use self::producer::{Producer, ProducerKind, SentRecord};
+pub use self::share_worker::ShareWorker;
 pub use self::txn_producer::{TxnProducer, TxnProducerConfig};
 use crate::node::{Input, Output, Process, SimTime};
 
@@ -29,6 +32,8 @@ pub enum GroupClient {
     Classic(Box<Member>),
     /// A member of the consumer group.
     Consumer(Box<ConsumerMember>),
+    /// A member of the share group.
+    Share(Box<ShareWorker>),
 }
 
 impl Process for GroupClient {
@@ -36,6 +41,7 @@ impl Process for GroupClient {
         match self {
             Self::Classic(member) => member.handle_input(at, input),
             Self::Consumer(member) => member.handle_input(at, input),
+            Self::Share(worker) => worker.handle_input(at, input),
         }
     }
 
@@ -43,6 +49,7 @@ impl Process for GroupClient {
         match self {
             Self::Classic(member) => member.next_tick(),
             Self::Consumer(member) => member.next_tick(),
+            Self::Share(worker) => worker.next_tick(),
         }
     }
 }

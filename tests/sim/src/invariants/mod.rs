@@ -1,5 +1,6 @@
 //! Invariants that must always hold, one per file, each with its source and a synthetic history that it must reject.
 
+mod accepted_not_redelivered;
 mod active_is_caught_up;
 mod applied_by_every_lane;
 mod atomic_across_partitions;
@@ -9,6 +10,7 @@ mod committed_is_readable;
 mod committed_prefix_agrees;
 mod corruption_not_replicated;
 mod epochs_monotonic;
+mod every_record_handled;
 mod fenced_not_in_isr;
 mod fenced_writes_nothing;
 mod finished_txn_stays_closed;
@@ -30,6 +32,7 @@ mod no_reuse_after_rollback;
 mod no_sequence_gap;
 mod offline_not_in_isr;
 mod offsets_monotonic;
+mod one_holder_per_record;
 mod one_leader_per_epoch;
 mod one_owner_per_partition;
 mod published_between_batches;
@@ -85,5 +88,8 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<graceful_restarts_keep_min_isr::GracefulRestartsKeepMinIsr>::default(),
         Box::<fenced_writes_nothing::FencedWritesNothing>::default(),
         Box::<one_owner_per_partition::OneOwnerPerPartition>::default(),
+        Box::<accepted_not_redelivered::AcceptedNotRedelivered>::default(),
+        Box::<one_holder_per_record::OneHolderPerRecord>::default(),
+        Box::<every_record_handled::EveryRecordHandled>::default(),
     ]
 }

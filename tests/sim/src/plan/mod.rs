@@ -4,9 +4,11 @@
 mod benign_faults;
 mod consumer_group;
 mod retention;
+mod share_group;
 
 pub use self::consumer_group::ConsumerGroupPlan;
 pub use self::retention::RetentionPlan;
+pub use self::share_group::ShareGroupPlan;
 
 use std::time::Duration;
 
@@ -91,6 +93,8 @@ pub enum FaultKind {
     MoveLogs,
     /// A member of the consumer group restarts without revoking its partitions or leaving.
     MemberCrash,
+    /// A worker of the share group restarts without acknowledging its records or leaving.
+    WorkerCrash,
 }
 
 impl FaultKind {
@@ -131,6 +135,7 @@ impl FaultKind {
         Self::LoseCheckpoints,
         Self::MoveLogs,
         Self::MemberCrash,
+        Self::WorkerCrash,
     ];
 
     /// Returns true for an operator's action. These are selected from their own random stream.
@@ -154,6 +159,7 @@ impl FaultKind {
             Self::LoseCheckpoints => Some(Extension::Retention),
             Self::MoveLogs => Some(Extension::Moves),
             Self::MemberCrash => Some(Extension::ConsumerProtocol),
+            Self::WorkerCrash => Some(Extension::ShareGroups),
             Self::LoseIsr => Some(Extension::Unclean),
             Self::PartitionHosts | Self::BusyController | Self::RestartHalf => Some(Extension::Witnesses),
             _ => None,
@@ -199,6 +205,7 @@ impl FaultKind {
             Self::LoseCheckpoints => "lose-checkpoints",
             Self::MoveLogs => "move-logs",
             Self::MemberCrash => "member-crash",
+            Self::WorkerCrash => "worker-crash",
         }
     }
 
@@ -269,6 +276,8 @@ pub enum Extension {
     Leases,
     /// A group with the consumer rebalance protocol.
     ConsumerProtocol,
+    /// A share group.
+    ShareGroups,
 }
 
 impl Extension {
@@ -293,6 +302,7 @@ impl Extension {
         Self::Moves,
         Self::Leases,
         Self::ConsumerProtocol,
+        Self::ShareGroups,
     ];
 
     /// The name on the command line.
@@ -318,6 +328,7 @@ impl Extension {
             Self::Moves => "moves",
             Self::Leases => "leases",
             Self::ConsumerProtocol => "consumer-protocol",
+            Self::ShareGroups => "share-groups",
         }
     }
 
@@ -340,6 +351,7 @@ pub struct GroupPlan {
     pub member_config: MemberConfig,
     /// One more group, with the consumer protocol; some runs have it.
     pub consumer_group: Option<ConsumerGroupPlan>,
+    pub share_group: Option<ShareGroupPlan>,
 }
 
 /// Transactional producers, and the topic of their coordinators.
@@ -513,6 +525,12 @@ impl Plan {
         self.groups.as_ref()?.consumer_group
     }
 
+    /// Returns the share group, if the run has one.
+    #[must_use]
+    pub fn share_group(&self) -> Option<ShareGroupPlan> {
+        self.groups.as_ref()?.share_group
+    }
+
     fn restricted(mut self, limits: &Constraints) -> Self {
         if let Some(kept) = &limits.faults {
             let faults = std::mem::take(&mut self.faults).into_iter().enumerate();
@@ -576,6 +594,7 @@ impl Plan {
                 FaultKind::LoseCheckpoints => self.retention.is_some(),
                 FaultKind::MoveLogs => 1 < self.directories && rng.per_mille(500),
                 FaultKind::MemberCrash => self.consumer_group().is_some(),
+                FaultKind::WorkerCrash => self.share_group().is_some(),
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseIsr => self.unclean,
                 FaultKind::Rollback => rng.per_mille(200),
@@ -638,7 +657,9 @@ impl Plan {
             self.consumer_group().map_or(String::new(), |it| format!(
                 " and {} {:?}",
                 it.members, it.protocols
-            )),
+            )) + &self
+                .share_group()
+                .map_or(String::new(), |it| format!(" and {} share workers", it.workers)),
             self.safety.as_secs_f32(),
             faults.join(" "),
         )
@@ -683,6 +704,8 @@ fn groups(seed: u64, limits: &Constraints) -> Option<GroupPlan> {
         },
         consumer_group: is_enabled(seed, limits, FaultKind::MemberCrash, 400)
             .then(|| ConsumerGroupPlan::generate(seed)),
+        share_group: is_enabled(seed, limits, FaultKind::WorkerCrash, 400)
+            .then(|| ShareGroupPlan::generate(seed)),
     })
 }
 

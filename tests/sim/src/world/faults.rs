@@ -94,6 +94,7 @@ impl World {
             FaultKind::Rollback => self.roll_back(fault),
             FaultKind::MoveLogs => self.move_logs(broker),
             FaultKind::MemberCrash => self.crash_member(fault),
+            FaultKind::WorkerCrash => self.crash_worker(fault),
             FaultKind::LoseCheckpoints => self.lose_checkpoints(broker, fault),
         }
     }

@@ -165,7 +165,10 @@ impl World {
 
     fn lagging_client(&self, image: &Image) -> Option<String> {
         let behind = self.lagging_consumer(image).or_else(|| self.unsettled_group());
-        if let Some(behind) = behind.or_else(|| self.lagging_txn_client(image)) {
+        if let Some(behind) = behind
+            .or_else(|| self.lagging_txn_client(image))
+            .or_else(|| self.lagging_share_group(image))
+        {
             return Some(behind);
         }
         let open = self
@@ -240,6 +243,7 @@ impl World {
             replayed,
         });
         self.finish_txn_clients();
+        self.finish_share_group();
         let processes = self.brokers.values().filter_map(|slot| slot.process.as_ref());
         let kept = processes.flat_map(|process| {
             process

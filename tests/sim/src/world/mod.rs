@@ -17,6 +17,7 @@ mod outputs;
 mod reassignment;
 mod restarts;
 mod rollback;
+mod share_group;
 mod steps;
 mod stop_all;
 mod txn_clients;
@@ -279,6 +280,7 @@ impl World {
             self.consumers.insert(100 + id, NodeSlot::running(reader));
         }
         self.populate_members(&brokers);
+        self.populate_workers(&brokers);
         self.populate_txn_clients(&brokers);
         let others = self
             .consumers

@@ -45,6 +45,10 @@ const fn by_consumer_group_sim(name: &'static str) -> Mutant {
     )
 }
 
+const fn by_share_group_sim(name: &'static str, property: &'static str) -> Mutant {
+    by_sim_with(name, "--only worker-crash,crash,isolate", property)
+}
+
 /// A mutant that a test catches. `package` and `program` are as in `cargo test -p PACKAGE --test PROGRAM`.
 const fn by_test(
     name: &'static str,
@@ -233,6 +237,25 @@ pub const ALL: &[Mutant] = &[
     by_consumer_group_sim("partition_assigned_before_release"),
     by_consumer_group_sim("revocation_not_awaited"),
     by_consumer_group_sim("assignment_sent_before_commit"),
+    by_share_group_sim(
+        "acknowledged_before_stored",
+        "a confirmed record is not delivered again",
+    ),
+    by_share_group_sim(
+        "share_state_confirmed_before_commit",
+        "a confirmed record is not delivered again",
+    ),
+    by_share_group_sim(
+        "share_leader_not_fenced",
+        "a confirmed record is not delivered again",
+    ),
+    by_share_group_sim("share_lease_ignored", "a confirmed record is not delivered again"),
+    by_share_group_sim(
+        "share_updates_not_loaded",
+        "a confirmed record is not delivered again",
+    ),
+    by_share_group_sim("idle_share_state_pruned", "convergence after healing"),
+    by_share_group_sim("share_locks_expire_together", "one holder per record"),
     by_sim_with(
         "fenced_offsets_accepted",
         "--only isolate",

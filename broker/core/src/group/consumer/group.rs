@@ -88,7 +88,7 @@ impl ConsumerGroup {
     pub(super) fn at_epoch(ctx: &GroupContext<'_>, id: GroupId, epoch: Epoch) -> Self {
         let epoch = epoch.max(FIRST_EPOCH);
         let mut group = Self {
-            config: GroupConfig::resolve(ctx.image, &ctx.settings.consumer, &id),
+            config: ctx.settings.consumer_group_config(ctx.image, &id),
             id,
             epoch: GroupEpoch {
                 epoch,

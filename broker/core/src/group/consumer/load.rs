@@ -9,7 +9,7 @@ use crate::group::consumer_record::{
     ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata, MemberState, ResolvedRegex, TargetEpoch,
 };
 use crate::group::context::GroupContext;
-use crate::group::record::Record;
+use crate::group::record::{Record, put};
 use crate::group::types::{GroupId, MemberId, Partitions};
 
 /// The last value of each record of one consumer group.
@@ -93,11 +93,4 @@ impl LoadedGroup {
             })
             .collect()
     }
-}
-
-fn put<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
-    match value {
-        Some(value) => map.insert(key, value),
-        None => map.remove(&key),
-    };
 }

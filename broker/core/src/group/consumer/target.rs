@@ -7,10 +7,10 @@ use metadata::image::{Image, Topic};
 
 use super::group::ConsumerGroup;
 use crate::group::assignor::{AssignmentJob, Assignor, ComputedAssignment, MemberSpec};
-use crate::group::consumer_record::{ConsumerRecord, GroupEpoch, TargetEpoch};
+use crate::group::consumer_record::{ConsumerRecord, GroupEpoch, TargetEpoch, hash_bytes};
 use crate::group::context::{Effect, GroupContext, GroupNotice, Timer};
 use crate::group::reply::GroupType;
-use crate::group::settings::{ConsumerSettings, GroupConfig};
+use crate::group::settings::ConsumerSettings;
 use crate::group::types::TopicName;
 
 impl ConsumerGroup {
@@ -29,7 +29,7 @@ impl ConsumerGroup {
             return;
         }
         let is_first_refresh = std::mem::replace(&mut self.refreshed_at, offset).is_none();
-        self.config = GroupConfig::resolve(ctx.image, &ctx.settings.consumer, &self.id);
+        self.config = ctx.settings.consumer_group_config(ctx.image, &self.id);
         self.remove_unused_regexes();
         self.needs_rebalance |= is_first_refresh && self.has_incomplete_target(ctx.image);
         let metadata_hash = self.metadata_hash(ctx.image);
@@ -159,8 +159,8 @@ impl ConsumerGroup {
     pub(super) fn metadata_hash(&self, image: &Image) -> i64 {
         let mut hash = 0;
         for topic in self.existing_topics(image) {
-            hash = mix(hash, &topic.id.0.0.to_be_bytes());
-            hash = mix(hash, &(topic.partitions.len() as u64).to_be_bytes());
+            hash = hash_bytes(hash, &topic.id.0.0.to_be_bytes());
+            hash = hash_bytes(hash, &(topic.partitions.len() as u64).to_be_bytes());
             // The racks of the replicas matter only to members that have a rack.
             for (index, partition) in topic
                 .partitions
@@ -172,18 +172,10 @@ impl ConsumerGroup {
                     .iter()
                     .filter_map(|id| image.brokers.get(id)?.rack.as_ref());
                 for rack in racks.collect::<BTreeSet<_>>() {
-                    hash = mix(mix(hash, &index.0.to_be_bytes()), rack.as_bytes());
+                    hash = hash_bytes(hash_bytes(hash, &index.0.to_be_bytes()), rack.as_bytes());
                 }
             }
         }
         hash
     }
-}
-
-/// Adds bytes to an FNV-1a hash, which is the same in every release and on every machine.
-fn mix(hash: i64, bytes: &[u8]) -> i64 {
-    const FNV_PRIME: i64 = 0x0100_0000_01b3;
-    bytes.iter().fold(hash, |hash, byte| {
-        (hash ^ i64::from(*byte)).wrapping_mul(FNV_PRIME)
-    })
 }

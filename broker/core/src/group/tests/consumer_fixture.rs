@@ -8,7 +8,7 @@ use super::fixture::{Fixture, GROUP, TOPIC, settings};
 use super::images::{image, partition};
 use crate::group::{
     ConsumerGroupDescription, ConsumerHeartbeat, ConsumerRecord, ConsumerSettings, Event, Generation,
-    HeartbeatResult, Record, Refusal, RegexMatches, Reply, Request,
+    HeartbeatResult, Record, Refusal, RegexMatches, Reply, Request, ShareRecord,
 };
 use crate::shard::ReplyId;
 use crate::testing;
@@ -205,6 +205,14 @@ fn key_of(record: &Record) -> ((&'static str, &str, i32), bool) {
             ConsumerRecord::Target(id, value) => (("target", id.as_str(), 0), value.is_some()),
             ConsumerRecord::Current(id, value) => (("current", id.as_str(), 0), value.is_some()),
             ConsumerRecord::Regex(regex, value) => (("regex", regex, 0), value.is_some()),
+        },
+        Record::Share { record, .. } => match record {
+            ShareRecord::Metadata(value) => (("share epoch", "", 0), value.is_some()),
+            ShareRecord::TargetMetadata(value) => (("share target epoch", "", 0), value.is_some()),
+            ShareRecord::Member(id, value) => (("share member", id.as_str(), 0), value.is_some()),
+            ShareRecord::Target(id, value) => (("share target", id.as_str(), 0), value.is_some()),
+            ShareRecord::Current(id, value) => (("share current", id.as_str(), 0), value.is_some()),
+            ShareRecord::StatePartitions(value) => (("share state", "", 0), value.is_some()),
         },
     }
 }

@@ -10,7 +10,7 @@ use crate::group::{
     AssignmentJob, ClientInfo, CommittedOffset, ConsumerSettings, Effect, Event, ExpiredOffsets, Generation,
     GroupDescription, GroupHeartbeat, GroupNotice, JoinCapabilities, JoinGroup, JoinGroupError,
     JoinGroupResult, LeaveGroup, OffsetCommit, OffsetFetch, OffsetFetchTopic, OffsetStability, Protocol,
-    Record, Refusal, Reply, Request, Settings, Shard, SyncGroup, TxnWrite,
+    Record, Refusal, Reply, Request, Settings, Shard, ShareSettings, ShareStateJob, SyncGroup, TxnWrite,
 };
 use crate::shard::{Now, ReplyId, WriteId, WriteOutcome};
 
@@ -38,6 +38,7 @@ pub fn settings() -> Settings {
         offsets_retention: Duration::from_secs(7 * 24 * 3600),
         expiry_interval: Duration::from_secs(600),
         consumer: ConsumerSettings::DEFAULT,
+        share: ShareSettings::DEFAULT,
     }
 }
 
@@ -58,6 +59,8 @@ pub struct Fixture {
     pub expired: Vec<ExpiredOffsets>,
     /// The offloaded assignment jobs that have not run yet.
     pub jobs: Vec<AssignmentJob>,
+    /// The jobs for the share coordinator that have not run yet.
+    pub share_jobs: Vec<ShareStateJob>,
     pub notices: Vec<GroupNotice>,
 }
 
@@ -113,6 +116,7 @@ impl Fixture {
             log: Vec::new(),
             expired: Vec::new(),
             jobs: Vec::new(),
+            share_jobs: Vec::new(),
             notices: Vec::new(),
         };
         let effects = fixture.shard.on_loaded(fixture.clock());
@@ -145,6 +149,7 @@ impl Fixture {
                 }
                 Effect::Expired(expired) => self.expired.push(expired),
                 Effect::Assign(job) => self.jobs.push(*job),
+                Effect::ChangeShareState(job) => self.share_jobs.push(job),
                 Effect::Notice(_, notice) => self.notices.push(notice),
                 Effect::Reply { to, reply } => {
                     assert!(

@@ -31,6 +31,15 @@ pub struct ConsumeArgs {
     /// Join this consumer group: share the partitions with its other members and resume from its committed offsets.
     #[arg(long, value_name = "GROUP", conflicts_with = "partitions", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub group: Option<String>,
+    /// Join this share group: get some of the topic's records, and accept each one once it is printed. The group's
+    /// share.auto.offset.reset and share.isolation.level decide which records those are.
+    #[arg(
+        long,
+        value_name = "GROUP",
+        conflicts_with_all = ["group", "partitions", "offset", "from_beginning", "isolation", "exit_at_end"],
+        value_parser = clap::builder::NonEmptyStringValueParser::new()
+    )]
+    pub share_group: Option<String>,
     /// The rebalance protocol to use with --group.
     #[arg(long, value_name = "PROTOCOL", value_enum, ignore_case = true, requires = "group", default_value_t = GroupProtocol::Auto)]
     pub group_protocol: GroupProtocol,

@@ -2,34 +2,34 @@
 
 mod aborted;
 pub mod args;
+mod connect;
 mod format;
 mod member;
 mod position;
+mod printer;
 pub mod protocol;
 mod reader;
 mod record;
+mod share;
 mod timeout;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::io::Write as _;
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
 use tokio::time::{Interval, MissedTickBehavior, interval, sleep, timeout};
 
-use crate::cluster::Cluster;
 use crate::error::CliError;
 use crate::terminal::interrupt::Interrupt;
 use crate::terminal::table::pluralize;
-use crate::terminal::{self, Style, TrackedStdout, eprint};
+use crate::terminal::{self, Style, eprint};
 
 use args::ConsumeArgs;
-use format::RecordFormat;
 use member::{GroupMember, HeartbeatOutcome};
+use printer::Printer;
 use reader::Fetcher;
-use record::ConsumerRecord;
 use timeout::ReadTimeout;
 
 /// The interval at which a member commits the records it has printed.
@@ -49,7 +49,9 @@ pub async fn run(args: &ConsumeArgs, style: Style) -> Result<(), CliError> {
     let mut interrupt = Interrupt::new()?;
     let read_timeout = Rc::new(ReadTimeout::new(args.timeout));
     let mut printer = Printer::new(args, style, Rc::clone(&read_timeout));
-    if let Some((mut fetcher, member)) = read_timeout
+    if let Some(group) = &args.share_group {
+        share::consume(args, group, &mut printer, &read_timeout, &mut interrupt).await?;
+    } else if let Some((mut fetcher, member)) = read_timeout
         .run(&mut interrupt, connect(args, &read_timeout))
         .await?
     {
@@ -81,12 +83,7 @@ async fn connect(
     args: &ConsumeArgs,
     read_timeout: &Rc<ReadTimeout>,
 ) -> Result<(Fetcher, Option<GroupMember>), CliError> {
-    let conn_config = args.at.conn_config()?;
-    read_timeout.set_wait_reason(Some("no broker has responded yet".to_owned()));
-    let mut cluster = Cluster::connect(&conn_config).await?;
-    let on_unknown =
-        || read_timeout.set_wait_reason(Some(format!("the topic {} does not exist", args.topic)));
-    let topic = cluster.wait_for_topic(&args.topic, on_unknown).await?;
+    let (cluster, topic) = connect::to_topic(args, read_timeout).await?;
     for partition in &args.partitions {
         topic.check_partition(*partition)?;
     }
@@ -99,9 +96,7 @@ async fn connect(
         fetcher.assign(&requested, &BTreeMap::new());
         return Ok((fetcher, None));
     };
-    let mut group_cluster = Cluster::connect(&conn_config).await?;
-    // Learn the other brokers, in case this one goes down.
-    group_cluster.metadata(&[]).await?;
+    let group_cluster = connect::for_coordinator(args).await?;
     let member = GroupMember::new(group_cluster, group, args, Rc::clone(read_timeout)).await?;
     Ok((fetcher, Some(member)))
 }
@@ -222,7 +217,7 @@ async fn print_all(
     printer: &mut Printer,
     consumed: &ConsumedOffsets,
 ) -> Result<(), CliError> {
-    while !printer.is_done(fetcher) {
+    while 0 < printer.records_left() && !fetcher.is_at_end() {
         // Let heartbeats and Ctrl-C run even while a slow output consumes a large response.
         tokio::task::yield_now().await;
         let records = fetcher.poll().await?;
@@ -245,70 +240,4 @@ fn ticker(period: Duration) -> Interval {
     let mut ticks = interval(period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks
-}
-
-/// Prints records and tracks when to stop.
-struct Printer {
-    template: Option<RecordFormat>,
-    style: Style,
-    max_messages: Option<u64>,
-    read_timeout: Rc<ReadTimeout>,
-    stdout_closed: bool,
-}
-
-impl Printer {
-    fn new(args: &ConsumeArgs, style: Style, read_timeout: Rc<ReadTimeout>) -> Self {
-        Self {
-            template: args.format.clone(),
-            style,
-            max_messages: args.max_messages,
-            read_timeout,
-            stdout_closed: false,
-        }
-    }
-
-    fn is_done(&self, fetcher: &Fetcher) -> bool {
-        self.stdout_closed
-            || self
-                .max_messages
-                .is_some_and(|max| max <= self.read_timeout.printed())
-            || fetcher.is_at_end()
-    }
-
-    /// Prints as many records as the limit allows and returns their number, or 0 if standard output is closed.
-    fn print(&mut self, records: &[ConsumerRecord]) -> usize {
-        if records.is_empty() {
-            return 0;
-        }
-        self.read_timeout.record_progress(0);
-        let mut text = Vec::new();
-        let left = self
-            .max_messages
-            .map_or(u64::MAX, |max| max.saturating_sub(self.read_timeout.printed()));
-        let take = usize::try_from(left).unwrap_or(usize::MAX).min(records.len());
-        for record in records.iter().take(take) {
-            match (self.style, &self.template) {
-                (Style::Json, _) => {
-                    text.extend_from_slice(format::json(record).to_string().as_bytes());
-                    text.push(b'\n');
-                }
-                (Style::Text, Some(template)) => template.write(record, &mut text),
-                (Style::Text, None) => {
-                    text.extend_from_slice(record.value.as_deref().unwrap_or_default());
-                    text.push(b'\n');
-                }
-            }
-        }
-        if TrackedStdout
-            .write_all(&text)
-            .and_then(|()| TrackedStdout.flush())
-            .is_err()
-        {
-            // A closed output ends the command. Records that it did not accept must not be committed.
-            self.stdout_closed = true;
-            return 0;
-        }
-        self.read_timeout.record_progress(take as u64);
-        take
-    }
 }

@@ -1,16 +1,14 @@
 //! `millrace features`: manages the cluster's feature levels. An upgrade is a rolling restart followed by a separate
 //! finalisation step.
 
-mod consumer_groups;
+mod groups;
 mod min_isr;
 mod what_if;
 
 use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
-use metadata::feature::{
-    ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, format_level, parse_level, supported_features,
-};
+use metadata::feature::{ELIGIBLE_LEADER_REPLICAS, format_level, parse_level, supported_features};
 use serde_json::json;
 use wire::messages::update_features::FeatureUpdateKey;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest};
@@ -34,7 +32,7 @@ pub enum FeaturesCommand {
     Describe(ControllerArgs),
     /// Finalise higher feature levels atomically. Older releases cannot rejoin the cluster afterwards.
     Upgrade(UpgradeArgs),
-    /// Lower feature levels atomically. If metadata would be lost or consumer groups need the level, the command fails
+    /// Lower feature levels atomically. If metadata would be lost or groups need the level, the command fails
     /// and lists them.
     Downgrade(DowngradeArgs),
 }
@@ -65,7 +63,8 @@ pub struct DowngradeArgs {
     /// A feature and its level, such as millrace.version=0; may be repeated.
     #[arg(long = "feature", value_name = "NAME=LEVEL", value_parser = parse_feature_arg, required = true)]
     levels: Vec<(String, i16)>,
-    /// Delete metadata that the lower level cannot represent, and lower group.version even if consumer groups exist.
+    /// Delete metadata that the lower level cannot represent, and lower group.version or share.version even if their
+    /// groups exist.
     #[arg(long = "unsafe")]
     is_unsafe: bool,
     /// Validate the change without applying it, and show what blocks it.
@@ -167,16 +166,20 @@ async fn describe(at: &ControllerArgs, style: Style) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Rejects a safe downgrade of `group.version` that consumer groups block, and warns about an unsafe one.
-async fn check_consumer_groups(client: &Client, upgrade_type: i8) -> Result<(), CliError> {
+/// Rejects a safe downgrade that groups block, and warns about an unsafe one.
+async fn check_groups(
+    client: &Client,
+    feature: &groups::GroupFeature,
+    upgrade_type: i8,
+) -> Result<(), CliError> {
     // The controller rejects an upgrade to a lower level, with a better message.
     if upgrade_type == UPGRADE {
         return Ok(());
     }
     // These are the addresses at which this cluster has just answered, which the default bootstrap address may not be.
-    let blockers = consumer_groups::find_blockers(client.conn_config()).await;
+    let blockers = groups::find_blockers(client.conn_config(), feature).await;
     if upgrade_type == SAFE_DOWNGRADE && !blockers.is_empty() {
-        return Err(consumer_groups::rejection(&blockers));
+        return Err(groups::rejection(feature, &blockers));
     }
     blockers
         .iter()
@@ -204,11 +207,10 @@ async fn update(
 ) -> Result<(), CliError> {
     let mut client = at.admin_client().await?;
     let before = query_levels(&mut client).await?;
-    let lowers_group_version = levels
-        .get(GROUP_VERSION)
-        .is_some_and(|to| *to < finalized_level(&before, GROUP_VERSION));
-    if lowers_group_version {
-        check_consumer_groups(&client, upgrade_type).await?;
+    for feature in &groups::FEATURES {
+        if levels.get(feature.name) == Some(&0) && 0 < finalized_level(&before, feature.name) {
+            check_groups(&client, feature, upgrade_type).await?;
+        }
     }
     let requested = levels.get(ELIGIBLE_LEADER_REPLICAS);
     let enables_elr = requested.is_some_and(|to| finalized_level(&before, ELIGIBLE_LEADER_REPLICAS) < *to);

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use metadata::feature::{GROUP_VERSION, MIN_ISR_CONFIG, format_level};
+use metadata::feature::{MIN_ISR_CONFIG, format_level};
 use metadata::what_if::UpgradePreview;
 use serde_json::{Value, json};
 
-use super::consumer_groups;
+use super::groups;
 use crate::cluster::metadata_history::{HistoryDepth, MetadataHistory};
 use crate::cluster::quorum::Quorum;
 use crate::error::CliError;
@@ -38,7 +38,7 @@ pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) ->
     let controller_min_isr = quorum.members[0].1.min_insync_replicas;
     let results: Vec<UpgradePreview> = raised
         .map(|(name, to)| UpgradePreview::new(&image, &controllers, controller_min_isr, name, *to))
-        .map(with_consumer_groups)
+        .map(with_groups)
         .collect();
     let is_blocked = results.iter().any(|it| !it.blockers.is_empty());
     match style {
@@ -64,15 +64,14 @@ pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) ->
 }
 
 /// The preview knows only the metadata, and groups are not part of it.
-fn with_consumer_groups(mut preview: UpgradePreview) -> UpgradePreview {
-    if preview.feature == GROUP_VERSION {
-        preview.enables.push(consumer_groups::ALLOWS);
-    }
+fn with_groups(mut preview: UpgradePreview) -> UpgradePreview {
+    let feature = groups::find_feature(&preview.feature).filter(|_| preview.from == 0);
+    preview.enables.extend(feature.map(|feature| feature.allows));
     preview
 }
 
 fn turns_on(it: &UpgradePreview) -> Option<&'static str> {
-    (it.feature == GROUP_VERSION).then_some(consumer_groups::TURNS_ON)
+    groups::find_feature(&it.feature).map(|feature| feature.turns_on)
 }
 
 fn to_json(it: &UpgradePreview) -> Value {

@@ -9,7 +9,7 @@ use wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse, OffsetDeleteRequ
 use super::scope::{self, TopicSelector};
 use crate::cluster::coordinator::CoordinatorKey;
 use crate::cluster::errors::{check_write_error, collect_errors};
-use crate::cluster::{Cluster, coordinator};
+use crate::cluster::{Cluster, coordinator, groups, share_groups};
 use crate::commands::options::BootstrapArgs;
 use crate::error::CliError;
 use crate::terminal::table::pluralize;
@@ -85,6 +85,9 @@ async fn delete_group(cluster: &mut Cluster, group: &str, if_exists: bool) -> Re
 /// Fails if the cluster is unreachable or rejects the request.
 pub async fn delete_offsets(args: &DeleteOffsetsArgs, style: Style) -> Result<(), CliError> {
     let (group, mut cluster) = (&args.group, Cluster::connect(&args.at.conn_config()?).await?);
+    if groups::describe(&mut cluster, group).await?.0.kind() == groups::SHARE {
+        return delete_share_offsets(&mut cluster, args, style).await;
+    }
     let partition = |partition_index| OffsetDeleteRequestPartition { partition_index };
     let selected = scope::resolve(&mut cluster, &args.scopes).await?.into_iter();
     let topics = selected.map(|(topic, selected)| OffsetDeleteRequestTopic {
@@ -113,6 +116,39 @@ pub async fn delete_offsets(args: &DeleteOffsetsArgs, style: Style) -> Result<()
             results.push(result.map(|()| deleted.push(json!({ "topic": name, "partition": partition }))));
         }
     }
+    print_deleted(group, &deleted, style);
+    collect_errors(results)
+}
+
+async fn delete_share_offsets(
+    cluster: &mut Cluster,
+    args: &DeleteOffsetsArgs,
+    style: Style,
+) -> Result<(), CliError> {
+    let group = &args.group;
+    if args.scopes.iter().any(|scope| scope.partitions.is_some()) {
+        let message =
+            format!("{group} is a share group, whose offsets are deleted by topic; leave out the partitions");
+        return Err(CliError::Usage(vec![message]));
+    }
+    let selected = scope::resolve(cluster, &args.scopes).await?;
+    let results = share_groups::delete_offsets(
+        cluster,
+        group,
+        selected.iter().map(|(topic, _)| topic.name.clone()),
+    )
+    .await?;
+    let is_deleted = |name: &String| results.iter().flatten().any(|deleted| deleted == name);
+    let topics = selected.iter().filter(|(topic, _)| is_deleted(&topic.name));
+    let deleted = topics.flat_map(|(topic, all)| {
+        all.iter()
+            .map(|partition| json!({ "topic": topic.name, "partition": partition }))
+    });
+    print_deleted(group, &deleted.collect::<Vec<_>>(), style);
+    collect_errors(results.into_iter().map(|result| result.map(drop)))
+}
+
+fn print_deleted(group: &str, deleted: &[serde_json::Value], style: Style) {
     match style {
         Style::Json => print_json(&json!({ "group": group, "deleted": deleted })),
         Style::Text => print(&format!(
@@ -120,5 +156,4 @@ pub async fn delete_offsets(args: &DeleteOffsetsArgs, style: Style) -> Result<()
             pluralize(deleted.len(), "partition")
         )),
     }
-    collect_errors(results)
 }

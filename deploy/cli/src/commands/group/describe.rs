@@ -4,12 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use super::describe_share::{self, ShareGroupView};
 use super::members::{self, MemberView};
+use crate::address::Address;
 use crate::cluster::groups::{self, DEAD, GroupDescription};
 use crate::cluster::{Cluster, group_offsets, offsets};
 use crate::error::CliError;
 use crate::terminal::table::{pluralize, table};
 use crate::terminal::{Style, print, print_json};
+
+#[derive(Debug, Serialize)]
+#[serde(untagged)]
+enum View {
+    Offsets(GroupView),
+    Share(ShareGroupView),
+}
 
 #[derive(Debug, Serialize)]
 struct GroupView {
@@ -46,8 +55,19 @@ struct GroupPartitionView {
 pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Result<(), CliError> {
     let mut views = Vec::new();
     for group in groups {
-        views.push(view(cluster, group).await?);
+        let (described, coordinator) = groups::describe(cluster, group).await?;
+        described.check(group)?;
+        views.push(match &described {
+            GroupDescription::Share(share) => View::Share(
+                describe_share::view(cluster, share, members::views(&described), &coordinator).await?,
+            ),
+            _ => View::Offsets(view(cluster, group, &described, &coordinator).await?),
+        });
     }
+    let lines = |view: &View| match view {
+        View::Offsets(view) => lines(view),
+        View::Share(view) => describe_share::lines(view),
+    };
     match style {
         Style::Json => print_json(&views),
         Style::Text => views.iter().flat_map(lines).for_each(|line| print(&line)),
@@ -55,16 +75,19 @@ pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Resu
     Ok(())
 }
 
-async fn view(cluster: &mut Cluster, group: &str) -> Result<GroupView, CliError> {
-    let (described, coordinator) = groups::describe(cluster, group).await?;
-    described.check(group)?;
+async fn view(
+    cluster: &mut Cluster,
+    group: &str,
+    described: &GroupDescription,
+    coordinator: &Address,
+) -> Result<GroupView, CliError> {
     let committed_offsets = group_offsets::fetch_offsets(cluster, group).await?;
     if described.state() == DEAD && committed_offsets.is_empty() {
         return Err(CliError::Failed(format!(
             "{group}: there is no such group; run `millrace group list` to list the groups"
         )));
     }
-    let members = members::views(&described);
+    let members = members::views(described);
     let owners = owners(&members);
     let mut requested: BTreeSet<(String, i32)> = owners.keys().cloned().collect();
     requested.extend(
@@ -95,9 +118,10 @@ async fn view(cluster: &mut Cluster, group: &str) -> Result<GroupView, CliError>
             }
         })
         .collect();
-    let (assignor, epochs) = match &described {
+    let (assignor, epochs) = match described {
         GroupDescription::Classic(it) => (&it.protocol_data, None),
         GroupDescription::Consumer(it) => (&it.assignor_name, Some((it.group_epoch, it.assignment_epoch))),
+        GroupDescription::Share(it) => (&it.assignor_name, Some((it.group_epoch, it.assignment_epoch))),
     };
     let (group_epoch, assignment_epoch) = epochs.unzip();
     Ok(GroupView {

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use wire::messages::{consumer_group_describe, describe_groups};
+use wire::messages::{consumer_group_describe, describe_groups, share_group_describe};
 
 use crate::cluster::groups::{
-    self, CLASSIC, GroupDescription, PartitionSet, format_partitions, partition_set,
+    self, CLASSIC, GroupDescription, PartitionSet, SHARE, format_partitions, partition_set,
 };
 use crate::commands::consume::protocol;
 use crate::terminal::table::table;
 
-/// One member of a group of either type.
+/// One member of a group of any type.
 #[derive(Debug, Default, Serialize)]
 pub struct MemberView {
     pub id: String,
@@ -24,7 +24,7 @@ pub struct MemberView {
     pub protocol: Option<&'static str>,
     /// `None` in a classic group.
     pub epoch: Option<i32>,
-    /// `None` in a classic group.
+    /// `None` unless the group is a consumer group.
     pub target_partitions: Option<PartitionSet>,
 }
 
@@ -33,6 +33,7 @@ pub fn views(description: &GroupDescription) -> Vec<MemberView> {
     match description {
         GroupDescription::Classic(group) => group.members.iter().map(from_classic).collect(),
         GroupDescription::Consumer(group) => group.members.iter().map(from_consumer).collect(),
+        GroupDescription::Share(group) => group.members.iter().map(from_share).collect(),
     }
 }
 
@@ -85,6 +86,22 @@ fn from_consumer(member: &consumer_group_describe::Member) -> MemberView {
         protocol: groups::member_protocol(member),
         epoch: Some(member.member_epoch),
         target_partitions: Some(partition_set(&member.target_assignment.topic_partitions)),
+    }
+}
+
+fn from_share(member: &share_group_describe::Member) -> MemberView {
+    let topics = member.assignment.topic_partitions.iter();
+    MemberView {
+        id: member.member_id.clone(),
+        client: member.client_id.clone(),
+        host: member.client_host.clone(),
+        partitions: topics
+            .map(|topic| (topic.topic_name.clone(), topic.partitions.clone()))
+            .collect(),
+        instance: None,
+        protocol: Some(SHARE),
+        epoch: Some(member.member_epoch),
+        target_partitions: None,
     }
 }
 

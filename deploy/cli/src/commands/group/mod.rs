@@ -1,7 +1,8 @@
-//! `millrace group`: lists, describes and deletes consumer groups, and resets their offsets.
+//! `millrace group`: lists, describes and deletes groups of all types, and resets their offsets.
 
 mod delete;
 mod describe;
+mod describe_share;
 mod list;
 mod members;
 mod reset;
@@ -23,7 +24,8 @@ pub enum GroupCommand {
         #[command(flatten)]
         at: BootstrapArgs,
     },
-    /// Show members and their assignments, committed offsets, log end offsets and lag.
+    /// Show members and their assignments, committed offsets, log end offsets and lag. For a share group, show the
+    /// in-flight, redelivered and archived records.
     Describe {
         /// Connection options.
         #[command(flatten)]

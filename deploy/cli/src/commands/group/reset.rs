@@ -8,6 +8,9 @@ use clap::Args;
 use host::{Clock as _, OsClock};
 use serde::Serialize;
 use wire::ErrorCode;
+use wire::messages::alter_share_group_offsets::{
+    AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
 use wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
 use super::scope::{self, TopicSelector};
@@ -15,7 +18,7 @@ use crate::cluster::coordinator::CoordinatorKey;
 use crate::cluster::errors::{check_error, check_write_error, collect_errors};
 use crate::cluster::group_offsets::{self, CommittedOffset};
 use crate::cluster::offsets::{self, OffsetSpec};
-use crate::cluster::{Cluster, coordinator, groups};
+use crate::cluster::{Cluster, coordinator, groups, share_groups};
 use crate::commands::options::BootstrapArgs;
 use crate::error::CliError;
 use crate::parse::{parse_duration, parse_timestamp};
@@ -38,6 +41,9 @@ pub struct ResetArgs {
     all_topics: bool,
     #[command(flatten)]
     goal: ResetTarget,
+    /// Create a group that does not exist yet as a share group. An existing share group does not need this.
+    #[arg(long)]
+    share: bool,
     /// Only show the new offsets. This is the default without --execute.
     #[arg(long, conflicts_with = "execute")]
     dry_run: bool,
@@ -110,9 +116,16 @@ pub async fn run(args: &ResetArgs, style: Style) -> Result<(), CliError> {
             non_empty => non_empty?,
         }
     }
-    let resets = plan(&mut cluster, args).await?;
-    if args.execute {
-        commit(&mut cluster, group, &resets).await?;
+    let is_share = args.share || state.kind() == groups::SHARE;
+    let committed_offsets = match is_share {
+        true => start_offsets(&mut cluster, group).await?,
+        false => group_offsets::fetch_offsets(&mut cluster, group).await?,
+    };
+    let resets = plan(&mut cluster, args, &committed_offsets).await?;
+    match (args.execute, is_share) {
+        (false, _) => {}
+        (true, false) => commit(&mut cluster, group, &resets).await?,
+        (true, true) => set_start_offsets(&mut cluster, group, &resets).await?,
     }
     if style == Style::Json {
         print_json(&serde_json::json!({ "group": group, "partitions": resets, "executed": args.execute }));
@@ -135,10 +148,44 @@ pub async fn run(args: &ResetArgs, style: Style) -> Result<(), CliError> {
     Ok(())
 }
 
-async fn plan(cluster: &mut Cluster, args: &ResetArgs) -> Result<Vec<OffsetReset>, CliError> {
+/// Returns the start offsets of a share group, which take the place of committed offsets.
+async fn start_offsets(cluster: &mut Cluster, group: &str) -> Result<Vec<CommittedOffset>, CliError> {
+    let partitions = share_groups::offsets(cluster, group).await?.into_iter();
+    let offsets = partitions.filter_map(|it| {
+        Some(CommittedOffset {
+            offset: it.start_offset?,
+            topic: it.topic,
+            partition: it.partition,
+        })
+    });
+    Ok(offsets.collect())
+}
+
+async fn set_start_offsets(
+    cluster: &mut Cluster,
+    group: &str,
+    resets: &[OffsetReset],
+) -> Result<(), CliError> {
+    let partition = |it: &OffsetReset| AlterShareGroupOffsetsRequestPartition {
+        partition_index: it.partition,
+        start_offset: it.new_offset,
+    };
+    let topics = resets.chunk_by(|item, next| item.topic == next.topic).map(|run| {
+        AlterShareGroupOffsetsRequestTopic {
+            topic_name: run[0].topic.clone(),
+            partitions: run.iter().map(partition).collect(),
+        }
+    });
+    share_groups::alter_offsets(cluster, group, topics.collect()).await
+}
+
+async fn plan(
+    cluster: &mut Cluster,
+    args: &ResetArgs,
+    committed_offsets: &[CommittedOffset],
+) -> Result<Vec<OffsetReset>, CliError> {
     let (group, spec) = (&args.group, args.goal.offset_spec());
-    let committed_offsets = group_offsets::fetch_offsets(cluster, group).await?;
-    let selected = scope::resolve(cluster, &scopes(args, &committed_offsets)?).await?;
+    let selected = scope::resolve(cluster, &scopes(args, committed_offsets)?).await?;
     let committed_offsets: BTreeMap<_, _> = committed_offsets
         .iter()
         .map(|item| ((&item.topic, item.partition), item.offset))

@@ -3,6 +3,7 @@
 mod consumer_groups;
 mod coordinators;
 mod restarts;
+mod share_groups;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -57,7 +57,7 @@ const fn activity(key: ApiKey) -> &'static str {
         ApiKey::JoinGroup | ApiKey::SyncGroup | ApiKey::OffsetFetch | ApiKey::ConsumerGroupDescribe => {
             JOINING
         }
-        ApiKey::Heartbeat | ApiKey::ConsumerGroupHeartbeat => HEARTBEATING,
+        ApiKey::Heartbeat | ApiKey::ConsumerGroupHeartbeat | ApiKey::ShareGroupHeartbeat => HEARTBEATING,
         ApiKey::OffsetCommit => COMMITTING,
         _ => LEAVING,
     }

@@ -2,7 +2,7 @@
 
 mod classic;
 mod consumer;
-mod link;
+pub mod link;
 
 use std::collections::BTreeMap;
 use std::rc::Rc;

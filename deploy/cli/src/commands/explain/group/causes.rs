@@ -85,6 +85,8 @@ pub fn causes(description: &GroupDescription) -> Vec<RebalanceCause> {
     match description {
         GroupDescription::Classic(group) => classic_causes(group),
         GroupDescription::Consumer(group) => consumer_causes(group),
+        // Members of a share group never wait for each other.
+        GroupDescription::Share(_) => Vec::new(),
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod causes;
 mod sentences;
+mod share;
 #[cfg(test)]
 mod tests;
 
@@ -14,6 +15,7 @@ use crate::address::Address;
 use crate::cluster::Cluster;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::groups::{self, GroupDescription};
+use crate::cluster::share_groups::{self, SharePartition};
 use crate::error::CliError;
 use causes::RebalanceCause;
 
@@ -30,6 +32,9 @@ pub struct GroupReport {
     kind: &'static str,
     state: String,
     causes: Vec<RebalanceCause>,
+    /// Present for a share group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    partitions: Option<Vec<SharePartition>>,
 }
 
 /// Adds what the coordinator reports to an explanation, or else why it reports nothing.
@@ -39,7 +44,7 @@ pub async fn add_state(
     name: &str,
 ) -> Option<GroupReport> {
     match describe(conn_config, name).await {
-        Ok((description, _)) => Some(add_description(explanation, name, &description)),
+        Ok((description, _)) => Some(add_report(explanation, conn_config, name, &description).await),
         Err(reason) => {
             explanation.causes.push(finding(reason.to_string()));
             None
@@ -64,7 +69,7 @@ pub async fn explain_without_controllers(
         causes: Vec::new(),
         next_step: None,
     };
-    let report = add_description(&mut explanation, name, &description);
+    let report = add_report(&mut explanation, conn_config, name, &description).await;
     Ok((explanation, report))
 }
 
@@ -79,6 +84,30 @@ async fn describe(
     };
     let described = tokio::time::timeout(COORDINATOR_TIMEOUT, query).await;
     described.map_err(|_| CliError::Failed("the group coordinator is not responding".to_owned()))?
+}
+
+async fn add_report(
+    explanation: &mut Explanation,
+    conn_config: &ConnectionConfig,
+    name: &str,
+    description: &GroupDescription,
+) -> GroupReport {
+    let mut report = add_description(explanation, name, description);
+    let GroupDescription::Share(group) = description else {
+        return report;
+    };
+    let query = async { share_groups::partitions(&mut Cluster::connect(conn_config).await?, name).await };
+    let (lines, next_step) = match tokio::time::timeout(COORDINATOR_TIMEOUT, query).await {
+        Ok(Ok(partitions)) => share::explain(group, report.partitions.insert(partitions), SENTENCES_MAX),
+        Ok(Err(reason)) => (vec![reason.to_string()], None),
+        Err(_) => (
+            vec!["the group's offsets cannot be read, so a share coordinator or a partition leader is not responding".to_owned()],
+            Some("run `millrace explain topic __share_group_state`".to_owned()),
+        ),
+    };
+    explanation.causes.extend(lines.into_iter().map(finding));
+    explanation.next_step = explanation.next_step.take().or(next_step);
+    report
 }
 
 fn add_description(explanation: &mut Explanation, name: &str, description: &GroupDescription) -> GroupReport {
@@ -101,6 +130,7 @@ fn add_description(explanation: &mut Explanation, name: &str, description: &Grou
         kind: description.kind(),
         state: description.state().to_owned(),
         causes,
+        partitions: None,
     }
 }
 

@@ -1,13 +1,14 @@
-//! Connections to other brokers for transaction requests.
+//! Connections to other brokers for transactions and share groups.
 //!
 //! A broker handles one request per connection at a time, and these requests wait for replication. So there are several
 //! connections to each broker. Only when all are busy do calls queue, and they are then batched into the next request.
-//! Verifications wait for markers, so the two never share a connection.
+//! Verifications wait for markers, so two request types never share a connection.
 //!
 //! This module must not know what an error code means.
 
 use std::collections::{HashMap, VecDeque};
 use std::io;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,10 +18,9 @@ use net::NodeSecurity;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tracing::debug;
-use wire::ApiVersion;
 use wire::messages::ApiVersionsRequest;
+use wire::{ApiKey, ApiVersion, Request};
 
-use super::requests::{PartitionErrors, PeerRequest, Verification, WriteMarkers};
 use crate::replication::broker_client::{BrokerAddress, BrokerClient};
 
 /// The maximum number of connections per broker and request type.
@@ -39,39 +39,46 @@ pub enum PeerError {
     UnsupportedVersion,
 }
 
-/// The clients for all other brokers.
-pub struct PeerClients {
-    pub(super) verifications: PeerQueues<Verification>,
-    pub(super) markers: PeerQueues<WriteMarkers>,
-}
+/// A call to another broker. Several calls may share one request.
+pub trait PeerRequest: Send + Sync + Sized + 'static {
+    /// The Kafka request that carries the call.
+    type Request: Request<Response: Send> + Send + Sync;
+    /// The result of one call.
+    type Output: Clone + Send;
+    /// The request's API key.
+    const API: ApiKey;
+    /// The usable versions.
+    const VERSIONS: RangeInclusive<i16>;
 
-impl PeerClients {
-    /// Creates the clients. Connections are opened on first use.
-    pub fn new(node_security: Option<NodeSecurity>, clock: Arc<dyn Clock>) -> PeerClients {
-        let connector = Arc::new(Connector { node_security, clock });
-        PeerClients {
-            verifications: PeerQueues::new(Arc::clone(&connector)),
-            markers: PeerQueues::new(connector),
-        }
+    /// Returns true if the two calls may share a request.
+    fn can_join(&self, _other: &Self) -> bool {
+        true
     }
+
+    /// Builds one request for all calls.
+    fn build_request(all: &[Self]) -> Self::Request;
+
+    /// Splits the response into one result per call, in order.
+    fn parse_response(all: &[Self], response: <Self::Request as Request>::Response) -> Vec<Self::Output>;
 }
 
-struct Connector {
-    node_security: Option<NodeSecurity>,
-    clock: Arc<dyn Clock>,
+/// What is needed to connect to other brokers.
+pub struct Connector {
+    pub node_security: Option<NodeSecurity>,
+    pub clock: Arc<dyn Clock>,
 }
 
 /// The per-broker queues for one request type.
-pub(super) struct PeerQueues<Q> {
+pub struct PeerQueues<Q: PeerRequest> {
     connector: Arc<Connector>,
     by_broker: Mutex<HashMap<BrokerId, Arc<Mutex<PeerQueue<Q>>>>>,
 }
 
-type ReplySender = oneshot::Sender<Result<PartitionErrors, PeerError>>;
+type ReplySender<Q> = oneshot::Sender<Result<<Q as PeerRequest>::Output, PeerError>>;
 
-struct PeerQueue<Q> {
+struct PeerQueue<Q: PeerRequest> {
     address: BrokerAddress,
-    waiting: VecDeque<(Q, ReplySender)>,
+    waiting: VecDeque<(Q, ReplySender<Q>)>,
     idle: Vec<PeerConnection>,
     busy: usize,
 }
@@ -80,20 +87,21 @@ struct PeerQueue<Q> {
 struct PeerConnection(BrokerClient, Option<ApiVersion>);
 
 impl<Q: PeerRequest> PeerQueues<Q> {
-    fn new(connector: Arc<Connector>) -> PeerQueues<Q> {
+    /// Creates empty queues. Connections are opened on first use.
+    pub fn new(connector: &Arc<Connector>) -> PeerQueues<Q> {
         PeerQueues {
-            connector,
+            connector: Arc::clone(connector),
             by_broker: Mutex::default(),
         }
     }
 
     /// Sends a call to a broker and waits for its result.
-    pub(super) async fn call(
+    pub async fn call(
         &self,
         address: BrokerAddress,
         request: Q,
         timeout: Duration,
-    ) -> Result<PartitionErrors, PeerError> {
+    ) -> Result<Q::Output, PeerError> {
         let (reply_tx, reply_rx) = oneshot::channel();
         let queue = Arc::clone(self.by_broker.lock().entry(address.broker).or_insert_with(|| {
             Arc::new(Mutex::new(PeerQueue {
@@ -123,6 +131,21 @@ impl<Q: PeerRequest> PeerQueues<Q> {
     }
 }
 
+impl<Q: PeerRequest> PeerQueue<Q> {
+    /// Removes the oldest call, and the calls that may share its request.
+    fn take_batch(&mut self) -> (Vec<Q>, Vec<ReplySender<Q>>) {
+        let mut batch: (Vec<Q>, _) = (Vec::new(), Vec::new());
+        for (request, reply_tx) in std::mem::take(&mut self.waiting) {
+            if batch.0.len() < BATCH_MAX && batch.0.first().is_none_or(|first| first.can_join(&request)) {
+                batch.extend([(request, reply_tx)]);
+            } else {
+                self.waiting.push_back((request, reply_tx));
+            }
+        }
+        batch
+    }
+}
+
 /// Sends queued calls over one connection until the queue is empty.
 async fn drain_queue<Q: PeerRequest>(
     queue: Arc<Mutex<PeerQueue<Q>>>,
@@ -134,12 +157,11 @@ async fn drain_queue<Q: PeerRequest>(
             let mut queue = queue.lock();
             // Drop timed-out calls, which must not arrive after their retries.
             queue.waiting.retain(|(_, reply_tx)| !reply_tx.is_closed());
-            let count = queue.waiting.len().min(BATCH_MAX);
-            if count == 0 {
+            let (requests, reply_txs) = queue.take_batch();
+            if requests.is_empty() {
                 queue.busy -= 1;
                 return;
             }
-            let (requests, reply_txs): (Vec<Q>, Vec<ReplySender>) = queue.waiting.drain(..count).unzip();
             (queue.address.clone(), queue.idle.pop(), requests, reply_txs)
         };
         let connection =
@@ -167,7 +189,7 @@ async fn exchange<Q: PeerRequest>(
     idle: Option<PeerConnection>,
     requests: &[Q],
     timeout: Duration,
-) -> io::Result<(PeerConnection, Vec<Result<PartitionErrors, PeerError>>)> {
+) -> io::Result<(PeerConnection, Vec<Result<Q::Output, PeerError>>)> {
     let mut connection =
         match idle.and_then(|mut connection| (!connection.0.is_closed()).then_some(connection)) {
             Some(connection) => connection,

@@ -1,21 +1,55 @@
-//! What `group.version` turns on, and the groups that block its downgrade. Groups are stored by the brokers and are not
-//! part of the metadata, so the controller cannot make this check.
+//! What `group.version` and `share.version` turn on, and the groups that block their downgrade. Groups are stored by the
+//! brokers and are not part of the metadata, so the controller cannot make this check.
 
-use metadata::feature::GROUP_VERSION;
+use metadata::feature::{GROUP_VERSION, SHARE_VERSION};
 
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::coordinator::OFFSETS_TOPIC;
 use crate::cluster::fan_out::BrokerFanOut;
-use crate::cluster::groups::{self, CONSUMER, GroupListing, LIST_TIMEOUT};
+use crate::cluster::groups::{self, CONSUMER, GroupListing, LIST_TIMEOUT, SHARE};
 use crate::error::CliError;
 use crate::terminal::table::pluralize;
 
-/// What level 1 turns on.
-pub const TURNS_ON: &str =
-    "the consumer rebalance protocol (KIP-848), for clients with group.protocol=consumer";
+/// A feature whose level 1 allows a type of group.
+pub struct GroupFeature {
+    pub name: &'static str,
+    pub turns_on: &'static str,
+    /// What blocks a downgrade to level 0 once it exists.
+    pub allows: &'static str,
+    group_type: &'static str,
+    /// What to do about groups with members, and about empty ones.
+    next_steps: [&'static str; 2],
+}
 
-/// What blocks a downgrade once it exists.
-pub const ALLOWS: &str = "groups of type consumer";
+/// The features that allow a type of group.
+pub const FEATURES: [GroupFeature; 2] = [
+    GroupFeature {
+        name: GROUP_VERSION,
+        turns_on: "the consumer rebalance protocol (KIP-848), for clients with group.protocol=consumer",
+        allows: "groups of type consumer",
+        group_type: CONSUMER,
+        next_steps: [
+            "restart their members with group.protocol=classic",
+            "start a member with group.protocol=classic in each, which keeps its offsets, or delete them with \
+             `millrace group delete`",
+        ],
+    },
+    GroupFeature {
+        name: SHARE_VERSION,
+        turns_on: "share groups (KIP-932), and at level 2 their dead-letter topics",
+        allows: "groups of type share",
+        group_type: SHARE,
+        next_steps: [
+            "stop their members, and delete the groups",
+            "delete them with `millrace group delete`",
+        ],
+    },
+];
+
+/// Returns the feature with this name, if it allows a type of group.
+pub fn find_feature(name: &str) -> Option<&'static GroupFeature> {
+    FEATURES.iter().find(|feature| feature.name == name)
+}
 
 /// The number of groups that a message names.
 const NAMES_MAX: usize = 20;
@@ -27,18 +61,19 @@ pub struct DowngradeBlocker {
     next_step: &'static str,
 }
 
-/// Asks all brokers for their groups. A group that cannot be seen may be a consumer group, so that blocks too.
-pub async fn find_blockers(conn_config: &ConnectionConfig) -> Vec<DowngradeBlocker> {
+/// Asks all brokers for their groups. A group that cannot be seen may have the feature's type, so that blocks too.
+pub async fn find_blockers(conn_config: &ConnectionConfig, feature: &GroupFeature) -> Vec<DowngradeBlocker> {
     match list_all(conn_config).await {
-        Ok((groups, failures)) => blockers(&groups, &failures),
-        Err(error) => blockers(&[], &[error.to_string()]),
+        Ok((groups, failures)) => blockers(feature, &groups, &failures),
+        Err(error) => blockers(feature, &[], &[error.to_string()]),
     }
 }
 
 /// Returns the error for a safe downgrade that is blocked.
-pub fn rejection(blockers: &[DowngradeBlocker]) -> CliError {
+pub fn rejection(feature: &GroupFeature, blockers: &[DowngradeBlocker]) -> CliError {
     let mut lines = vec![format!(
-        "{GROUP_VERSION} cannot be downgraded safely; nothing was changed"
+        "{} cannot be downgraded safely; nothing was changed",
+        feature.name
     )];
     for blocker in blockers {
         lines.extend([blocker.problem.clone(), format!("next: {}", blocker.next_step)]);
@@ -63,29 +98,33 @@ async fn list_all(conn_config: &ConnectionConfig) -> Result<(Vec<GroupListing>, 
     Ok((groups, failures))
 }
 
-fn blockers(groups: &[GroupListing], failures: &[String]) -> Vec<DowngradeBlocker> {
+fn blockers(feature: &GroupFeature, groups: &[GroupListing], failures: &[String]) -> Vec<DowngradeBlocker> {
+    let GroupFeature {
+        group_type,
+        next_steps,
+        ..
+    } = *feature;
     let (empty, active): (Vec<_>, Vec<_>) = groups
         .iter()
-        .filter(|group| group.kind.as_deref() == Some(CONSUMER))
+        .filter(|group| group.kind.as_deref() == Some(group_type))
         .partition(|group| group.state.as_deref() == Some("Empty"));
     let mut blockers = Vec::new();
     if !active.is_empty() {
         blockers.push(DowngradeBlocker {
             problem: format!(
-                "consumer groups with members would stop working: {}",
+                "{group_type} groups with members would stop working: {}",
                 names(&active)
             ),
-            next_step: "restart their members with group.protocol=classic",
+            next_step: next_steps[0],
         });
     }
     if !empty.is_empty() {
         blockers.push(DowngradeBlocker {
             problem: format!(
-                "empty consumer groups have records that an older release does not know: {}",
+                "empty {group_type} groups have records that an older release does not know: {}",
                 names(&empty)
             ),
-            next_step: "start a member with group.protocol=classic in each, which keeps its offsets, or delete them \
-                        with `millrace group delete`",
+            next_step: next_steps[1],
         });
     }
     if !failures.is_empty() {
@@ -125,7 +164,10 @@ mod tests {
 
     #[test]
     fn classic_groups_do_not_block() {
-        assert_eq!(blockers(&[group("a", "classic", "Stable")], &[]), []);
+        assert_eq!(
+            blockers(&FEATURES[0], &[group("a", "classic", "Stable")], &[]),
+            []
+        );
     }
 
     #[test]
@@ -134,7 +176,7 @@ mod tests {
             group("a", "consumer", "Reconciling"),
             group("b", "consumer", "Empty"),
         ];
-        let found = blockers(&groups, &["broker 2: no response".to_owned()]);
+        let found = blockers(&FEATURES[0], &groups, &["broker 2: no response".to_owned()]);
         assert_eq!(
             found.iter().map(|it| it.problem.as_str()).collect::<Vec<_>>(),
             [

@@ -24,10 +24,10 @@ const CONSUMER_REPLICA_ID: i32 = -1;
 const LATEST: i64 = -1;
 
 /// The high watermark of each partition.
-pub(super) type HighWatermarks = BTreeMap<PartitionId, Offset>;
+pub type HighWatermarks = BTreeMap<PartitionId, Offset>;
 
 /// Returns the high watermarks of the partitions whose leader reports one in time.
-pub(super) async fn query(node: &Node, image: &Image, partitions: BTreeSet<PartitionId>) -> HighWatermarks {
+pub async fn query(node: &Node, image: &Image, partitions: BTreeSet<PartitionId>) -> HighWatermarks {
     let mut found = HighWatermarks::new();
     let mut remote: BTreeMap<BrokerId, Vec<PartitionId>> = BTreeMap::new();
     for id in partitions {

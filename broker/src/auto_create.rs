@@ -5,46 +5,53 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
+use broker_core::coordinator::CoordinatorType;
 use millrace_proto::v1;
-use server::AdminContext as _;
 use tracing::{debug, warn};
 
 use crate::controller_client::forwarding;
 use crate::coordinator;
-use crate::handlers::context::RequestContext;
 use crate::node::Node;
 
 /// The timeout for an auto-creation, which no client waits for.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Creates the topics that are not already being created, in one command with the client's identity.
-pub fn create_topics<'a>(ctx: &RequestContext, names: impl IntoIterator<Item = &'a str>) {
-    send_create(ctx, Some(ctx.caller()), names);
+pub fn create_topics<'a>(node: &Arc<Node>, caller: v1::Caller, names: impl IntoIterator<Item = &'a str>) {
+    send_create(node, Some(caller), names, &[]);
 }
 
 /// Creates a coordinator's internal topic with the broker's identity, regardless of the client's permissions.
-pub fn create_internal_topic(ctx: &RequestContext, kind: CoordinatorType) {
-    send_create(ctx, None, [kind.topic()]);
+pub fn create_internal_topic(node: &Arc<Node>, kind: CoordinatorType) {
+    send_create(node, None, [kind.topic()], &[]);
+}
+
+/// Creates a topic with this configuration and the broker's identity.
+pub fn create_configured_topic(node: &Arc<Node>, name: &str, configs: &[(&str, &str)]) {
+    send_create(node, None, [name], configs);
 }
 
 fn send_create<'a>(
-    ctx: &RequestContext,
+    node: &Arc<Node>,
     caller: Option<v1::Caller>,
     names: impl IntoIterator<Item = &'a str>,
+    configs: &[(&str, &str)],
 ) {
-    let requested = ctx.node.auto_creations.begin(names);
+    let requested = node.auto_creations.begin(names);
     if requested.is_empty() {
         return;
     }
     let command = v1::CreateTopicsRequest {
         strict_quota: false,
         caller,
-        topics: requested.iter().map(|name| new_topic(&ctx.node, name)).collect(),
+        topics: requested
+            .iter()
+            .map(|name| new_topic(node, name, configs))
+            .collect(),
         validate_only: false,
         timeout_ms: i32::try_from(TIMEOUT.as_millis()).unwrap_or(i32::MAX),
     };
-    let node = Arc::clone(&ctx.node);
+    let node = Arc::clone(node);
     tokio::spawn(async move {
         match forwarding::forward(&node.controllers, command, TIMEOUT).await {
             Ok(reply) => log_result(&node, &requested, &reply),
@@ -57,13 +64,17 @@ fn send_create<'a>(
 }
 
 /// Returns the creation parameters of a topic. An internal topic uses its coordinator's settings.
-fn new_topic(node: &Node, name: &str) -> v1::NewTopic {
+fn new_topic(node: &Node, name: &str, configs: &[(&str, &str)]) -> v1::NewTopic {
     let if_configured = |key: &str, value: i32| node.config.raw_value(key).map(|_| value);
     let topics = &node.settings.topics;
-    match name {
-        GROUP_METADATA_TOPIC => coordinator::internal_topic(&node.config, CoordinatorType::Groups),
-        TRANSACTION_STATE_TOPIC => coordinator::internal_topic(&node.config, CoordinatorType::Transactions),
-        name => v1::NewTopic {
+    let entry = |(key, value): &(&str, &str)| v1::ConfigEntry {
+        key: (*key).to_owned(),
+        value: Some((*value).to_owned()),
+    };
+    match CoordinatorType::ALL.into_iter().find(|kind| kind.topic() == name) {
+        Some(kind) => coordinator::internal_topic(&node.config, kind),
+        None => v1::NewTopic {
+            configs: configs.iter().map(entry).collect(),
             name: name.to_owned(),
             partitions: if_configured(
                 "num.partitions",
@@ -100,6 +111,10 @@ fn log_result(node: &Node, requested: &[String], reply: &v1::CreateTopicsReply) 
             "consumer groups are unavailable: cannot create the offsets topic. Start at least \
              offsets.topic.replication.factor brokers, or set that key to the number of brokers and \
              restart the brokers"),
+        Some(CoordinatorType::Share) => warn!(%topics, why = %reason, times,
+            "share groups are unavailable: cannot create the share state topic. Start at least \
+             share.coordinator.state.topic.replication.factor brokers, or set that key to the number \
+             of brokers and restart the brokers"),
         None => warn!(%topics, why = %reason, times, "the controller rejected the auto-creation of topics"),
     }
 }
@@ -130,6 +145,8 @@ fn summarize_names(names: &[String]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use broker_core::coordinator::GROUP_METADATA_TOPIC;
+
     use super::*;
 
     #[test]

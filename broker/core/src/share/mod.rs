@@ -1,0 +1,33 @@
+//! Share groups (KIP-932): the delivery of records at the partition leader, and the share coordinator that stores it.
+//! The members of a share group are in [`crate::group`].
+//!
+//! ```text
+//!  ShareFetch, ShareAcknowledge ─► session ─► SharePartition ── StateUpdate ──► Shard ──► __share_group_state
+//!                                             (partition leader)                (share coordinator)
+//! ```
+//! The state of a record only moves forward, so the coordinator merges updates in any order and any number of times.
+//! The leader therefore retries an update until it succeeds, and never rolls one back.
+//!
+//! This module must not know Kafka's requests, error codes or versions, or read a log.
+
+mod config;
+mod coordinator;
+mod partition;
+mod progress;
+mod record;
+mod request;
+mod session;
+#[cfg(test)]
+mod tests;
+
+pub use config::{DeadLetterConfig, DeliverySettings, OffsetReset, ShareConfig};
+pub use coordinator::{Effect, PruneStep, Settings, Shard};
+pub use partition::{
+    AcknowledgeRefusal, AcknowledgeType, Acknowledgement, AcquireBudget, AcquireMode, AcquiredRecords,
+    Availability, ChangeId, DeadLetterCause, DeadLetters, DeliveryCounts, FetchBounds, InFlightSummary,
+    LEADER_LEASE, LogBatch, LogBatches, MemoryPressure, OldestRecord, RecordState, SharePartition,
+};
+pub use progress::{DeliveryState, Progress, StateBatch};
+pub use record::{Record, SharePartitionKey, Snapshot, StateEpoch, StoredState, Update};
+pub use request::{Operation, Refusal, Reply, Request, StateUpdate};
+pub use session::{SessionEpoch, SessionKey, SessionRefusal, ShareSessions};

@@ -1,0 +1,189 @@
+//! The share coordinator.
+
+use std::sync::Arc;
+
+use ids::{LeaderEpoch, Offset};
+
+use crate::group::tests::images::{image, partition};
+use crate::shard::{Now, ReplyId, WriteError, WriteOutcome};
+use crate::share::*;
+
+const SETTINGS: Settings = Settings {
+    updates_per_snapshot: 2,
+    ..Settings::DEFAULT
+};
+
+struct Coordinator {
+    shard: Shard,
+    log: Vec<Record>,
+    prune_at: usize,
+    outcome: WriteOutcome,
+}
+
+impl Coordinator {
+    fn load(log: &[Record]) -> Self {
+        let mut shard = Shard::new(SETTINGS);
+        shard.set_image(&Arc::new(image(&[("t", 1)])));
+        log.iter().for_each(|record| shard.replay(record.clone()));
+        Self {
+            shard,
+            log: log.to_vec(),
+            prune_at: 0,
+            outcome: WriteOutcome::Committed,
+        }
+    }
+
+    /// Returns a coordinator whose share partition starts at offset 0 in state epoch 3.
+    fn initialized() -> Self {
+        let mut coordinator = Self::load(&[]);
+        coordinator
+            .call(Operation::Initialize(StateEpoch(3), Some(Offset(0))))
+            .unwrap();
+        coordinator
+    }
+
+    fn apply(&mut self, effects: Vec<Effect>) -> Option<Reply> {
+        let mut reply = None;
+        for effect in effects {
+            match effect {
+                Effect::Reply(_, it) => reply = Some(it),
+                Effect::Prune(PruneStep::Mark) => self.prune_at = self.log.len(),
+                Effect::Prune(PruneStep::Delete) => drop(self.log.drain(..self.prune_at)),
+                Effect::Append(write, record) => {
+                    self.log
+                        .extend((self.outcome == WriteOutcome::Committed).then_some(record));
+                    let effects = self.shard.on_write_completed(write, self.outcome);
+                    reply = self.apply(effects);
+                }
+            }
+        }
+        reply
+    }
+
+    fn call(&mut self, operation: Operation) -> Reply {
+        let key = SharePartitionKey {
+            group: "g".into(),
+            partition: partition(1, 0),
+        };
+        let effects = self
+            .shard
+            .handle_request(ReplyId(1), Request { key, operation }, Now::default());
+        self.apply(effects).unwrap()
+    }
+
+    fn write(&mut self, state_epoch: i32, leader_epoch: i32, start: i64) -> Reply {
+        self.call(Operation::Write(StateUpdate {
+            state_epoch: StateEpoch(state_epoch),
+            leader_epoch: LeaderEpoch(leader_epoch),
+            change: Progress::starting_at(Some(Offset(start))),
+        }))
+    }
+
+    fn tick(&mut self) {
+        let effects = self.shard.tick(Now::default());
+        self.apply(effects);
+    }
+
+    /// Returns the start offset that a new coordinator finds.
+    fn stored_start(&self) -> Option<i64> {
+        Some(
+            Self::load(&self.log)
+                .call(Operation::Summarize)
+                .unwrap()?
+                .progress
+                .start()?
+                .0,
+        )
+    }
+}
+
+#[test]
+fn a_read_fences_older_leaders_also_after_a_failover() {
+    let mut coordinator = Coordinator::initialized();
+    coordinator.call(Operation::Read(LeaderEpoch(5))).unwrap();
+
+    let mut next = Coordinator::load(&coordinator.log);
+
+    assert_eq!(next.write(3, 4, 10), Err(Refusal::FencedLeaderEpoch));
+    assert_eq!(
+        next.call(Operation::Read(LeaderEpoch(4))),
+        Err(Refusal::FencedLeaderEpoch)
+    );
+    assert_eq!(next.write(3, 5, 10), Ok(None));
+}
+
+#[test]
+fn only_a_higher_state_epoch_resets_the_state_and_fences_its_writers() {
+    let mut coordinator = Coordinator::initialized();
+    coordinator.write(3, 0, 10).unwrap();
+
+    coordinator
+        .call(Operation::Initialize(StateEpoch(3), None))
+        .unwrap();
+    assert_eq!(
+        coordinator.call(Operation::Initialize(StateEpoch(2), None)),
+        Err(Refusal::FencedStateEpoch)
+    );
+    assert_eq!(coordinator.stored_start(), Some(10));
+
+    coordinator
+        .call(Operation::Initialize(StateEpoch(4), Some(Offset(5))))
+        .unwrap();
+    assert_eq!(coordinator.write(3, 0, 20), Err(Refusal::FencedStateEpoch));
+    assert_eq!(coordinator.stored_start(), Some(5));
+}
+
+#[test]
+fn the_leader_of_a_deleted_group_cannot_write_to_its_successor() {
+    let mut coordinator = Coordinator::initialized();
+    coordinator.call(Operation::Delete).unwrap();
+    assert_eq!(coordinator.write(3, 0, 10), Err(Refusal::Uninitialized));
+
+    coordinator
+        .call(Operation::Initialize(StateEpoch(3), None))
+        .unwrap();
+
+    assert_eq!(coordinator.write(3, 0, 10), Err(Refusal::FencedStateEpoch));
+}
+
+#[test]
+fn a_snapshot_follows_the_configured_number_of_updates() {
+    let mut coordinator = Coordinator::initialized();
+
+    (1..=4).for_each(|start| drop(coordinator.write(3, 0, start).unwrap()));
+
+    let snapshots = coordinator
+        .log
+        .iter()
+        .map(|record| matches!(record, Record::Snapshot(..)));
+    assert!(snapshots.eq([true, false, false, true, false]));
+    assert_eq!(coordinator.stored_start(), Some(4));
+}
+
+#[test]
+fn pruning_keeps_the_state_and_waits_for_committed_snapshots() {
+    let mut coordinator = Coordinator::initialized();
+    coordinator.write(3, 0, 10).unwrap();
+    coordinator.outcome = WriteOutcome::Failed(WriteError::NotEnoughReplicas);
+    coordinator.tick();
+    coordinator.outcome = WriteOutcome::Committed;
+
+    coordinator.tick();
+    assert_eq!(coordinator.log.len(), 3);
+    coordinator.tick();
+    coordinator.tick();
+
+    assert_eq!((coordinator.log.len(), coordinator.stored_start()), (1, Some(10)));
+}
+
+#[test]
+fn the_state_of_a_deleted_topic_is_deleted() {
+    let mut coordinator = Coordinator::initialized();
+
+    let effects = coordinator
+        .shard
+        .on_topics_deleted(&[partition(1, 0).topic].into());
+    coordinator.apply(effects);
+
+    assert_eq!(coordinator.stored_start(), None);
+}

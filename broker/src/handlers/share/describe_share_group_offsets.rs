@@ -1,0 +1,189 @@
+//! DescribeShareGroupOffsets (H-15). The lag is the number of records from the start offset to the high watermark that
+//! are neither acknowledged nor archived.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use broker_core::group::Partitions;
+use broker_core::share::{self, SharePartitionKey, StoredState};
+use coordinator_records::group_by_topic_id;
+use futures::future::join_all;
+use ids::{Offset, PartitionId, PartitionIndex, TopicId, Uuid};
+use metadata::security::{Operation, ResourceType};
+use server::{Authorize as _, ErrorResponse};
+use wire::ErrorCode;
+use wire::messages::describe_share_group_offsets::{
+    DescribeShareGroupOffsetsRequest as DescribeRequest,
+    DescribeShareGroupOffsetsRequestGroup as RequestGroup,
+    DescribeShareGroupOffsetsRequestTopic as RequestTopic,
+    DescribeShareGroupOffsetsResponse as DescribeResponse,
+    DescribeShareGroupOffsetsResponseGroup as ResponseGroup,
+    DescribeShareGroupOffsetsResponsePartition as ResponsePartition,
+    DescribeShareGroupOffsetsResponseTopic as ResponseTopic,
+};
+
+use super::access::{self, ApiError};
+use super::in_flight;
+use crate::handlers::context::RequestContext;
+use crate::high_watermarks;
+use crate::share::state_client;
+
+/// First version with the lag.
+const LAG_MIN_VERSION: i16 = 1;
+
+/// Handles the request.
+pub async fn handle(ctx: RequestContext, request: DescribeRequest) -> DescribeResponse {
+    let mut groups = Vec::with_capacity(request.groups.len());
+    for requested in &request.groups {
+        let topics = match access::check_admin(&ctx, Operation::Describe, &requested.group_id) {
+            Ok(()) if request.describe_in_flight => Ok(in_flight::describe(&ctx, &requested.group_id)),
+            Ok(()) => describe(&ctx, requested).await,
+            Err(error) => Err(error),
+        };
+        groups.push(group_result(&requested.group_id, topics));
+    }
+    DescribeResponse {
+        groups,
+        ..Default::default()
+    }
+}
+
+async fn describe(ctx: &RequestContext, requested: &RequestGroup) -> Result<Vec<ResponseTopic>, ApiError> {
+    let initialized = access::describe(ctx, &requested.group_id)
+        .await?
+        .map(|group| group.initialized)
+        .unwrap_or_default();
+    let topics = requested
+        .topics
+        .clone()
+        .unwrap_or_else(|| visible_topics(ctx, &initialized));
+    let mut topics: Vec<_> = topics
+        .into_iter()
+        .map(|topic| without_offsets(ctx, topic))
+        .collect();
+    let id = |topic: Uuid, index| PartitionId {
+        topic: TopicId(topic),
+        index: PartitionIndex(index),
+    };
+    let wanted = topics.iter().flat_map(|topic| {
+        topic
+            .partitions
+            .iter()
+            .map(|it| id(topic.topic_id, it.partition_index))
+    });
+    let wanted = wanted.filter(|id| initialized.contains(id)).collect();
+    let states = read_states(ctx, &requested.group_id, &wanted).await?;
+    let ends = match LAG_MIN_VERSION <= ctx.version.0 {
+        true => high_watermarks::query(&ctx.node, &ctx.image, wanted).await,
+        false => BTreeMap::new(),
+    };
+    for topic in &mut topics {
+        for partition in &mut topic.partitions {
+            let id = id(topic.topic_id, partition.partition_index);
+            if let Some(state) = states.get(&id) {
+                add_offsets(partition, state, ends.get(&id).copied());
+            }
+        }
+    }
+    Ok(topics)
+}
+
+fn visible_topics(ctx: &RequestContext, partitions: &Partitions) -> Vec<RequestTopic> {
+    let topics = group_by_topic_id(partitions)
+        .into_iter()
+        .filter_map(|(topic, partitions)| {
+            let topic_name = ctx.image.topics.get(&topic)?.name.clone();
+            let is_visible = ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, &topic_name);
+            is_visible.then_some(RequestTopic {
+                topic_name,
+                partitions,
+            })
+        });
+    topics.collect()
+}
+
+/// Returns a topic's result as if the group had never read it. An unknown or unauthorized topic has no ID.
+fn without_offsets(ctx: &RequestContext, requested: RequestTopic) -> ResponseTopic {
+    let is_authorized = ctx.authorize(Operation::Describe, ResourceType::Topic, &requested.topic_name);
+    let topic = ctx
+        .image
+        .topic_by_name(&requested.topic_name)
+        .filter(|_| is_authorized);
+    let partitions = requested
+        .partitions
+        .into_iter()
+        .map(|partition_index| ResponsePartition {
+            partition_index,
+            start_offset: -1,
+            error_code: if is_authorized {
+                ErrorCode::NONE
+            } else {
+                ErrorCode::TOPIC_AUTHORIZATION_FAILED
+            },
+            ..Default::default()
+        });
+    ResponseTopic {
+        topic_name: requested.topic_name,
+        topic_id: topic.map_or(Uuid::ZERO, |topic| topic.id.0),
+        partitions: partitions.collect(),
+    }
+}
+
+/// An unavailable share coordinator fails the whole group, because its partitions would look unread.
+async fn read_states(
+    ctx: &RequestContext,
+    group: &str,
+    partitions: &BTreeSet<PartitionId>,
+) -> Result<BTreeMap<PartitionId, StoredState>, ApiError> {
+    let reads = partitions.iter().map(|partition| async {
+        let key = SharePartitionKey {
+            group: group.into(),
+            partition: *partition,
+        };
+        let reply = state_client::call_until_decided(&ctx.node, &key, share::Operation::Summarize).await;
+        Some((*partition, reply.ok()??))
+    });
+    let states = tokio::time::timeout(ctx.node.share.state_timeout, join_all(reads)).await;
+    let unavailable = |_| {
+        ApiError::new(
+            ErrorCode::COORDINATOR_NOT_AVAILABLE,
+            "a share coordinator is unavailable",
+        )
+    };
+    Ok(states.map_err(unavailable)?.into_iter().flatten().collect())
+}
+
+fn add_offsets(partition: &mut ResponsePartition, state: &StoredState, high_watermark: Option<Offset>) {
+    let Some(start) = state.progress.start() else {
+        return;
+    };
+    partition.start_offset = start.0;
+    partition.leader_epoch = state.leader_epoch.map_or(0, |epoch| epoch.0);
+    partition.lag = high_watermark.map_or(-1, |end| {
+        (end.0 - start.0)
+            .saturating_sub(state.progress.complete_count())
+            .max(0)
+    });
+}
+
+fn group_result(group: &str, topics: Result<Vec<ResponseTopic>, ApiError>) -> ResponseGroup {
+    let error = topics.as_ref().err().cloned().unwrap_or_default();
+    ResponseGroup {
+        group_id: group.to_owned(),
+        topics: topics.unwrap_or_default(),
+        error_code: error.code,
+        error_message: error.message,
+    }
+}
+
+impl ErrorResponse<RequestContext> for DescribeRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeResponse> {
+        let groups = self
+            .groups
+            .iter()
+            .map(|group| group_result(&group.group_id, Err(code.into())));
+        Some(DescribeResponse {
+            groups: groups.collect(),
+            ..Default::default()
+        })
+    }
+}

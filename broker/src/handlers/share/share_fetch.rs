@@ -1,0 +1,280 @@
+//! ShareFetch (H-1, H-3): applies the acknowledgements, and then acquires records.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_core::share::{AcquireBudget, AcquireMode, SessionEpoch, SessionKey, SessionRefusal, ShareConfig};
+use bytes::Bytes;
+use coordinator_records::partition_ids;
+use ids::{PartitionId, PartitionIndex, TopicId};
+use partition_log::FileSlice;
+use server::ErrorResponse;
+use wire::messages::share_fetch::{
+    AcquiredRecords, FetchPartition, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchRequest,
+    ShareFetchResponse, ShareFetchableTopicResponse,
+};
+use wire::{ErrorCode, Records, RequestHeader};
+
+use super::access::{self, ApiError, LeaderHints};
+use super::acknowledgements::{self, Parsed};
+use super::session;
+use crate::handlers::context::RequestContext;
+use crate::handlers::response::{self, HandlerState};
+use crate::metrics::Requester;
+use crate::share::fetch::{Delivery, FetchResults, ShareFetch};
+use crate::share::handle::Session;
+
+/// Starts handling the request.
+pub fn start(ctx: RequestContext, header: RequestHeader, request: ShareFetchRequest) -> HandlerState {
+    ctx.node.metrics.share.fetch_requests.inc();
+    response::in_flight(async move {
+        let result = fetch(&ctx, &request).await;
+        let (response, slices) = result.unwrap_or_else(|error| (error_response(error), Vec::new()));
+        response::respond_with_records(
+            &header,
+            ctx.version,
+            &ctx.meter,
+            (response, &slices),
+            Requester::Client,
+        )
+    })
+}
+
+async fn fetch(
+    ctx: &RequestContext,
+    request: &ShareFetchRequest,
+) -> Result<(ShareFetchResponse, Vec<FileSlice>), ApiError> {
+    let arrived_at = ctx.node.now();
+    let key = session::key(ctx, request.group_id.as_deref(), request.member_id.as_deref())?;
+    let (mode, acknowledgements) = (acquire_mode(request)?, parse_acknowledgements(request));
+    let epoch = SessionEpoch(request.share_session_epoch);
+    if epoch == SessionEpoch::OPEN && !acknowledgements.is_empty() {
+        return Err(ApiError::new(
+            ErrorCode::INVALID_REQUEST,
+            "a request that opens a session cannot acknowledge",
+        ));
+    }
+    let max_wait = Duration::from_millis(request.max_wait_ms.try_into().unwrap_or(0));
+    let joined = join_session(ctx, &key, request);
+    if joined
+        .as_ref()
+        .is_err_and(|refusal| *refusal == SessionRefusal::LimitReached)
+    {
+        // The client retries at once.
+        tokio::time::sleep(max_wait).await;
+    }
+    let (session, partitions) = joined?;
+    let config = ShareConfig::resolve(&ctx.image, ctx.node.share.defaults, &key.group);
+    let acknowledged = acknowledgements::apply(ctx, &key, &config, acknowledgements).await;
+    let mut fetched = FetchResults::new();
+    if epoch == SessionEpoch::CLOSE {
+        ctx.node.share.close_session(&session);
+    } else if 0 < request.max_records && 0 < request.max_bytes {
+        let mut allowed = partitions;
+        allowed.retain(|id| {
+            access::check_topic(ctx, id.topic)
+                .map_err(|code| fetched.push((*id, Err(code))))
+                .is_ok()
+        });
+        let fetch = ShareFetch {
+            node: &ctx.node,
+            session: &session,
+            config: &config,
+            arrived_at,
+            max_wait: if allowed.is_empty() {
+                Duration::ZERO
+            } else {
+                max_wait
+            },
+            bytes_min: request.min_bytes.try_into().unwrap_or(0),
+            bytes_left: request
+                .max_bytes
+                .unsigned_abs()
+                .min(ctx.node.share.fetch_bytes_max),
+            budget: AcquireBudget::new(mode, request.max_records.into()),
+        };
+        fetched = fetch.run(&allowed, fetched).await;
+    }
+    let named = requested_partitions(request)
+        .map(|(id, _)| id)
+        .filter(|_| epoch != SessionEpoch::CLOSE);
+    let (mut response, slices) = build_response(ctx, named, acknowledged, fetched);
+    response.acquisition_lock_timeout_ms = config
+        .delivery
+        .lock_duration
+        .as_millis()
+        .try_into()
+        .unwrap_or(i32::MAX);
+    Ok((response, slices))
+}
+
+fn acquire_mode(request: &ShareFetchRequest) -> Result<AcquireMode, ApiError> {
+    let limits = [
+        request.max_wait_ms,
+        request.min_bytes,
+        request.max_bytes,
+        request.max_records,
+    ];
+    let problem = match request.share_acquire_mode {
+        _ if request.is_renew_ack && limits != [0; 4] => "a request that renews locks cannot fetch or wait",
+        0 => return Ok(AcquireMode::BatchOptimized(request.batch_size.into())),
+        1 => return Ok(AcquireMode::RecordLimit),
+        _ => "the acquire mode is unknown",
+    };
+    Err(ApiError::new(ErrorCode::INVALID_REQUEST, problem))
+}
+
+/// Returns the request's session with its partitions in fetch order.
+fn join_session(
+    ctx: &RequestContext,
+    key: &SessionKey,
+    request: &ShareFetchRequest,
+) -> Result<(Arc<Session>, Vec<PartitionId>), SessionRefusal> {
+    let session = match SessionEpoch(request.share_session_epoch) {
+        SessionEpoch::OPEN => session::open(ctx, key.clone())?,
+        epoch => session::resume(ctx, key, epoch)?,
+    };
+    let added: Vec<_> = requested_partitions(request).map(|(id, _)| id).collect();
+    let forgotten = request.forgotten_topics_data.iter();
+    let forgotten: Vec<_> = forgotten
+        .flat_map(|topic| partition_ids(topic.topic_id, &topic.partitions))
+        .collect();
+    let partitions = ctx
+        .node
+        .share
+        .sessions
+        .lock()
+        .update_partitions(key, &added, &forgotten);
+    partitions
+        .inspect_err(|_| ctx.node.share.close_session(&session))
+        .map(|partitions| (Arc::clone(&session), partitions))
+}
+
+fn requested_partitions(request: &ShareFetchRequest) -> impl Iterator<Item = (PartitionId, &FetchPartition)> {
+    request.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|partition| {
+            (
+                PartitionId {
+                    topic: TopicId(topic.topic_id),
+                    index: PartitionIndex(partition.partition_index),
+                },
+                partition,
+            )
+        })
+    })
+}
+
+fn parse_acknowledgements(request: &ShareFetchRequest) -> Vec<(PartitionId, Parsed)> {
+    let acknowledging =
+        requested_partitions(request).filter(|(_, partition)| !partition.acknowledgement_batches.is_empty());
+    let parsed = acknowledging.map(|(id, partition)| {
+        let batches = partition.acknowledgement_batches.iter();
+        let batches = batches.map(|batch| {
+            (
+                batch.first_offset,
+                batch.last_offset,
+                &batch.acknowledge_types[..],
+            )
+        });
+        (id, acknowledgements::parse(batches, request.is_renew_ack))
+    });
+    parsed.collect()
+}
+
+/// Lists the partitions that the request names, and those of its session that have records or an error.
+fn build_response(
+    ctx: &RequestContext,
+    named: impl Iterator<Item = PartitionId>,
+    acknowledged: BTreeMap<PartitionId, ApiError>,
+    fetched: FetchResults,
+) -> (ShareFetchResponse, Vec<FileSlice>) {
+    let empty = || PartitionData {
+        records: Records::Bytes(Bytes::new()),
+        ..Default::default()
+    };
+    let mut partitions: BTreeMap<PartitionId, PartitionData> = named.map(|id| (id, empty())).collect();
+    for (id, error) in acknowledged {
+        let data = partitions.entry(id).or_insert_with(empty);
+        (data.acknowledge_error_code, data.acknowledge_error_message) = (error.code, error.message);
+    }
+    let (mut slices, mut hints) = (Vec::new(), LeaderHints::default());
+    for (id, result) in fetched {
+        let data = partitions.entry(id).or_insert_with(empty);
+        match result {
+            Ok(delivery) => add_delivery(data, delivery, &mut slices),
+            Err(code) => {
+                ctx.node
+                    .metrics
+                    .share
+                    .failed_fetches
+                    .inc_by(code.is_error().into());
+                let (leader_id, leader_epoch) = hints.add(ctx, id, code);
+                (data.error_code, data.current_leader) = (
+                    code,
+                    LeaderIdAndEpoch {
+                        leader_id,
+                        leader_epoch,
+                    },
+                );
+            }
+        }
+    }
+    let mut responses: Vec<ShareFetchableTopicResponse> = Vec::new();
+    for (id, mut data) in partitions {
+        data.partition_index = id.index.0;
+        match responses.last_mut().filter(|topic| topic.topic_id == id.topic.0) {
+            Some(topic) => topic.partitions.push(data),
+            None => responses.push(ShareFetchableTopicResponse {
+                topic_id: id.topic.0,
+                partitions: vec![data],
+            }),
+        }
+    }
+    let endpoints = hints.endpoints(ctx).into_iter();
+    let node_endpoints = endpoints
+        .map(|(node_id, host, port, rack)| NodeEndpoint {
+            node_id,
+            host,
+            port,
+            rack,
+        })
+        .collect();
+    (
+        ShareFetchResponse {
+            responses,
+            node_endpoints,
+            ..Default::default()
+        },
+        slices,
+    )
+}
+
+fn add_delivery(data: &mut PartitionData, delivery: Delivery, slices: &mut Vec<FileSlice>) {
+    let id = u32::try_from(slices.len()).expect("a request must have fewer than 2^32 partitions");
+    data.records = Records::Slot {
+        id,
+        size: delivery.slice.size_bytes as usize,
+    };
+    slices.push(delivery.slice);
+    let acquired = delivery.acquired.into_iter().map(|records| AcquiredRecords {
+        first_offset: records.offsets.start.0,
+        last_offset: records.offsets.end.0 - 1,
+        delivery_count: records.delivery_count,
+    });
+    data.acquired_records = acquired.collect();
+}
+
+fn error_response(error: ApiError) -> ShareFetchResponse {
+    ShareFetchResponse {
+        error_code: error.code,
+        error_message: error.message,
+        ..Default::default()
+    }
+}
+
+impl ErrorResponse<RequestContext> for ShareFetchRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ShareFetchResponse> {
+        Some(error_response(code.into()))
+    }
+}

@@ -1,0 +1,187 @@
+//! Writes a share partition's dead letters (H-14). An unavailable dead-letter topic holds the records back. A
+//! misconfigured one does not, as in Kafka, because the group would stall until somebody notices.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_core::share::{DeadLetters, ShareConfig};
+use ids::PartitionIndex;
+use metadata::image::Image;
+use metadata::record::ConfigResource;
+use partition_log::TopicPartition;
+use tracing::warn;
+use wire::ErrorCode;
+
+use super::dead_letter_batch::{self, DeadLetterBatch, Letter};
+use super::handle::SharePartitionHandle;
+use crate::auto_create;
+use crate::node::Node;
+use crate::replication::broker_client::BrokerAddress;
+
+/// The topic configuration that lets share groups write their dead letters to a topic.
+const ENABLE_KEY: &str = "errors.deadletterqueue.group.enable";
+const RETRY_BACKOFF: Duration = Duration::from_millis(200);
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+enum Failure {
+    Retriable(String),
+    Misconfigured(String),
+}
+
+/// Returns true if a topic is configured as a dead-letter topic.
+pub fn is_dead_letter_topic(image: &Image, name: &str) -> bool {
+    let value = image.config(&ConfigResource::Topic(name.to_owned()), ENABLE_KEY);
+    value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+}
+
+/// Writes the first of these letters, or more. Returns those that can be archived.
+pub async fn write(
+    node: &Arc<Node>,
+    handle: &SharePartitionHandle,
+    due: Vec<DeadLetters>,
+) -> Vec<DeadLetters> {
+    let (group, partition, started_at) = (&handle.key.group, &handle.replica.name, node.now());
+    loop {
+        match attempt(node, handle, &due).await {
+            Ok(written) => return written,
+            Err(Failure::Misconfigured(why)) => {
+                let records: i64 = due.iter().map(|it| it.offsets.end.0 - it.offsets.start.0).sum();
+                node.metrics
+                    .share
+                    .dropped_dead_letters
+                    .inc_by(records.unsigned_abs());
+                if let Some(times) = node.share.should_warn(&why, node.now()) {
+                    let first_offset = due[0].offsets.start.0;
+                    warn!(%group, %partition, first_offset, records, times, "archiving records without a dead letter: {why}");
+                }
+                return due;
+            }
+            Err(Failure::Retriable(why)) => {
+                if TIMEOUT < node.now().since(started_at)
+                    && node.share.should_warn(&why, node.now()).is_some()
+                {
+                    warn!(%group, %partition, "cannot write dead letters, and retrying: {why}");
+                }
+                tokio::time::sleep(RETRY_BACKOFF).await;
+            }
+        }
+    }
+}
+
+async fn attempt(
+    node: &Arc<Node>,
+    handle: &SharePartitionHandle,
+    due: &[DeadLetters],
+) -> Result<Vec<DeadLetters>, Failure> {
+    let image = Arc::clone(&node.published.load().image);
+    let Some(config) = ShareConfig::resolve(&image, node.share.defaults, &handle.key.group).dead_letters
+    else {
+        return Ok(due.to_vec());
+    };
+    let (address, destination) = find_destination(node, &image, &config.topic, handle.key.partition.index)?;
+    let mut letters = dead_letter_batch::split(due);
+    if config.copies_records {
+        let log = handle.replica.log.clone();
+        let copy = move || dead_letter_batch::copy_records(&log, &mut letters).map(|()| letters);
+        let copied = tokio::task::spawn_blocking(copy)
+            .await
+            .unwrap_or_else(|error| Err(error.to_string()));
+        letters = copied.map_err(Failure::Retriable)?;
+    }
+    loop {
+        let source = (&handle.key.group, &handle.replica.name);
+        let batch = DeadLetterBatch::new(destination.clone(), source, &letters, node.clock.wall().0);
+        let has_left = |image: &Image| leader_address(node, image, &destination).as_ref() != Some(&address);
+        let code = tokio::select! {
+            result = node.share.dead_letter_queues.call(address.clone(), batch, TIMEOUT) => result.unwrap_or(ErrorCode::NETWORK_EXCEPTION),
+            () = node.wait_for_image(has_left) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
+        };
+        match code {
+            ErrorCode::NONE => break,
+            ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::RECORD_LIST_TOO_LARGE if shrink(&mut letters) => {}
+            ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::RECORD_LIST_TOO_LARGE | ErrorCode::INVALID_RECORD => {
+                return Err(Failure::Misconfigured(format!(
+                    "{destination} rejects them with {code}; check its max.message.bytes, and that it is not compacted"
+                )));
+            }
+            _ => {
+                return Err(Failure::Retriable(format!(
+                    "{destination} responds with {code}; run `millrace status`"
+                )));
+            }
+        }
+    }
+    node.metrics.share.dead_letters.inc_by(letters.len() as u64);
+    Ok(letters.into_iter().map(|letter| letter.source).collect())
+}
+
+/// Halves a batch, or removes the key and value of its only letter. Returns false if nothing is left to remove.
+fn shrink(letters: &mut Vec<Letter>) -> bool {
+    if let [only] = letters.as_mut_slice() {
+        return only.value.take().or_else(|| only.key.take()).is_some();
+    }
+    letters.truncate(letters.len() / 2);
+    true
+}
+
+fn find_destination(
+    node: &Arc<Node>,
+    image: &Image,
+    name: &str,
+    source: PartitionIndex,
+) -> Result<(BrokerAddress, TopicPartition), Failure> {
+    let prefix = broker_value(node, image, "errors.deadletterqueue.topic.name.prefix");
+    if name.starts_with("__") || !name.starts_with(&prefix) {
+        return Err(Failure::Misconfigured(format!(
+            "the name {name:?} must start with {prefix:?} (errors.deadletterqueue.topic.name.prefix), and not with \"__\""
+        )));
+    }
+    let Some(topic) = image.topic_by_name(name) else {
+        if !broker_value(node, image, "errors.deadletterqueue.auto.create.topics.enable")
+            .eq_ignore_ascii_case("true")
+        {
+            return Err(Failure::Misconfigured(format!(
+                "the topic {name:?} does not exist; create it with {ENABLE_KEY}=true"
+            )));
+        }
+        auto_create::create_configured_topic(
+            node,
+            name,
+            &[(ENABLE_KEY, "true"), ("message.timestamp.type", "CreateTime")],
+        );
+        return Err(Failure::Retriable(format!("the topic {name:?} is being created")));
+    };
+    if !is_dead_letter_topic(image, name) {
+        return Err(Failure::Misconfigured(format!(
+            "the topic {name:?} needs {ENABLE_KEY}=true"
+        )));
+    }
+    let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+    let destination = TopicPartition {
+        topic: name.to_owned(),
+        partition: source.0 % count.max(1),
+    };
+    match leader_address(node, image, &destination) {
+        Some(address) => Ok((address, destination)),
+        None => Err(Failure::Retriable(format!(
+            "{destination} has no leader; run `millrace status`"
+        ))),
+    }
+}
+
+fn leader_address(node: &Node, image: &Image, partition: &TopicPartition) -> Option<BrokerAddress> {
+    let state = image
+        .topic_by_name(&partition.topic)?
+        .partitions
+        .get(&PartitionIndex(partition.partition))?;
+    BrokerAddress::from_image(image, state.leader?, &node.settings.inter_broker_listener)
+}
+
+/// Returns the value of a broker key that can change at run time.
+fn broker_value(node: &Node, image: &Image, key: &str) -> String {
+    let resources = [ConfigResource::Broker(node.id), ConfigResource::ClusterDefault];
+    match resources.iter().find_map(|resource| image.config(resource, key)) {
+        Some(value) => value.trim().to_owned(),
+        None => node.config.value(key).text().unwrap_or_default(),
+    }
+}

@@ -1,0 +1,237 @@
+//! Acquires the records of a ShareFetch, and waits until there are some (H-3, H-11).
+//!
+//! This module reads batch headers only. The records go from the segment file to the socket.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_core::fetch::IsolationLevel;
+use broker_core::share::{
+    AcquireBudget, AcquiredRecords, Availability, FetchBounds, LogBatch, LogBatches, ShareConfig,
+    SharePartition,
+};
+use ids::{Moment, Offset, PartitionId};
+use partition_log::{BatchList, FileSlice, FirstBatch, ListLimits, ListedBatch, LogFault};
+use tokio::sync::Notify;
+use wire::ErrorCode;
+
+use super::driver;
+use super::handle::{Inactive, Session, SharePartitionHandle};
+use crate::errors;
+use crate::node::Node;
+
+/// How long a fetch waits for a share partition's load or lease, even if its own wait is shorter. A client that polls
+/// without waiting would otherwise never get a record from a slow cluster.
+const PREPARATION_WAIT: Duration = Duration::from_secs(1);
+
+/// The parameters of a fetch.
+pub struct ShareFetch<'a> {
+    pub node: &'a Arc<Node>,
+    pub session: &'a Arc<Session>,
+    pub config: &'a ShareConfig,
+    pub arrived_at: Moment,
+    pub max_wait: Duration,
+    pub bytes_min: u32,
+    pub bytes_left: u32,
+    pub budget: AcquireBudget,
+}
+
+/// The records that a fetch has acquired in one partition.
+pub struct Delivery {
+    pub acquired: Vec<AcquiredRecords>,
+    pub slice: FileSlice,
+}
+
+/// The partitions that have records or an error.
+pub type FetchResults = Vec<(PartitionId, Result<Delivery, ErrorCode>)>;
+
+/// What an attempt to acquire records has found in one partition.
+enum Attempt {
+    Acquired(Delivery),
+    /// The listed batches had nothing to deliver, but later ones may.
+    Skipped,
+    Preparing,
+    Nothing,
+}
+
+/// The share partitions in whose queues a fetch may be.
+struct Queued {
+    waker: Arc<Notify>,
+    handles: Vec<Arc<SharePartitionHandle>>,
+}
+
+impl Drop for Queued {
+    fn drop(&mut self) {
+        self.handles
+            .iter()
+            .for_each(|handle| handle.end_fetch(&self.waker));
+    }
+}
+
+impl ShareFetch<'_> {
+    /// Fetches from these partitions, in order.
+    pub async fn run(mut self, partitions: &[PartitionId], mut results: FetchResults) -> FetchResults {
+        let mut queued = Queued {
+            waker: Arc::default(),
+            handles: Vec::new(),
+        };
+        for id in partitions {
+            match driver::open(self.node, self.session, *id) {
+                Ok(handle) => queued.handles.push(handle),
+                Err(code) => results.push((*id, Err(code))),
+            }
+        }
+        let mut gauge = None;
+        loop {
+            let waited = self.node.now().since(self.arrived_at);
+            if self.max_wait <= waited || !results.is_empty() {
+                self.bytes_min = 0;
+            }
+            let wait = self.attempt_all(&mut queued, &mut results);
+            if !results.is_empty() || wait <= waited || *self.session.has_ended.borrow() {
+                return results;
+            }
+            gauge.get_or_insert_with(|| self.node.metrics.purgatory.share_fetch());
+            // The next round tells a timeout from a wake-up.
+            let _ = tokio::time::timeout(wait - waited, queued.waker.notified()).await;
+        }
+    }
+
+    /// Tries each partition once. Returns how long the fetch may wait in total if it found nothing.
+    fn attempt_all(&mut self, queued: &mut Queued, results: &mut FetchResults) -> Duration {
+        let mut wait = self.max_wait;
+        let is_enough = self.has_enough_bytes(queued);
+        for handle in &mut queued.handles {
+            let (id, session) = (handle.key.partition, self.session);
+            let attempt = handle.try_fetch(session, &queued.waker, |partition| match is_enough {
+                true => self.attempt(handle, partition),
+                false => Ok(Attempt::Nothing),
+            });
+            match attempt {
+                Ok(Ok(Attempt::Acquired(delivery))) => results.push((id, Ok(delivery))),
+                Ok(Ok(Attempt::Nothing)) => {}
+                Ok(Ok(Attempt::Preparing)) | Err(Inactive::Loading) => wait = wait.max(PREPARATION_WAIT),
+                Ok(Ok(Attempt::Skipped)) => {
+                    wait = wait.max(PREPARATION_WAIT);
+                    queued.waker.notify_one();
+                }
+                Ok(Err(fault)) => results.push((id, Err(errors::code_for_fault(&fault)))),
+                Err(Inactive::Failed(code)) => results.push((id, Err(code))),
+                Err(Inactive::Unloaded) => match driver::open(self.node, session, id) {
+                    Ok(reopened) => {
+                        *handle = reopened;
+                        wait = wait.max(PREPARATION_WAIT);
+                        queued.waker.notify_one();
+                    }
+                    Err(code) => results.push((id, Err(code))),
+                },
+            }
+            if self.budget.records_left() <= 0 || self.bytes_left == 0 {
+                break;
+            }
+        }
+        wait
+    }
+
+    /// Returns true if the partitions have `MinBytes`, or as many records as the fetch can take.
+    fn has_enough_bytes(&self, queued: &Queued) -> bool {
+        if self.bytes_min <= 1 {
+            return true;
+        }
+        let (mut bytes, mut records) = (0, 0);
+        for handle in &queued.handles {
+            let bounds = handle.bounds(self.config.isolation);
+            let Some(from) = handle.read(|partition| partition.next_offset(&bounds)).flatten() else {
+                continue;
+            };
+            match self.list(handle, from, &bounds) {
+                Ok(list) if list.end == bounds.readable.end => {
+                    bytes += list
+                        .batches
+                        .iter()
+                        .map(|batch| batch.header.size())
+                        .sum::<usize>();
+                    records += list.end.0 - from.0;
+                }
+                // Waiting cannot make this list longer, or mend its error.
+                _ => return true,
+            }
+        }
+        self.bytes_min as usize <= bytes || self.budget.records_left() <= records
+    }
+
+    fn attempt(
+        &mut self,
+        handle: &SharePartitionHandle,
+        partition: &mut SharePartition,
+    ) -> Result<Attempt, LogFault> {
+        partition.config.clone_from(self.config);
+        let bounds = handle.bounds(self.config.isolation);
+        let from = match partition.availability(&bounds, self.arrived_at) {
+            Availability::From(offset) => offset,
+            Availability::AwaitingLease => return Ok(Attempt::Preparing),
+            Availability::Nothing => return Ok(Attempt::Nothing),
+        };
+        let list = self.list(handle, from, &bounds)?;
+        let log = self.classify(handle, from, &list)?;
+        let member = &self.session.key.member;
+        let acquired = partition.acquire(member, &log, bounds.memory, &mut self.budget, self.node.now());
+        let has_acquired = |batch: &ListedBatch| {
+            let offsets = batch.offsets();
+            let next = acquired.partition_point(|it| it.offsets.end <= offsets.start);
+            acquired
+                .get(next)
+                .is_some_and(|it| it.offsets.start < offsets.end)
+        };
+        Ok(match list.slice(has_acquired) {
+            Some(slice) => {
+                self.bytes_left = self.bytes_left.saturating_sub(slice.size_bytes);
+                handle.replica.traffic.consumed(slice.size_bytes.into());
+                Attempt::Acquired(Delivery { acquired, slice })
+            }
+            None if Some(from) < partition.next_offset(&bounds) => Attempt::Skipped,
+            None => Attempt::Nothing,
+        })
+    }
+
+    fn list(
+        &self,
+        handle: &SharePartitionHandle,
+        from: Offset,
+        bounds: &FetchBounds,
+    ) -> Result<BatchList, LogFault> {
+        let limits = ListLimits {
+            offsets_max: self
+                .budget
+                .records_left()
+                .min(2 * self.config.delivery.in_flight_max),
+            bytes_max: self.bytes_left,
+            first: if self.budget.is_untouched() {
+                FirstBatch::Always
+            } else {
+                FirstBatch::WithinLimit
+            },
+        };
+        handle.replica.log.list_batches(from..bounds.readable.end, limits)
+    }
+
+    fn classify(
+        &self,
+        handle: &SharePartitionHandle,
+        from: Offset,
+        list: &BatchList,
+    ) -> Result<LogBatches, LogFault> {
+        let aborted = match self.config.isolation {
+            IsolationLevel::ReadCommitted => handle.replica.log.aborted_batches(list)?,
+            IsolationLevel::ReadUncommitted => Vec::new(),
+        };
+        let batches = list.batches.iter().enumerate().map(|(index, batch)| LogBatch {
+            offsets: batch.offsets(),
+            is_deliverable: batch.has_user_records() && aborted.get(index) != Some(&true),
+        });
+        Ok(LogBatches {
+            offsets: from..list.end,
+            batches: batches.collect(),
+        })
+    }
+}

@@ -1,0 +1,126 @@
+//! Calls the share coordinator of a share partition. If it is this broker, nothing is sent over the network.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_core::coordinator::{self, CoordinatorType, CoordinatorUnavailable};
+use broker_core::group::{ShareStateJob, ShareStateResult};
+use broker_core::share::{Operation, Refusal, Reply, Request, SharePartitionKey};
+use futures::future::join_all;
+use ids::PartitionId;
+use metadata::image::Image;
+use tracing::warn;
+
+use super::state_api::{Delete, Initialize, Read, Summarize, UNAVAILABLE, Write};
+use crate::auto_create;
+use crate::node::Node;
+use crate::replication::broker_client::BrokerAddress;
+
+const BACKOFF_MIN: Duration = Duration::from_millis(5);
+const BACKOFF_MAX: Duration = Duration::from_millis(200);
+
+/// Sends each request of a group coordinator's job once.
+pub async fn run_job(node: &Arc<Node>, job: ShareStateJob) -> ShareStateResult {
+    let calls = Request::for_job(&job).map(|request| async move {
+        let reply = call(node, request.clone()).await;
+        reply
+            .is_err_and(|refusal| !request.is_settled_by(refusal))
+            .then_some(request.key.partition)
+    });
+    let failed = join_all(calls).await.into_iter().flatten().collect();
+    ShareStateResult {
+        job: job.id,
+        group: job.group,
+        failed,
+    }
+}
+
+/// Retries a request until a share coordinator accepts or rejects it.
+pub async fn call_until_decided(node: &Arc<Node>, key: &SharePartitionKey, operation: Operation) -> Reply {
+    let request = Request {
+        key: key.clone(),
+        operation,
+    };
+    let (started_at, mut backoff) = (node.now(), BACKOFF_MIN);
+    loop {
+        match call(node, request.clone()).await {
+            // The coordinator's metadata may not have a new partition yet.
+            Err(Refusal::WriteFailed(_) | Refusal::UnknownPartition) => {}
+            reply => return reply,
+        }
+        if node.share.state_timeout < node.now().since(started_at)
+            && node.share.should_warn("share coordinator", node.now()).is_some()
+        {
+            warn!(
+                group = %key.group,
+                "a share group is stalled, because its share coordinator is unavailable. Each partition of \
+                 __share_group_state needs a leader and min.insync.replicas in the ISR. Run `millrace status`"
+            );
+        }
+        tokio::time::sleep(backoff).await;
+        backoff = (2 * backoff).min(BACKOFF_MAX);
+    }
+}
+
+/// Sends a request to a share coordinator on this broker.
+///
+/// # Errors
+/// This broker is not the coordinator, or is still loading.
+pub async fn call_local(
+    node: &Node,
+    partition: Option<PartitionId>,
+    request: Request,
+) -> Result<Reply, CoordinatorUnavailable> {
+    match node
+        .coordinators
+        .call(partition, coordinator::Request::Share(request))
+        .await?
+    {
+        coordinator::Reply::Share(reply) => Ok(reply),
+        _ => Err(CoordinatorUnavailable::NotCoordinator),
+    }
+}
+
+async fn call(node: &Arc<Node>, request: Request) -> Reply {
+    let image = Arc::clone(&node.published.load().image);
+    let key = request.key.coordinator_key();
+    let Some((id, partition)) = coordinator::coordinator_partition(&image, CoordinatorType::Share, &key)
+    else {
+        if matches!(request.operation, Operation::Summarize | Operation::Delete) {
+            return Ok(None);
+        }
+        auto_create::create_internal_topic(node, CoordinatorType::Share);
+        return UNAVAILABLE;
+    };
+    let leader = partition.leader;
+    if leader == Some(node.id) {
+        return call_local(node, Some(id), request).await.unwrap_or(UNAVAILABLE);
+    }
+    let listener = &node.settings.inter_broker_listener;
+    let Some(address) = leader.and_then(|leader| BrokerAddress::from_image(&image, leader, listener)) else {
+        return UNAVAILABLE;
+    };
+    let has_moved = |image: &Image| image.partition(id).is_none_or(|now| now.leader != leader);
+    tokio::select! {
+        biased;
+        reply = call_remote(node, address, request) => reply,
+        () = node.wait_for_image(has_moved) => UNAVAILABLE,
+    }
+}
+
+async fn call_remote(node: &Node, address: BrokerAddress, request: Request) -> Reply {
+    let (queues, timeout) = (&node.share.state_queues, node.share.state_timeout);
+    let result = match request.operation {
+        Operation::Initialize(..) => {
+            queues
+                .initialize
+                .call(address, Initialize(request), timeout)
+                .await
+        }
+        Operation::Read(_) => queues.read.call(address, Read(request), timeout).await,
+        Operation::Write(_) => queues.write.call(address, Write(request), timeout).await,
+        Operation::Delete => queues.delete.call(address, Delete(request), timeout).await,
+        Operation::Summarize => queues.summary.call(address, Summarize(request), timeout).await,
+    };
+    result.unwrap_or(UNAVAILABLE)
+}
