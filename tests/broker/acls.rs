@@ -23,11 +23,11 @@ use crate::acls_table::{
     AclCase, CASES, RequiredAcl, TRANSACTIONAL_ID, Target, WhenDenied, acl_creation, allow_acl, call_debug,
     find_coordinator_request, offset_commit_request,
 };
-use crate::acls_transactions;
 use crate::frames::{create_topic, produce_request};
 use crate::harness::{Broker, Connection, TEST_TIMEOUT};
 use crate::metrics::http_get;
 use crate::tls::{TLS_LISTENER, TestCa};
+use crate::{acls_share_groups, acls_transactions};
 
 const EXISTING: Target = Target {
     topic: "orders",
@@ -174,7 +174,11 @@ fn every_api_requires_its_acls_and_does_not_leak_resource_existence() {
     ]);
     let broker = keys.broker(&overrides);
     let mut admin = broker.connect();
-    let cases: Vec<&AclCase> = acls_transactions::CASES.iter().chain(CASES).collect();
+    let cases: Vec<&AclCase> = acls_transactions::CASES
+        .iter()
+        .chain(acls_share_groups::CASES)
+        .chain(CASES)
+        .collect();
     let acls = cases.iter().enumerate().flat_map(|(index, case)| {
         let lacking = (0..case.required.len()).map(Some);
         let users = std::iter::once(None).chain(lacking);

@@ -1,6 +1,7 @@
 //! Socket-level tests of one broker process with a fake controller.
 
 mod acls;
+mod acls_share_groups;
 mod acls_table;
 mod acls_transactions;
 mod created;

@@ -35,6 +35,7 @@ mod recovery;
 mod restarts;
 mod roll;
 mod sasl;
+mod share_groups;
 mod strangers;
 mod transactions;
 mod tutorial;

@@ -1,0 +1,79 @@
+//! Share groups while brokers fail and topics go.
+
+use tests::cluster::broker;
+use tests::raw::share_groups::{ACCEPT, RELEASE};
+use wire::ErrorCode;
+
+use super::*;
+
+const STATE_TOPIC: &str = "__share_group_state";
+
+#[test]
+fn confirmed_acknowledgements_survive_the_loss_of_the_leader_and_of_the_share_coordinator() {
+    let fast = builder(3)
+        .set("broker.session.timeout.ms", 3_000)
+        .set("broker.heartbeat.interval.ms", 500);
+    let mut cluster = start(fast, "");
+    let mut member = join(&cluster, "a");
+    member.wait_for_records().unwrap();
+    member.request.max_records = 0;
+    member
+        .fetch(&[(0..2, ACCEPT), (2..4, RELEASE), (4..9, ACCEPT)])
+        .unwrap();
+
+    for topic in [STATE_TOPIC, "jobs"] {
+        let leader = broker(
+            queries::partitions(&cluster.bootstrap(), topic).unwrap()[0]
+                .leader
+                .try_into()
+                .unwrap(),
+        );
+        cluster.kill(leader).unwrap();
+        cluster.start(leader).unwrap();
+        cluster.wait_until_serving().unwrap();
+        [STATE_TOPIC, "jobs"]
+            .iter()
+            .for_each(|it| queries::wait_for_full_isr(&cluster.bootstrap(), it, TIMEOUT).unwrap());
+    }
+
+    assert_eq!(
+        join(&cluster, "b").wait_for_records().unwrap(),
+        [(2..4, 2), (9..10, 1)]
+    );
+}
+
+#[test]
+fn the_state_survives_pruning_and_a_restart() {
+    let pruning = builder(1)
+        .set("share.coordinator.state.topic.prune.interval.ms", 100)
+        .set("share.coordinator.state.topic.compression.codec", 4);
+    let mut cluster = start(pruning, "");
+    let mut member = join(&cluster, "a");
+    member.wait_for_records().unwrap();
+    member.fetch(&[(1..10, ACCEPT)]).unwrap();
+    let mut state = queries::leader(&cluster.bootstrap(), STATE_TOPIC, 0).unwrap();
+    let mut records =
+        || Ok(state.list_offset(STATE_TOPIC, 0, -1)?.2 - state.list_offset(STATE_TOPIC, 0, -2)?.2);
+    wait::until_equal("one snapshot is left", TIMEOUT, 1, &mut records).unwrap();
+
+    cluster.kill(broker(1)).unwrap();
+    cluster.start(broker(1)).unwrap();
+    cluster.wait_until_serving().unwrap();
+
+    assert_eq!(join(&cluster, "b").wait_for_records().unwrap(), [(0..1, 1)]);
+}
+
+/// BC-130.
+#[test]
+fn a_waiting_fetch_ends_when_its_topic_is_deleted() {
+    let cluster = start(builder(1), "");
+    let mut member = join(&cluster, "a");
+    member.wait_for_records().unwrap();
+    member.request.max_wait_ms = 600_000;
+
+    let fetch = std::thread::spawn(move || member.exchange(&[(0..10, ACCEPT)]).unwrap());
+    wait_for(&cluster, "group describe g", "lag 0");
+    run(&cluster, "topic delete jobs");
+
+    assert_eq!(fetch.join().unwrap().error_code, ErrorCode::UNKNOWN_TOPIC_ID);
+}
