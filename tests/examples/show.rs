@@ -14,6 +14,7 @@
 //! cargo show versions                  Kafka's tools on both, upgrade and rollback, explanations, and a million partitions
 //! cargo show exactly-once              Streams, Connect and copiers while nodes are killed; tools, scenarios, and speed against Apache Kafka
 //! cargo show consumer-groups           the consumer protocol (KIP-848): three clients under faults, migration, tools, and speed against Apache Kafka
+//! cargo show share-groups              share groups (KIP-932): Java and librdkafka workers under faults, tools, and speed against Apache Kafka
 //! cargo show drills                    the cost of a lost host against Apache Kafka, and no fencing on benign faults; one check needs root
 //! cargo show roll                      `millrace roll run` under load, in batches and one by one, and with a second operator
 //! cargo show partitions                the cost of 3,000 and 30,000 idle partitions: at rest, under light load and in bulk operations
@@ -26,7 +27,7 @@ use std::process::ExitCode;
 
 use tests::acceptance::{
     Report, application, compaction, consumer_groups, data_path, drills, exactly_once, host_faults,
-    kubernetes, membership, mutants, partitions, roll, security, sim, tls_cluster, versions,
+    kubernetes, membership, mutants, partitions, roll, security, share_groups, sim, tls_cluster, versions,
 };
 use tests::namespace;
 
@@ -63,6 +64,7 @@ fn main() -> ExitCode {
         ("access", None) => security::run_suite(&mut report),
         ("compaction", None) => compaction::run_suite(&mut report),
         ("consumer-groups", None) => consumer_groups::run_suite(&mut report),
+        ("share-groups", None) => share_groups::run_suite(&mut report),
         ("drills", None) => drills::run_suite(&mut report, minutes),
         ("exactly-once", None) => exactly_once::run_suite(&mut report),
         ("hosts", None) => host_faults::run_suite(&mut report),
@@ -99,7 +101,7 @@ fn run_in_namespace(name: &str) -> ExitCode {
 fn usage() -> ExitCode {
     eprintln!("cargo show path|whole [--only PREFIX]… [--mutant NAME]");
     eprintln!(
-        "cargo show access|compaction|consumer-groups|exactly-once|hosts|kubernetes|membership|network|partitions|versions [--only PREFIX]…"
+        "cargo show access|compaction|consumer-groups|exactly-once|hosts|kubernetes|membership|network|partitions|share-groups|versions [--only PREFIX]…"
     );
     eprintln!("cargo show mutants [--only PREFIX]…");
     eprintln!("cargo show drills|sim [--only PREFIX]… [--minutes N]");

@@ -44,6 +44,18 @@ const TOOLS: &[(&str, &str)] = &[
         "org.apache.kafka.tools.VerifiableConsumer",
     ),
     ("kafka-groups", "org.apache.kafka.tools.GroupsCommand"),
+    (
+        "kafka-share-groups",
+        "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
+    ),
+    (
+        "kafka-console-share-consumer",
+        "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
+    ),
+    (
+        "kafka-share-consumer-perf-test",
+        "org.apache.kafka.tools.ShareConsumerPerformance",
+    ),
     ("kafka-get-offsets", "org.apache.kafka.tools.GetOffsetShell"),
     (
         "kafka-broker-api-versions",

@@ -6,10 +6,12 @@
 
 pub mod application;
 pub mod compaction;
+mod comparison;
 pub mod consumer_groups;
 pub mod data_path;
 pub mod drills;
 pub mod exactly_once;
+mod group_clusters;
 pub mod host_faults;
 pub mod kubernetes;
 pub mod membership;
@@ -17,8 +19,10 @@ pub mod mutants;
 pub mod partitions;
 pub mod roll;
 pub mod security;
+pub mod share_groups;
 pub mod sim;
 pub mod tls_cluster;
+mod tool_comparison;
 pub mod versions;
 
 use std::fmt::Display;

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
 
-use super::clusters::{TIMEOUT, kill_coordinator, start_broker};
 use super::member::{java_program, log_tail};
 use crate::acceptance::at_least;
+use crate::acceptance::group_clusters::{TIMEOUT, kill_coordinator, start_broker};
 use crate::cluster::Cluster;
 use crate::load::keyed::{KeyedRecord, read_with_isolation};
 use crate::load::{Load, LoadConfig};

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 
-use super::clusters::TIMEOUT;
 use super::events::{EventReader, GroupHistory};
 use super::member::{Client, GROUP, MemberProcess, Protocol, TOPIC};
 use crate::acceptance::at_least;
+use crate::acceptance::group_clusters::TIMEOUT;
 use crate::cluster::Cluster;
 use crate::load::{Load, LoadConfig};
 use crate::oracle::Outcome;

@@ -3,10 +3,10 @@
 
 use anyhow::Result;
 
-use super::clusters::{kill_coordinator, roll_brokers, start_broker};
 use super::group::GroupUnderLoad;
 use super::member::Protocol::Consumer;
 use super::member::{GROUP, TOPIC};
+use crate::acceptance::group_clusters::{kill_coordinator, roll_brokers, start_broker};
 use crate::cluster::Cluster;
 
 pub(super) fn run(cluster: &mut Cluster) -> Result<String> {

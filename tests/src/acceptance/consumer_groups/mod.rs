@@ -1,7 +1,6 @@
 //! `cargo show consumer-groups`: the consumer rebalance protocol (KIP-848) with stock clients under faults, with Apache
 //! Kafka's tools, and compared with Apache Kafka.
 
-mod clusters;
 mod copier;
 mod events;
 mod group;
@@ -13,13 +12,13 @@ mod records;
 mod speed;
 mod tools;
 
-use super::Report;
+use super::{Report, group_clusters};
 
 /// Runs all checks.
 pub fn run_suite(report: &mut Report) {
-    report.check("mixed", || clusters::with_replicated(mixed::run));
-    report.check("migration", || clusters::with_replicated(migration::run));
-    report.check("copier", || clusters::with_replicated(copier::run));
+    report.check("mixed", || group_clusters::with_replicated(mixed::run));
+    report.check("migration", || group_clusters::with_replicated(migration::run));
+    report.check("copier", || group_clusters::with_replicated(copier::run));
     tools::checks(report);
     speed::checks(report);
 }

@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 
-use super::comparison::{Goal, WARM_UP, broker_cpu, measure_both, median, row};
 use super::large_group::{GROUP, LargeGroup, Pace};
-use crate::acceptance::consumer_groups::clusters::without_timers;
+use crate::acceptance::comparison::{Goal, WARM_UP, broker_cpu, measure_both, median, row};
+use crate::acceptance::group_clusters::without_timers;
 use crate::cluster::Cluster;
 use crate::queries;
 use crate::raw::Connection;

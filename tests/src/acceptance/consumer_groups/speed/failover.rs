@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
-use super::comparison::{Goal, measure_both, median, millis, row, verdict};
-use crate::acceptance::consumer_groups::clusters::{TIMEOUT, start_broker, with_fast_failover};
+use crate::acceptance::comparison::{Goal, measure_both, median, millis, row, verdict};
+use crate::acceptance::group_clusters::{TIMEOUT, start_broker, with_fast_failover};
 use crate::cluster::{Cluster, ClusterBuilder, NodeId, broker};
 use crate::raw::Connection;
 use crate::raw::requests::NewTopic;

@@ -1,7 +1,6 @@
 //! The group coordinator's speed beside Apache Kafka's. The checks print ratios and goals, and fail only on wrong results.
 
 mod commits;
-mod comparison;
 mod failover;
 mod large_group;
 mod rebalance;

@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
-use super::comparison::{Goal, WARM_UP, broker_cpu, measure_both, median, millis, row};
 use super::large_group::{LargeGroup, Pace};
-use crate::acceptance::consumer_groups::clusters::without_timers;
+use crate::acceptance::comparison::{Goal, WARM_UP, broker_cpu, measure_both, median, millis, row};
+use crate::acceptance::group_clusters::without_timers;
 use crate::cluster::Cluster;
 use crate::raw::Connection;
 use crate::raw::requests::{NewTopic, code};

@@ -1,4 +1,4 @@
-//! The clusters of this suite, and the broker faults that its checks share.
+//! The clusters of the suites for groups, and the broker faults that their checks share.
 
 use std::time::Duration;
 
