@@ -79,14 +79,14 @@ pub(super) fn checks(report: &mut Report) {
         Ok(((both, members), summary))
     });
     let Some((both, _members)) = both else { return };
+    report.check("tools: describe", || {
+        compare(&both, "kafka-share-groups", DESCRIPTIONS)
+    });
     report.check("tools: console consumer", || {
         compare(&both, "kafka-console-share-consumer", CONSOLE)
     });
     report.check("tools: kafka-groups", || {
         compare(&both, "kafka-groups", &[("--list --share", "live")])
-    });
-    report.check("tools: describe", || {
-        compare(&both, "kafka-share-groups", DESCRIPTIONS)
     });
     report.check("tools: reset and delete", || {
         compare(&both, "kafka-share-groups", CHANGES)
@@ -120,7 +120,9 @@ fn start_member(cluster: &Cluster) -> Result<ShareMember> {
         "{acquired:?}"
     );
     member.request.max_records = 0;
-    member.fetch(&[(0..5, ACCEPT), (5..7, RELEASE), (7..20, ACCEPT)])?;
+    // Apache Kafka stores a new start offset only with the next acknowledgement, so the last one must not move it.
+    member.fetch(&[(0..5, ACCEPT)])?;
+    member.fetch(&[(5..7, RELEASE), (7..20, ACCEPT)])?;
     share_groups::heartbeat(&cluster.bootstrap(), ("live", "member-a"), "jobs", 0)?;
     Ok(member)
 }
