@@ -52,7 +52,15 @@ fn every_version_of_a_record_is_read_and_written_back_to_the_same_bytes() {
     compare::<internal_topics::ConsumerGroupTargetAssignmentMemberKey>(&kinds);
     compare::<internal_topics::ConsumerGroupCurrentMemberAssignmentKey>(&kinds);
     compare::<internal_topics::ConsumerGroupRegularExpressionKey>(&kinds);
-    assert_eq!(kinds.len(), 9, "every kind is compared");
+    compare::<internal_topics::ShareGroupMetadataKey>(&kinds);
+    compare::<internal_topics::ShareGroupMemberMetadataKey>(&kinds);
+    compare::<internal_topics::ShareGroupTargetAssignmentMetadataKey>(&kinds);
+    compare::<internal_topics::ShareGroupTargetAssignmentMemberKey>(&kinds);
+    compare::<internal_topics::ShareGroupCurrentMemberAssignmentKey>(&kinds);
+    compare::<internal_topics::ShareGroupStatePartitionMetadataKey>(&kinds);
+    compare::<internal_topics::ShareSnapshotKey>(&kinds);
+    compare::<internal_topics::ShareUpdateKey>(&kinds);
+    assert_eq!(kinds.len(), 17, "every kind is compared");
 }
 
 #[test]
