@@ -27,6 +27,7 @@ pub mod queries;
 pub mod quorum;
 pub mod raw;
 pub mod scenarios;
+pub mod share_member;
 pub mod toolchains;
 pub mod verified_load;
 pub mod wait;

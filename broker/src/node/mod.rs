@@ -39,7 +39,7 @@ use crate::net::connection_limits::ConnectionCounts;
 use crate::net::memory_pool::MemoryPool;
 use crate::peers::Connector;
 use crate::quotas::QuotaManager;
-use crate::share::manager::ShareManager;
+use crate::share::registry::ShareRegistry;
 use crate::storage::cleaning::UncleanableLogs;
 use crate::storage::dirs::{LogDirs, LogLoading};
 use crate::storage::moves::LogMoves;
@@ -85,7 +85,7 @@ pub struct Node {
     /// Clients for transaction requests to other brokers.
     pub peers: PeerClients,
     /// The share sessions, and the share partitions that this broker leads.
-    pub share: ShareManager,
+    pub share: ShareRegistry,
     pub auto_creations: AutoTopicCreations,
     /// The latest metadata for responses.
     pub published: ArcSwap<PublishedMetadata>,
@@ -151,7 +151,7 @@ impl Node {
             clock: Arc::clone(&parts.clock),
         });
         Arc::new(Node {
-            share: ShareManager::new(&parts.config, &parts.metrics, &connector),
+            share: ShareRegistry::new(&parts.config, &parts.metrics, &connector),
             memory_pool: Arc::new(pool),
             peers: PeerClients::new(&connector),
             quotas: QuotaManager::new(windows, Arc::clone(&parts.clock)),

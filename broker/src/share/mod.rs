@@ -1,9 +1,9 @@
 //! The shell of share partitions. [`broker_core::share`] makes the decisions.
 //!
 //! ```text
-//!  handlers ─► manager (sessions) ─► handle (a share partition under a lock) ◄─ driver (one task for each)
-//!     └──────► fetch (reads the log, waits) ──┘                                  ├─► state_client ─► share coordinator
-//!                                                                                └─► dead_letters ─► partition leader
+//!  handlers ─► registry (sessions) ─► handle (a share partition under a lock) ◄─ driver (one task for each)
+//!     └──────► fetch (reads the log, waits) ──┘                                   ├─► state_client ─► share coordinator
+//!                                                                                 └─► dead_letters ─► partition leader
 //! ```
 //! A share partition is in memory only while a session uses it or it has something to write.
 
@@ -12,6 +12,6 @@ pub mod dead_letters;
 pub mod driver;
 pub mod fetch;
 pub mod handle;
-pub mod manager;
+pub mod registry;
 pub mod state_api;
 pub mod state_client;

@@ -51,9 +51,9 @@ trait PartitionResponse: Default {
 }
 
 macro_rules! state_apis {
-    ($($module:ident: $call:ident, $api:ident, $versions:expr, $request:ident, $response:ident, $data:ident, $result:ident;)*) => {
+    ($($module:ident: $name:ident, $api:ident, $versions:expr, $request:ident, $response:ident, $data:ident, $result:ident;)*) => {
         /// The queues of calls to the share coordinators on other brokers.
-        pub struct StateQueues { $(pub(super) $module: PeerQueues<$call>,)* }
+        pub struct StateQueues { $(pub(super) $module: PeerQueues<$name>,)* }
 
         impl StateQueues {
             pub(super) fn new(connector: &Arc<Connector>) -> Self {
@@ -62,9 +62,9 @@ macro_rules! state_apis {
         }
         $(
         /// A call about one share partition.
-        pub struct $call(pub Request);
+        pub struct $name(pub Request);
 
-        impl PeerRequest for $call {
+        impl PeerRequest for $name {
             type Request = $module::$request;
             type Output = Reply;
             const API: ApiKey = ApiKey::$api;

@@ -1,6 +1,6 @@
 //! `millrace consume --share-group`, `group`, `explain group` and `features`.
 
-use tests::raw::share_groups::{self, ACCEPT, REJECT, RELEASE};
+use tests::share_member::{self, ACCEPT, REJECT, RELEASE};
 
 use super::*;
 
@@ -52,7 +52,7 @@ fn describe_counts_the_records_and_explain_names_the_one_that_holds_the_start_of
 #[test]
 fn a_share_group_blocks_a_safe_downgrade_and_stops_with_an_unsafe_one() {
     let cluster = start(builder(1), "");
-    let heartbeat = || share_groups::heartbeat(&cluster.bootstrap(), ("g", "a"), "jobs", 0);
+    let heartbeat = || share_member::heartbeat(&cluster.bootstrap(), ("g", "a"), "jobs", 0);
     join(&cluster, "a");
 
     run(&cluster, "features downgrade --feature share.version=1");

@@ -1,7 +1,7 @@
 //! Dead-letter topics.
 
 use tests::cluster::broker;
-use tests::raw::share_groups::{ACCEPT, REJECT, RELEASE};
+use tests::share_member::{ACCEPT, REJECT, RELEASE};
 
 use super::*;
 

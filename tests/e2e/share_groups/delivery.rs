@@ -1,7 +1,7 @@
 //! Which records a fetch gets, and when.
 
 use tests::load::keyed::{self, KeyedProducer};
-use tests::raw::share_groups::{ACCEPT, RELEASE, ShareMember};
+use tests::share_member::{ACCEPT, RELEASE, ShareMember};
 use wire::ErrorCode;
 
 use super::*;
@@ -75,7 +75,8 @@ fn a_fetch_waits_for_its_minimum_size() {
     (member.request.min_bytes, member.request.max_wait_ms) = (1_000, 20_000);
 
     let fetch = std::thread::spawn(move || member.fetch(&[]).unwrap());
-    wait_for(&cluster, "group describe g --json", "is_window_full");
+    // The group has a start offset once the fetch has reached the leader.
+    wait_for(&cluster, "group describe g", "lag 10");
     produce(&cluster, [&[b'x'; 1_000][..]]);
 
     assert_eq!(fetch.join().unwrap(), [(0..11, 1)]);

@@ -1,7 +1,7 @@
 //! Share groups while brokers fail and topics go.
 
 use tests::cluster::broker;
-use tests::raw::share_groups::{ACCEPT, RELEASE};
+use tests::share_member::{ACCEPT, RELEASE};
 use wire::ErrorCode;
 
 use super::*;
@@ -71,9 +71,22 @@ fn a_waiting_fetch_ends_when_its_topic_is_deleted() {
     member.wait_for_records().unwrap();
     member.request.max_wait_ms = 600_000;
 
-    let fetch = std::thread::spawn(move || member.exchange(&[(0..10, ACCEPT)]).unwrap());
+    let fetch = std::thread::spawn(move || (member.exchange(&[(0..10, ACCEPT)]).unwrap().error_code, member));
     wait_for(&cluster, "group describe g", "lag 0");
     run(&cluster, "topic delete jobs");
 
-    assert_eq!(fetch.join().unwrap().error_code, ErrorCode::UNKNOWN_TOPIC_ID);
+    // The replica may stop before the broker publishes the metadata without the topic.
+    let (code, mut member) = fetch.join().unwrap();
+    assert!(
+        [ErrorCode::NOT_LEADER_OR_FOLLOWER, ErrorCode::UNKNOWN_TOPIC_ID].contains(&code),
+        "{code}"
+    );
+    let next_code = || Ok(member.exchange(&[])?.error_code);
+    wait::until_equal(
+        "the topic is unknown",
+        TIMEOUT,
+        ErrorCode::UNKNOWN_TOPIC_ID,
+        next_code,
+    )
+    .unwrap();
 }

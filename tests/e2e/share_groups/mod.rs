@@ -12,8 +12,8 @@ use tests::clients::millrace;
 use tests::cluster::{Cluster, ClusterBuilder};
 use tests::raw::batch::Batch;
 use tests::raw::requests::NewTopic;
-use tests::raw::share_groups::ShareMember;
 use tests::scenarios::transactions::brokers;
+use tests::share_member::ShareMember;
 use tests::{queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(30);

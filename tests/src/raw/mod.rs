@@ -11,7 +11,6 @@ pub mod consumer_groups;
 pub mod groups;
 pub mod members;
 pub mod requests;
-pub mod share_groups;
 pub mod transactions;
 
 use std::io::{ErrorKind, Read, Write};

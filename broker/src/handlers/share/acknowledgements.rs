@@ -2,11 +2,12 @@
 //! H-12).
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use broker_core::share::{AcknowledgeRefusal, AcknowledgeType, Acknowledgement, SessionKey, ShareConfig};
 use ids::{Offset, PartitionId};
 use tokio::sync::oneshot;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout;
 use wire::ErrorCode;
 
 use super::access::{self, ApiError};
@@ -69,11 +70,11 @@ pub async fn apply(
         .into_iter()
         .map(|(id, parsed)| (id, start(ctx, key, config, id, parsed)))
         .collect();
-    let deadline = Instant::now() + ctx.node.share.state_timeout;
+    let deadline = ctx.node.now().after(ctx.node.share.state_timeout);
     let mut results: BTreeMap<PartitionId, ApiError> = BTreeMap::new();
     for (id, started) in started {
         let result = match started {
-            Ok(Some(stored)) => wait_until_stored(stored, deadline).await,
+            Ok(Some(stored)) => wait_until_stored(stored, deadline.since(ctx.node.now())).await,
             other => other.map(drop),
         };
         let known = results.entry(id).or_default();
@@ -107,8 +108,8 @@ fn start(
     result.map_err(|refusal| ApiError::new(errors::code_for_acknowledge(refusal), refusal))
 }
 
-async fn wait_until_stored(stored: oneshot::Receiver<()>, deadline: Instant) -> Result<(), ApiError> {
-    match timeout_at(deadline, stored).await {
+async fn wait_until_stored(stored: oneshot::Receiver<()>, time_left: Duration) -> Result<(), ApiError> {
+    match timeout(time_left, stored).await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(_)) => Err(ApiError::new(
             ErrorCode::NOT_LEADER_OR_FOLLOWER,

@@ -11,8 +11,8 @@ use crate::cluster::{Cluster, ClusterBuilder};
 use crate::queries;
 use crate::raw::batch::Batch;
 use crate::raw::requests::NewTopic;
-use crate::raw::share_groups::{ACCEPT, ShareMember};
 use crate::scenarios::transactions::brokers;
+use crate::share_member::{ACCEPT, ShareMember};
 
 const TOPIC: &str = "jobs";
 const RECORD_BYTES: usize = 100;
@@ -32,7 +32,7 @@ struct Round {
 
 /// What one worker has done in a round.
 #[derive(Default)]
-struct Work {
+struct WorkerResult {
     accepted: Vec<std::ops::Range<i64>>,
     latencies: Vec<Duration>,
     /// The time from the start of the round to the last response with records.
@@ -141,9 +141,9 @@ fn run_round(cluster: &Cluster, group: &str, workers: usize) -> Result<Round> {
     })
 }
 
-fn work(member: &mut ShareMember, started: Instant) -> Result<Work> {
+fn work(member: &mut ShareMember, started: Instant) -> Result<WorkerResult> {
     (member.request.max_records, member.request.max_wait_ms) = (RECORDS_PER_FETCH, 500);
-    let (mut work, mut held) = (Work::default(), Vec::new());
+    let (mut work, mut held) = (WorkerResult::default(), Vec::new());
     loop {
         let sent_at = Instant::now();
         if ROUND < started.elapsed() {

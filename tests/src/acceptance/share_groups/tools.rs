@@ -8,8 +8,8 @@ use crate::acceptance::tool_comparison::{ToolCommand, compare};
 use crate::cluster::{Cluster, ClusterBuilder, broker};
 use crate::load::keyed::{self, KeyedProducer};
 use crate::raw::requests::NewTopic;
-use crate::raw::share_groups::{self, ACCEPT, RELEASE, ShareMember};
 use crate::scenarios::transactions::brokers;
+use crate::share_member::{self, ACCEPT, RELEASE, ShareMember};
 use crate::{kafka, queries};
 
 const RECORDS: usize = 20;
@@ -123,7 +123,7 @@ fn start_member(cluster: &Cluster) -> Result<ShareMember> {
     // Apache Kafka stores a new start offset only with the next acknowledgement, so the last one must not move it.
     member.fetch(&[(0..5, ACCEPT)])?;
     member.fetch(&[(5..7, RELEASE), (7..20, ACCEPT)])?;
-    share_groups::heartbeat(&cluster.bootstrap(), ("live", "member-a"), "jobs", 0)?;
+    share_member::heartbeat(&cluster.bootstrap(), ("live", "member-a"), "jobs", 0)?;
     Ok(member)
 }
 

@@ -24,7 +24,7 @@ type GroupPartitions = BTreeMap<PartitionId, Arc<SharePartitionHandle>>;
 
 /// The broker's state as the leader of share partitions.
 #[doc(alias = "SharePartitionManager")]
-pub struct ShareManager {
+pub struct ShareRegistry {
     pub defaults: DeliverySettings,
     /// `fetch.max.bytes`
     pub fetch_bytes_max: u32,
@@ -39,15 +39,15 @@ pub struct ShareManager {
     metrics: Arc<BrokerMetrics>,
 }
 
-impl ShareManager {
-    /// Creates a manager without sessions.
+impl ShareRegistry {
+    /// Creates a registry without sessions.
     pub fn new(
         config: &NodeConfig,
         metrics: &Arc<BrokerMetrics>,
         connector: &Arc<Connector>,
-    ) -> ShareManager {
+    ) -> ShareRegistry {
         let sessions_max = config.integer("group.share.max.share.sessions");
-        ShareManager {
+        ShareRegistry {
             defaults: DeliverySettings {
                 lock_duration: config.millis("group.share.record.lock.duration.ms"),
                 delivery_count_limit: config

@@ -8,7 +8,7 @@ use ids::Uuid;
 use wire::messages::share_fetch::{AcknowledgementBatch, FetchPartition, FetchTopic, PartitionData};
 use wire::messages::{ShareFetchRequest, ShareGroupHeartbeatRequest};
 
-use super::Connection;
+use crate::raw::Connection;
 use crate::{queries, wait};
 
 /// Kafka's codes for the acknowledgement types.
