@@ -124,27 +124,33 @@ pub async fn describe(cluster: &mut Cluster, group: &str) -> Result<(GroupDescri
     if classic.error_code != ErrorCode::GROUP_ID_NOT_FOUND && classic.group_state != DEAD {
         return Ok((GroupDescription::Classic(classic), address));
     }
-    if let Some((consumer, address)) = if_found(describe_consumer(cluster, group).await, |it| it.error_code)?
+    let may_have_migrated = match if_supported(describe_consumer(cluster, group).await, |it| it.error_code)? {
+        Some((consumer, address)) if consumer.error_code != ErrorCode::GROUP_ID_NOT_FOUND => {
+            return Ok((GroupDescription::Consumer(consumer), address));
+        }
+        described => described.is_some(),
+    };
+    if let Some((share, address)) = if_supported(describe_share(cluster, group).await, |it| it.error_code)?
+        && share.error_code != ErrorCode::GROUP_ID_NOT_FOUND
     {
-        return Ok((GroupDescription::Consumer(consumer), address));
-    }
-    if let Some((share, address)) = if_found(describe_share(cluster, group).await, |it| it.error_code)? {
         return Ok((GroupDescription::Share(share), address));
     }
-    // The group may have migrated to the classic type between the requests.
-    let (classic, address) = describe_classic(cluster, group).await?;
+    // A consumer group may have become a classic group between the requests.
+    let (classic, address) = match may_have_migrated {
+        true => describe_classic(cluster, group).await?,
+        false => (classic, address),
+    };
     Ok((GroupDescription::Classic(classic), address))
 }
 
-/// Returns `None` if the cluster has no such group of the requested type, or lacks that type.
-fn if_found<T>(
+/// Returns `None` if the cluster lacks the requested type of group.
+fn if_supported<T>(
     described: Result<(T, Address), CliError>,
     code: impl Fn(&T) -> ErrorCode,
 ) -> Result<Option<(T, Address)>, CliError> {
-    const ABSENT: [ErrorCode; 2] = [ErrorCode::UNSUPPORTED_VERSION, ErrorCode::GROUP_ID_NOT_FOUND];
     match described {
         Err(CliError::Client(ClientError::UnsupportedApi { .. })) => Ok(None),
-        described => Ok(Some(described?).filter(|(group, _)| !ABSENT.contains(&code(group)))),
+        described => Ok(Some(described?).filter(|(group, _)| code(group) != ErrorCode::UNSUPPORTED_VERSION)),
     }
 }
 
