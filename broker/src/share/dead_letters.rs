@@ -1,5 +1,5 @@
-//! Writes a share partition's dead letters (H-14). An unavailable dead-letter topic holds the records back. A
-//! misconfigured one does not, as in Kafka, because the group would stall until somebody notices.
+//! Writes a share partition's dead letters (H-14). While the dead-letter topic is unavailable, the write is retried. If the
+//! topic is misconfigured, the records are archived without a dead letter, as in Kafka, so that the group does not stall.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -23,7 +23,7 @@ use crate::node::Node;
 use crate::storage::delayed_fetch::FetchWatcher;
 use crate::storage::partition_handle::PartitionHandle;
 
-/// The delay of a load's error. Clients retry a partition at once.
+/// The delay before a failed load is reported, because clients retry without a backoff.
 const LOAD_ERROR_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Returns the local replica of a partition with its leader epoch, if this broker leads it.

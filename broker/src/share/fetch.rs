@@ -92,7 +92,7 @@ impl ShareFetch<'_> {
                 return results;
             }
             gauge.get_or_insert_with(|| self.node.metrics.purgatory.share_fetch());
-            // The next round tells a timeout from a wake-up.
+            // The next iteration checks the deadline, so the result is not needed.
             let _ = tokio::time::timeout(wait - waited, queued.waker.notified()).await;
         }
     }
@@ -153,7 +153,7 @@ impl ShareFetch<'_> {
                         .sum::<usize>();
                     records += list.end.0 - from.0;
                 }
-                // Waiting cannot make this list longer, or mend its error.
+                // The read has reached a limit or has failed, so waiting would not add any bytes.
                 _ => return true,
             }
         }

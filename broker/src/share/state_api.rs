@@ -19,7 +19,7 @@ use wire::{ApiKey, ErrorCode};
 
 use crate::peers::{Connector, PeerQueues, PeerRequest};
 
-/// The reply that stands for a share coordinator that is unreachable, loading or deposed.
+/// The reply that is used when the share coordinator is unreachable, loading or deposed.
 pub const UNAVAILABLE: Reply = Err(Refusal::WriteFailed(WriteError::NotLeader));
 
 /// The result of one partition, as a response carries it.

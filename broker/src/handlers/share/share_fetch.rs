@@ -61,7 +61,7 @@ async fn fetch(
         .as_ref()
         .is_err_and(|refusal| *refusal == SessionRefusal::LimitReached)
     {
-        // The client retries at once.
+        // Delay the error, because the client retries without a backoff.
         tokio::time::sleep(max_wait).await;
     }
     let (session, partitions) = joined?;

@@ -1,4 +1,4 @@
-//! Puts into words which record holds back the start offset of each partition of a share group. Does no I/O.
+//! Explains which record holds back the start offset of each partition of a share group. Does no I/O.
 
 use std::cmp::Reverse;
 
