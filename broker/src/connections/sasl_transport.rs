@@ -53,7 +53,7 @@ impl UnauthenticatedPeer<'_> {
         let exchange = SaslExchange::new(server, self.node.clock.as_ref(), previous);
         let result = exchange.run(self, first).await?;
         Ok(result.map(|Authenticated { principal, session }| {
-            ClientSession::authenticated(
+            current.authenticated(
                 Peer {
                     principal,
                     node: None,

@@ -52,6 +52,7 @@ pub struct RequestContext {
     pub client_host: IpAddr,
     /// The client's identity.
     pub peer: Arc<Peer>,
+    pub session: Arc<ClientSession>,
     pub authorization_cache: Arc<AuthorizationCache>,
     /// The client's batches that recently failed with a transient error.
     pub pipelined_errors: Arc<PipelinedErrors>,
@@ -80,6 +81,7 @@ impl RequestContext {
             client_id: header.client_id.as_deref().map(Arc::from),
             client_host: client.host,
             peer: client.session.peer(),
+            session: Arc::clone(&client.session),
             authorization_cache: Arc::clone(&client.authorization_cache),
             pipelined_errors: Arc::clone(&client.pipelined_errors),
             connection: client.lifetime.subscribe(),
@@ -145,6 +147,10 @@ impl AdminContext for RequestContext {
 
     fn client_id(&self) -> &str {
         self.client_id.as_deref().unwrap_or_default()
+    }
+
+    fn set_client_software_name(&self, name: &str) {
+        self.session.set_software_name(name);
     }
 
     fn cluster_id(&self) -> &str {

@@ -434,7 +434,7 @@ fn build_response(
                     if let Some(batch) = &batch {
                         result.error_code =
                             ctx.pipelined_errors
-                                .resolve_error(index, batch, result.error_code);
+                                .resolve_error(&ctx.session, index, batch, result.error_code);
                     }
                     result
                 })

@@ -60,6 +60,9 @@ pub fn handle(
             return error_response(ErrorCode::REBOOTSTRAP_REQUIRED);
         }
     }
+    if version >= CLIENT_SOFTWARE_MIN_VERSION {
+        ctx.set_client_software_name(&request.client_software_name);
+    }
     ApiVersionsResponse {
         api_keys: version_ranges(served, |api| supported_versions(api, ctx.node().config)),
         supported_features: supported_features(ctx),
