@@ -1,7 +1,6 @@
 //! Tests of controllers with mutual TLS: nodes are admitted under their own identity, and all other callers are
 //! rejected.
 
-use std::net::TcpListener;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,6 +15,7 @@ use millrace_proto::v1::quorum_client::QuorumClient;
 use millrace_proto::v1::session_client::SessionClient;
 use net::{ChannelTimeouts, NodeSecurity};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, SanType};
+use tokio::net::TcpSocket;
 use tokio_stream::StreamExt as _;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
@@ -86,15 +86,23 @@ struct Cluster {
     ports: Vec<u16>,
 }
 
+/// Binds a port without listening on it. While the socket lives, the kernel gives the port to no other test, but a
+/// listener can still bind it.
+fn reserve_port() -> TcpSocket {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.set_reuseaddr(true).unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    socket
+}
+
 impl Cluster {
     async fn start() -> Cluster {
         let ca = CertificateAuthority::new();
-        let reserved = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+        let reserved = [(); 3].map(|()| reserve_port());
         let ports: Vec<u16> = reserved
             .iter()
             .map(|reserved| reserved.local_addr().unwrap().port())
             .collect();
-        drop(reserved);
         let voters: Vec<String> = (101..)
             .zip(&ports)
             .map(|(id, port)| format!("{id}@127.0.0.1:{port}"))

@@ -1,7 +1,6 @@
 //! Authorization. Each case of the table runs as a principal with every required ACL, as principals that each lack one,
 //! and as a principal with none, which must not learn whether a resource exists.
 
-use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::Instant;
@@ -125,9 +124,7 @@ struct Controller {
 
 impl Controller {
     fn start() -> Controller {
-        let free = TcpListener::bind("127.0.0.1:0").unwrap();
-        let port = free.local_addr().unwrap().port();
-        drop(free);
+        let port = tests::cluster::ports::free().unwrap();
         let dir = tempfile::tempdir().unwrap();
         let overrides = [
             "process.roles=controller".to_owned(),

@@ -1,6 +1,5 @@
 //! Controllers as processes, and a client for each of their services.
 
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -9,6 +8,7 @@ use millrace_proto::v1;
 use millrace_proto::v1::metadata_client::MetadataClient;
 use millrace_proto::v1::session_client::SessionClient;
 use net::{ChannelTimeouts, NodeSecurity};
+use tests::cluster::ports;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
@@ -38,17 +38,9 @@ impl Controllers {
 
     /// Allocates ports and a directory for `count` controllers without starting them.
     pub fn configured(count: usize) -> Controllers {
-        let holders: Vec<_> = (0..count)
-            .map(|_| TcpListener::bind("127.0.0.1:0").unwrap())
-            .collect();
-        let ports = holders
-            .iter()
-            .map(|held| held.local_addr().unwrap().port())
-            .collect();
-        drop(holders);
         Controllers {
             dir: tempfile::tempdir().unwrap(),
-            ports,
+            ports: (0..count).map(|_| ports::free().unwrap()).collect(),
             settings: Vec::new(),
             processes: (0..count).map(|_| None).collect(),
             security: None,

@@ -10,7 +10,7 @@ use host::{Disk, OsDisk, OsEntropy};
 use ids::{ControllerId, Term};
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tonic::transport::server::TcpIncoming;
@@ -153,6 +153,17 @@ struct TestQuorum {
     dir: tempfile::TempDir,
     voters: BTreeMap<ControllerId, String>,
     members: Vec<Option<TestNode>>,
+    /// Keeps the port of a stopped member from being given to another test.
+    _reserved_ports: [TcpSocket; 3],
+}
+
+/// Binds a port without listening on it. While the socket lives, the kernel gives the port to no other test, but a
+/// listener can still bind it.
+fn reserve_port() -> TcpSocket {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.set_reuseaddr(true).unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    socket
 }
 
 impl TestQuorum {
@@ -160,8 +171,9 @@ impl TestQuorum {
         let dir = tempfile::tempdir().unwrap();
         let mut voters = BTreeMap::new();
         let mut listeners = Vec::new();
-        for id in (0..3).map(ControllerId) {
-            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let reserved_ports = [(); 3].map(|()| reserve_port());
+        for (id, reserved) in (0..3).map(ControllerId).zip(&reserved_ports) {
+            let listener = TcpListener::bind(reserved.local_addr().unwrap()).await.unwrap();
             voters.insert(id, listener.local_addr().unwrap().to_string());
             listeners.push(listener);
         }
@@ -169,6 +181,7 @@ impl TestQuorum {
             dir,
             voters,
             members: Vec::new(),
+            _reserved_ports: reserved_ports,
         };
         for (id, listener) in (0_i32..).zip(listeners) {
             let (dir, voters) = (cluster.dir.path().join(id.to_string()), cluster.voters.clone());

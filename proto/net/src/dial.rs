@@ -120,11 +120,10 @@ mod tests {
 
     #[tokio::test]
     async fn connection_refused_is_reported_when_all_addresses_fail() {
-        let gone = TcpListener::bind("127.0.0.1:0")
-            .await
-            .unwrap()
-            .local_addr()
-            .unwrap();
+        // The socket never listens, and keeps other tests from listening on its port.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let gone = socket.local_addr().unwrap();
         let error = dial_any(vec![gone, gone], Duration::from_secs(600))
             .await
             .unwrap_err();

@@ -215,8 +215,8 @@ mod tests {
         assert_eq!(found.addresses().len(), 1);
         assert!(bind_all(&with_other(0)[1..]).is_err());
 
-        let taken = StdListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        let _held = StdListener::bind(taken).unwrap();
+        let held = StdListener::bind("127.0.0.1:0").unwrap();
+        let taken = held.local_addr().unwrap();
         let refused = bind_all(&[([127, 0, 0, 2], taken.port()).into(), taken]).unwrap_err();
         assert_eq!(refused.kind(), io::ErrorKind::AddrInUse);
     }

@@ -11,7 +11,7 @@ use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::process::Command;
 use tokio::time::timeout;
 use wire::ApiKey;
@@ -297,14 +297,17 @@ async fn status_without_a_quorum_shows_what_the_broker_knows() {
     assert!(err(&checked).contains("the quorum: "), "{}", err(&checked));
 }
 
+/// Returns an address that refuses connections, and the socket that keeps other tests from listening on it.
+fn refusing_address() -> (TcpSocket, String) {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let address = socket.local_addr().unwrap().to_string();
+    (socket, address)
+}
+
 #[tokio::test]
 async fn status_without_brokers_or_controllers_fails_and_lists_the_addresses_tried() {
-    let gone = TcpListener::bind("127.0.0.1:0")
-        .await
-        .unwrap()
-        .local_addr()
-        .unwrap()
-        .to_string();
+    let (_socket, gone) = refusing_address();
     let output = Command::new(env!("CARGO_BIN_EXE_millrace"))
         .args(["status", "--bootstrap", &gone, "--controllers", &gone])
         .env_clear()
@@ -353,12 +356,7 @@ async fn unsupported_api_is_reported() {
 
 #[tokio::test]
 async fn connection_failure_names_every_address() {
-    let gone = TcpListener::bind("127.0.0.1:0")
-        .await
-        .unwrap()
-        .local_addr()
-        .unwrap()
-        .to_string();
+    let (_socket, gone) = refusing_address();
     let output = Command::new(env!("CARGO_BIN_EXE_millrace"))
         .args(["topic", "list", "--bootstrap", &gone])
         .env_clear()
