@@ -258,6 +258,33 @@ fn epochs_are_rebuilt_when_their_checkpoint_is_torn() {
     }
 }
 
+/// Regression: a crash lost the log start offset after the epochs below it were removed. The records came back without
+/// epochs, and a follower that had diverged among them was not truncated.
+#[test]
+fn epochs_are_restored_for_records_that_come_back_below_the_log_start() {
+    for log_start in [4, 6, 7, 9] {
+        for options in [unclean_options(9), clean_options()] {
+            let (disk, mut log) = new_log(small_segments());
+            for epoch in [0, 2, 5] {
+                log.append_as_leader(None, &values(3), leader_params(epoch))
+                    .unwrap();
+            }
+            publish_all(&mut log);
+            let all_epochs = log.view().epochs();
+            let job = log.close().unwrap().unwrap();
+            log.finish_sync(job.run().unwrap());
+            drop(log);
+            let log_start = Offset(log_start);
+            let (log, _) = reopen(&disk, small_segments(), OpenOptions { log_start, ..options });
+            assert_eq!(log.view().epochs().epoch_for_offset(Offset(0)), None);
+            drop(log);
+
+            let (log, _) = reopen(&disk, small_segments(), options);
+            assert_eq!(log.view().epochs(), all_epochs, "{log_start}");
+        }
+    }
+}
+
 #[test]
 fn producer_state_is_restored_from_the_snapshot_and_later_batches() {
     for options in [unclean_options(0), unclean_options(60)] {

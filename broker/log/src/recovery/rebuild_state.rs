@@ -37,17 +37,43 @@ impl LogLoader<'_> {
     /// Trims and writes the leader epochs. On a full disk the file is written with the next record, and the next
     /// startup repeats this.
     pub(super) fn recover_epochs(&mut self, log_start: Offset) -> Result<EpochCheckpointState, LogFault> {
+        let restored = self.restore_earlier_epochs(log_start)?;
         // As in Kafka, an epoch without records is dropped, and the next leader assigns its own (L-20).
         let end_change = self.epochs.truncate_from_end(self.log_end);
         let start_change = self.epochs.truncate_from_start(log_start);
         let rebuilt = self.rebuild_epochs && !self.epochs.entries().is_empty();
-        if rebuilt || end_change == EpochChange::Changed || start_change == EpochChange::Changed {
+        if rebuilt || restored || end_change == EpochChange::Changed || start_change == EpochChange::Changed {
             match write_epochs(&*self.host.disk, self.dir, &self.epochs) {
                 Err(fault) if fault.is_retriable() => return Ok(EpochCheckpointState::Stale),
                 written => drop(written?),
             }
         }
         Ok(EpochCheckpointState::Current)
+    }
+
+    /// Reads the epochs of the records below the first entry from their batches, and returns true if there were any.
+    ///
+    /// The epoch checkpoint is trimmed before a new log start offset is durable, so a crash can bring back records that
+    /// have no entry. A leader would then not detect a follower that diverged there.
+    fn restore_earlier_epochs(&mut self, log_start: Offset) -> Result<bool, LogFault> {
+        let first_known = self
+            .epochs
+            .entries()
+            .first()
+            .map_or(self.log_end, |entry| entry.start);
+        if first_known <= log_start {
+            return Ok(false);
+        }
+        let known = std::mem::take(&mut self.epochs);
+        for segment in self.segments.clone() {
+            if segment.base < first_known {
+                self.scan_epochs(&segment, first_known)?;
+            }
+        }
+        for entry in known.entries() {
+            self.assign_epoch(entry.epoch.0, entry.start.0);
+        }
+        Ok(self.epochs != known)
     }
 
     /// Loads the newest usable snapshot and replays the batches after it (L-21).

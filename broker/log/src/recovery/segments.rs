@@ -205,7 +205,7 @@ impl LogLoader<'_> {
     /// Loads a segment without checking it. Returns false if it needs recovery.
     fn try_load_trusted(&mut self, base: Offset, sizes: FileSizes, last: bool) -> Result<bool, LogFault> {
         let segment = Segment::on_disk(&self.host.disk, self.dir, base, sizes);
-        if self.rebuild_epochs && self.scan_epochs(&segment)?.is_none() {
+        if self.rebuild_epochs && self.scan_epochs(&segment, Offset(i64::MAX))?.is_none() {
             return Ok(false);
         }
         if last {
@@ -240,14 +240,15 @@ impl LogLoader<'_> {
         Ok(())
     }
 
-    fn scan_epochs(&mut self, segment: &Segment) -> Result<Option<()>, LogFault> {
+    /// Assigns the epochs of the batches that start below `end`. Returns `None` if the segment is corrupt.
+    pub(super) fn scan_epochs(&mut self, segment: &Segment, end: Offset) -> Result<Option<()>, LogFault> {
         let mut scanner = segment.scan(0, segment.size(), ReadAhead::Small)?;
         loop {
             match scanner.next_header() {
-                Ok(Some(found)) => {
+                Ok(Some(found)) if found.header.base_offset < end.0 => {
                     self.assign_epoch(found.header.partition_leader_epoch, found.header.base_offset)
                 }
-                Ok(None) => return Ok(Some(())),
+                Ok(_) => return Ok(Some(())),
                 Err(ScanError::Corrupt { .. }) => return Ok(None),
                 Err(ScanError::Fault(fault)) => return Err(fault),
             }
