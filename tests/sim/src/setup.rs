@@ -42,6 +42,8 @@ pub const MIN_ISR: &str = "min.insync.replicas";
 pub const FLUSH_MESSAGES: &str = "flush.messages";
 /// The key for the age at which a segment rolls.
 pub const SEGMENT_MS: &str = "segment.ms";
+/// A batch must fit into a segment, and the snapshot of a share partition can exceed the run's segment size.
+const SHARE_STATE_SEGMENT_BYTES_MIN: u32 = 8 * 1024;
 
 /// Returns a topic's log configuration: the run's broker defaults with the topic's overrides.
 #[must_use]
@@ -60,6 +62,9 @@ pub fn log_config(config: &Config, image: &Image, topic: &str) -> LogConfig {
         if log.cleanup.compacts() {
             log.cleanup = CleanupPolicy::CompactAndDelete;
         }
+    }
+    if topic == SHARE_STATE_TOPIC {
+        log.segment_bytes = log.segment_bytes.max(SHARE_STATE_SEGMENT_BYTES_MIN);
     }
     log
 }
