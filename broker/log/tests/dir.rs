@@ -110,12 +110,15 @@ fn checkpoints_use_kafkas_names_and_format_and_round_trip() {
         high_watermark: Offset(6),
         first_dirty_offset: Offset::ZERO,
     };
-    assert_eq!(open(&host).open_options(&orders()), expected);
+    assert_eq!(open(&host).take_open_options(&orders()), expected);
     let unknown = TopicPartition {
         topic: "other".into(),
         partition: 0,
     };
-    assert_eq!(open(&host).open_options(&unknown).recover_from, Some(Offset(0)));
+    assert_eq!(
+        open(&host).take_open_options(&unknown).recover_from,
+        Some(Offset(0))
+    );
 }
 
 #[test]
@@ -128,6 +131,7 @@ fn clean_shutdown_marker_is_consumed_by_the_next_start() {
         broker_epoch: Some(42),
         unserved: Vec::new(),
     };
+    disk.create_dir_all(&dir.partition_path(&orders())).unwrap();
     dir.write_clean_shutdown(&mark).unwrap();
     drop(dir);
     let bytes = disk
@@ -143,11 +147,39 @@ fn clean_shutdown_marker_is_consumed_by_the_next_start() {
     let mut dir = open(&host);
     assert_eq!(dir.clean_shutdown(), mark);
     dir.clear_clean_shutdown().unwrap();
-    assert_eq!(dir.open_options(&orders()).recover_from, None);
+    assert_eq!(dir.take_open_options(&orders()).recover_from, None);
     disk.crash(9);
-    let dir = open(&host);
+    let mut dir = open(&host);
     assert_eq!(dir.clean_shutdown(), None);
-    assert_eq!(dir.open_options(&orders()).recover_from, Some(Offset(0)));
+    assert_eq!(dir.take_open_options(&orders()).recover_from, Some(Offset(0)));
+}
+
+/// Regression: a log whose deletion had failed was opened again as cleanly closed, so its records were never synced.
+#[test]
+fn clean_shutdown_marker_does_not_cover_a_log_that_was_opened_or_created_since() {
+    let disk = SimDisk::new();
+    let host = host_on(disk.clone());
+    let [opened, recreated, created] = [0, 1, 2].map(|partition| TopicPartition {
+        partition,
+        ..orders()
+    });
+    let mut dir = open(&host);
+    for partition in [&opened, &recreated] {
+        disk.create_dir_all(&dir.partition_path(partition)).unwrap();
+    }
+    let marker = CleanShutdown {
+        broker_epoch: Some(42),
+        unserved: Vec::new(),
+    };
+    dir.write_clean_shutdown(&marker).unwrap();
+    drop(dir);
+
+    let mut dir = open(&host);
+    assert_eq!(dir.take_open_options(&opened).recover_from, None);
+    dir.remove_from_checkpoints(&recreated).unwrap();
+    for partition in [&opened, &recreated, &created] {
+        assert_eq!(dir.take_open_options(partition).recover_from, Some(Offset(0)));
+    }
 }
 
 #[test]
@@ -168,7 +200,7 @@ fn a_partition_lives_across_restarts_until_it_is_deleted() {
         &host,
         &path,
         LogConfig::default(),
-        dir.open_options(&orders()),
+        dir.take_open_options(&orders()),
         NOW,
     )
     .unwrap();
@@ -276,7 +308,7 @@ fn checkpoint_update_that_failed_on_a_full_disk_is_written_on_retry() {
     let host = host_on(disk.clone());
     let mut dir = open(&host);
     dir.write_recovery_points(&[(orders(), Offset(9))]).unwrap();
-    let stored = |dir: &LogDir| dir.open_options(&orders()).recover_from;
+    let stored = |dir: &mut LogDir| dir.take_open_options(&orders()).recover_from;
 
     disk.set_capacity(Some(0));
     assert!(dir.lower_recovery_point(&orders(), Offset(4)).is_err());
@@ -287,12 +319,12 @@ fn checkpoint_update_that_failed_on_a_full_disk_is_written_on_retry() {
     dir.lower_recovery_point(&orders(), Offset(4)).unwrap();
     drop(dir);
     let mut dir = open(&host);
-    assert_eq!(stored(&dir), Some(Offset(4)));
+    assert_eq!(stored(&mut dir), Some(Offset(4)));
 
     disk.set_capacity(Some(0));
     assert!(dir.remove_from_checkpoints(&orders()).is_err());
     disk.set_capacity(None);
     dir.remove_from_checkpoints(&orders()).unwrap();
     drop(dir);
-    assert_eq!(stored(&open(&host)), Some(Offset(0)));
+    assert_eq!(stored(&mut open(&host)), Some(Offset(0)));
 }

@@ -706,3 +706,42 @@ fn retention_completes_on_a_full_disk() {
 fn a_cancelled_reassignment_elects_the_best_log() {
     assert_passes_with_leases(15_845_171, &Constraints::default());
 }
+
+/// A leader lost its log start offset, and had no epochs for the records that came back.
+#[test]
+fn a_leader_knows_the_epochs_of_all_its_records() {
+    use Extension::*;
+    let limits = Constraints {
+        faults: Some(vec![3, 11, 13, 15, 16]),
+        without: vec![
+            BitRot,
+            NearlyFullDisks,
+            Reassign,
+            Compaction,
+            Upgrades,
+            Unclean,
+            Rollback,
+            Unverified,
+            Retention,
+            Moves,
+            Leases,
+            ConsumerProtocol,
+        ],
+        ..Constraints::default()
+    };
+    assert_passes_as_given(15_875_817, &limits);
+}
+
+/// A log whose deletion had failed was opened again as cleanly closed, and its records were never synced.
+#[test]
+fn a_log_that_is_opened_again_is_recovered() {
+    use Extension::*;
+    let limits = Constraints {
+        faults: Some(vec![0, 1, 3, 4, 5, 6, 7, 9, 10, 11, 12, 14, 16, 17, 18, 19]),
+        without: vec![
+            BitRot, Compaction, Upgrades, Unclean, Rollback, Unverified, Retention, Moves,
+        ],
+        ..Constraints::default()
+    };
+    assert_passes_as_given(15_874_332, &limits);
+}

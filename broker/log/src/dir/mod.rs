@@ -36,8 +36,8 @@ pub struct LogDir {
     path: PathBuf,
     id: DirectoryId,
     clean_shutdown: Option<CleanShutdown>,
-    /// The strays that were put back in place, which the clean shutdown marker does not cover.
-    restored: BTreeSet<TopicPartition>,
+    /// The logs that the clean shutdown marker still covers: those that this process has not opened or replaced.
+    cleanly_closed: BTreeSet<TopicPartition>,
     /// The partitions that were deleted since the last periodic checkpoint, and may still have entries.
     deleted: BTreeSet<TopicPartition>,
     /// These four maps mirror the checkpoints on disk. A recovery point that is not yet written may be higher here, but
@@ -120,19 +120,23 @@ impl LogDir {
         let marker = path.join(CLEAN_SHUTDOWN);
         let clean_shutdown = read_if_exists(host, &marker)?
             .map(|bytes| checkpoint::parse_clean_shutdown(&String::from_utf8_lossy(&bytes)));
-        Ok(LogDir {
+        let mut dir = LogDir {
             host: host.clone(),
             path: path.to_owned(),
             id,
             clean_shutdown,
-            restored: BTreeSet::new(),
+            cleanly_closed: BTreeSet::new(),
             deleted: BTreeSet::new(),
             recovery_points: read_offsets(host, &path.join(RECOVERY_POINTS))?,
             log_starts: read_offsets(host, &path.join(LOG_STARTS))?,
             high_watermarks: read_offsets(host, &path.join(HIGH_WATERMARKS))?,
             cleaner_offsets: read_offsets(host, &path.join(CLEANER_OFFSETS))?,
             _lock: guard,
-        })
+        };
+        if dir.clean_shutdown.is_some() {
+            dir.cleanly_closed = dir.partitions()?.into_iter().map(|log| log.partition).collect();
+        }
+        Ok(dir)
     }
 
     /// Removes the clean shutdown marker (L-16). This is separate from [`LogDir::open`], so that the marker survives a
@@ -273,11 +277,18 @@ impl LogDir {
         self.path.join(partition.to_string())
     }
 
-    /// Returns the options for opening a partition's log, from the checkpoints and the clean shutdown marker.
-    pub fn open_options(&self, partition: &TopicPartition) -> OpenOptions {
+    /// Returns the options for opening a partition's log, from the checkpoints and the clean shutdown marker. The marker
+    /// applies only once, because the log may have unsynced data when this process opens it again.
+    pub fn take_open_options(&mut self, partition: &TopicPartition) -> OpenOptions {
+        let options = self.open_options(partition);
+        self.cleanly_closed.remove(partition);
+        options
+    }
+
+    fn open_options(&self, partition: &TopicPartition) -> OpenOptions {
         let offset_in =
             |offsets: &BTreeMap<TopicPartition, Offset>| offsets.get(partition).copied().unwrap_or_default();
-        let recover_from = match self.clean_shutdown.is_some() && !self.restored.contains(partition) {
+        let recover_from = match self.cleanly_closed.contains(partition) {
             true => None,
             false => Some(offset_in(&self.recovery_points)),
         };
@@ -358,6 +369,7 @@ impl LogDir {
     /// I/O errors.
     pub fn remove_from_checkpoints(&mut self, partition: &TopicPartition) -> Result<(), LogFault> {
         self.deleted.remove(partition);
+        self.cleanly_closed.remove(partition);
         self.remove_from_checkpoint(CLEANER_OFFSETS, |dir| &mut dir.cleaner_offsets, partition)?;
         self.remove_from_checkpoint(RECOVERY_POINTS, |dir| &mut dir.recovery_points, partition)?;
         self.remove_from_checkpoint(LOG_STARTS, |dir| &mut dir.log_starts, partition)?;

@@ -93,8 +93,6 @@ impl LogDir {
     pub fn restore_stray(&mut self, stray: &PartitionDir) -> Result<(), LogFault> {
         // Checkpoint entries under this name belong to another log.
         self.remove_from_checkpoints(&stray.partition)?;
-        self.promote_future_dir(stray)?;
-        self.restored.insert(stray.partition.clone());
-        Ok(())
+        self.promote_future_dir(stray)
     }
 }

@@ -56,10 +56,10 @@ impl LogDirs {
                 return Err(self.offline_fault(dir));
             }
             drop(owners);
-            let (path, options) = {
-                let log_dir = self.dirs[dir.0].log_dir.lock();
-                (log_dir.partition_path(partition), log_dir.open_options(partition))
-            };
+            let mut log_dir = self.dirs[dir.0].log_dir.lock();
+            let path = log_dir.partition_path(partition);
+            let options = log_dir.take_open_options(partition);
+            drop(log_dir);
             let unclean = !self.dirs[dir.0].was_clean;
             if unclean {
                 self.recovery.start(now);

@@ -198,7 +198,10 @@ impl LogDirs {
         now: WallMs,
     ) -> Result<(Log, OpenReport), LogFault> {
         let dir = self.usable(index)?;
-        let (path, options) = (dir.log_dir.partition_path(name), dir.log_dir.open_options(name));
+        let (path, options) = (
+            dir.log_dir.partition_path(name),
+            dir.log_dir.take_open_options(name),
+        );
         Log::open(&self.host, &path, config, options, now)
     }
 
