@@ -49,6 +49,7 @@ pub struct Client {
     in_flight: Option<ReplyId>,
     /// For the leader of a classic group, the size of `t` that the assignment is known to cover.
     assigned_size: Option<usize>,
+    has_synced: bool,
 }
 
 impl Client {
@@ -65,6 +66,7 @@ impl Client {
             next: Next::Join,
             in_flight: None,
             assigned_size: None,
+            has_synced: false,
         }
     }
 
@@ -86,6 +88,15 @@ impl Client {
     pub fn disconnect(&mut self) {
         if self.in_flight.take().is_some() && (self.kind == Kind::Consumer || self.next != Next::Heartbeat) {
             self.next = Next::Join;
+        }
+    }
+
+    /// Prepares the client for a new coordinator. As in Kafka, a classic rebalance stores a static member's new ID only
+    /// with the assignment. The new coordinator would fence that member, so its application restarts.
+    pub fn fail_over(&mut self) {
+        self.disconnect();
+        if self.kind != Kind::Consumer && self.instance.is_some() && !self.has_synced {
+            (self.member, self.epoch, self.next) = (MemberId::default(), Generation::JOIN, Next::Join);
         }
     }
 
@@ -183,7 +194,7 @@ impl Client {
             Reply::Sync(Ok(synced)) => {
                 let assigned = parse_assignment(&synced.assignment, image).unwrap().partitions;
                 let has_revoked = !self.owned.is_subset(&assigned);
-                self.owned = assigned;
+                (self.owned, self.has_synced) = (assigned, true);
                 if has_revoked { Next::Join } else { Next::Heartbeat }
             }
             Reply::Heartbeat(Ok(())) if self.assigned_size.is_some_and(|covered| covered < size) => {
@@ -207,7 +218,7 @@ impl Client {
                 self.owned.clear();
                 self.epoch = Generation::JOIN;
                 if reason == Refusal::UnknownMember && self.kind != Kind::Consumer {
-                    self.member = MemberId::default();
+                    (self.member, self.has_synced) = (MemberId::default(), false);
                 }
             }
             Refusal::RebalanceInProgress | Refusal::WriteFailed(_) | Refusal::UnreleasedInstance => {}
