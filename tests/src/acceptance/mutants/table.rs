@@ -245,8 +245,9 @@ pub const ALL: &[Mutant] = &[
         "share_state_confirmed_before_commit",
         "a confirmed record is not delivered again",
     ),
-    by_share_group_sim(
+    by_sim_with(
         "share_leader_not_fenced",
+        "--only worker-crash,pause,cut-controllers --topology 3+3",
         "a confirmed record is not delivered again",
     ),
     by_share_group_sim("share_lease_ignored", "a confirmed record is not delivered again"),
