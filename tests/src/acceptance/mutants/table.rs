@@ -95,11 +95,7 @@ pub const ALL: &[Mutant] = &[
         "leaders hold what was acknowledged",
     ),
     by_sim_with("read_past_watermark", "--without transactions", "the oracle"),
-    by_sim(
-        "offsets_loaded_to_watermark",
-        MANY,
-        "committed offsets never back",
-    ),
+    by_sim("offsets_loaded_to_watermark", MANY, "convergence after healing"),
     by_sim("truncate_one_too_few", MANY, "convergence after healing"),
     by_sim("duplicate_sequence_accepted", MANY, "the oracle: Duplicate"),
     by_sim_with(
@@ -136,7 +132,7 @@ pub const ALL: &[Mutant] = &[
     by_sim(
         "stale_alter_partition_accepted",
         MANY,
-        "fenced brokers in no in-sync set",
+        "replicas in failed directories in no in-sync set",
     ),
     by_sim("skipped_chain_check", MANY, "nobody calls for help"),
     by_sim(
@@ -203,8 +199,8 @@ pub const ALL: &[Mutant] = &[
     by_cleaner_sim("cleaned_segment_not_synced", "what is committed can be read"),
     by_cleaner_sim("old_segments_go_first", "the newest value of each key is kept"),
     by_sim("markers_before_decision", MANY, "atomic across partitions"),
-    by_sim("prepared_completed_unmarked", MANY, "convergence after healing"),
-    by_sim("failed_marker_counts_as_written", FEW, "no aborted read"),
+    by_sim("prepared_completed_unmarked", MANY, "atomic across partitions"),
+    by_sim("failed_marker_counts_as_written", FEW, "atomic across partitions"),
     by_sim("fence_keeps_epoch", FEW, "atomic across partitions"),
     by_sim(
         "transaction_answered_before_written",
