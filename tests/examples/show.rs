@@ -101,7 +101,7 @@ fn run_in_namespace(name: &str) -> ExitCode {
 fn usage() -> ExitCode {
     eprintln!("cargo show path|whole [--only PREFIX]… [--mutant NAME]");
     eprintln!(
-        "cargo show access|compaction|consumer-groups|exactly-once|hosts|kubernetes|membership|network|partitions|share-groups|versions [--only PREFIX]…"
+        "cargo show access|compaction|consumer-groups|exactly-once|hosts|kubernetes|membership|network|partitions|roll|share-groups|versions [--only PREFIX]…"
     );
     eprintln!("cargo show mutants [--only PREFIX]…");
     eprintln!("cargo show drills|sim [--only PREFIX]… [--minutes N]");
