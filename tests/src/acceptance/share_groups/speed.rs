@@ -19,6 +19,9 @@ const RECORD_BYTES: usize = 100;
 const RECORDS_PER_BATCH: usize = 20;
 /// The default limit of 2,000 in-flight records leaves each of 50 workers this many.
 const RECORDS_PER_FETCH: i32 = 40;
+/// Enough for the records of one fetch. With a larger limit, Apache Kafka spends most of its time on batches of the
+/// backlog that it does not deliver.
+const BYTES_PER_FETCH: i32 = 8 * 1024;
 const BATCHES: usize = 100_000;
 /// A round ends after this time, or when the partition is drained.
 const ROUND: Duration = Duration::from_secs(4);
@@ -143,6 +146,7 @@ fn run_round(cluster: &Cluster, group: &str, workers: usize) -> Result<Round> {
 
 fn work(member: &mut ShareMember, started: Instant) -> Result<WorkerResult> {
     (member.request.max_records, member.request.max_wait_ms) = (RECORDS_PER_FETCH, 500);
+    member.request.max_bytes = BYTES_PER_FETCH;
     let (mut work, mut held) = (WorkerResult::default(), Vec::new());
     loop {
         let sent_at = Instant::now();
