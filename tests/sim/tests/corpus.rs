@@ -745,3 +745,9 @@ fn a_log_that_is_opened_again_is_recovered() {
     };
     assert_passes_as_given(15_874_332, &limits);
 }
+
+/// The invariant missed a member's removal that reached the log after its coordinator had resigned.
+#[test]
+fn a_removal_that_is_appended_after_a_resignation_releases_partitions() {
+    assert_passes_as_given(15_877_880, &Constraints::default());
+}

@@ -98,11 +98,12 @@ impl Broker {
             .as_ref()
             .filter(|it| it.config.consumer_group.is_some());
         if let Some(slot) = coordinators.and_then(|it| it.runtimes.get(&partition))
+            && let Some(stored) = coordinators.and_then(|it| it.stored_members.get(&partition))
             && self.consumer_group_partition() == Some(partition)
         {
             out.push(Output::Observe(Observation::MembersLoaded {
                 epoch: slot.context.leader_epoch(),
-                members: slot.stored_members.members(),
+                members: stored.members(),
             }));
         }
     }
@@ -114,16 +115,13 @@ impl Broker {
         records: &[Record],
         out: &mut Vec<Output>,
     ) {
-        let Some(slot) = self
-            .coordinators
-            .as_mut()
-            .and_then(|it| it.runtime_at(partition, epoch))
-        else {
+        let coordinators = self.coordinators.as_mut();
+        let Some(stored) = coordinators.and_then(|it| it.stored_members.get_mut(&partition)) else {
             return;
         };
         for record in records {
-            if slot.stored_members.replay(record) {
-                let members = slot.stored_members.members();
+            if stored.replay(record) {
+                let members = stored.members();
                 out.push(Output::Observe(Observation::MembersStored { epoch, members }));
             }
         }

@@ -46,6 +46,8 @@ pub(super) struct Coordinators {
     pub last_image: Arc<Image>,
     pub runtimes: BTreeMap<PartitionId, CoordinatorRuntime>,
     pub appends: BTreeMap<WaiterId, PendingAppend>,
+    /// This outlives a partition's runtime, because a queued write can reach the log after the resignation.
+    pub stored_members: BTreeMap<PartitionId, StoredMembers>,
     pub next_reply: u64,
     pub next_member: u64,
     pub last_tick: Moment,
@@ -65,7 +67,6 @@ pub(super) struct CoordinatorRuntime {
     /// Appends that are in the log but have timed out.
     pub overdue: Vec<PendingAppend>,
     pub batch_limit: BatchLimit,
-    pub stored_members: StoredMembers,
     /// The log end offset when a share coordinator started its last round of snapshots.
     pub prune_offset: Offset,
 }
@@ -142,6 +143,7 @@ impl Coordinators {
             last_image: Arc::default(),
             runtimes: BTreeMap::new(),
             appends: BTreeMap::new(),
+            stored_members: BTreeMap::new(),
             next_reply: 0,
             next_member: 0,
             last_tick: Moment::START,

@@ -24,7 +24,6 @@ use super::coordinator_log::{self, LoadError};
 use super::coordinator_state::{
     Caller, CoordinatorRuntime, PendingAppend, ReplyAudit, WaitingRequest, WriteBatch,
 };
-use super::stored_members::StoredMembers;
 use super::{Broker, Task, overdue_requests};
 use crate::coverage::Mark;
 use crate::message::{NodeResponse, ResponseBody};
@@ -130,7 +129,6 @@ impl Broker {
             outgoing: Vec::new(),
             overdue: Vec::new(),
             batch_limit: consumer_group.map_or_else(BatchLimit::default, |group| group.batch_limit),
-            stored_members: StoredMembers::default(),
             prune_offset: Offset::ZERO,
         };
         coordinators.runtimes.insert(partition, slot);
@@ -217,7 +215,10 @@ impl Broker {
             match commit_status(loading.end) {
                 CommitStatus::Committed => {
                     effects = slot.context.on_loaded(Some(loading.shard), now);
-                    (slot.stored_members, has_loaded) = (loading.stored_members, true);
+                    coordinators
+                        .stored_members
+                        .insert(partition, loading.stored_members);
+                    has_loaded = true;
                 }
                 CommitStatus::Pending => slot.loading = Some(loading),
                 CommitStatus::LeadershipLost => {}
