@@ -84,7 +84,7 @@ impl MetadataDir {
             disk,
             path: path.to_owned(),
             node,
-            id: DirectoryId(Uuid::from_random_bits(random_u128(entropy))),
+            id: DirectoryId(Uuid::generate(|| random_u128(entropy))),
             properties: MetaProperties::default(),
             missing_id_reason: None,
             _lock: lock,
@@ -162,7 +162,7 @@ impl MetadataDir {
             &self.path.join(META_PROPERTIES),
             &backup_dir.join(META_PROPERTIES),
         )?;
-        self.id = DirectoryId(Uuid::from_random_bits(random_u128(entropy)));
+        self.id = DirectoryId(Uuid::generate(|| random_u128(entropy)));
         self.write()
     }
 

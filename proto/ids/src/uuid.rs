@@ -47,6 +47,17 @@ impl Uuid {
         let version = (bits & !(0xF << 76)) | (0x4 << 76);
         Self((version & !(0x3 << 62)) | (0x2 << 62))
     }
+
+    /// Draws version 4 UUIDs until one has no hyphen in its text form, as Kafka does. A command line could mistake
+    /// such an ID for an option (R2.6).
+    pub fn generate(mut random_bits: impl FnMut() -> u128) -> Self {
+        loop {
+            let id = Self::from_random_bits(random_bits());
+            if !id.to_string().contains('-') {
+                return id;
+            }
+        }
+    }
 }
 
 impl fmt::Display for Uuid {
@@ -114,6 +125,17 @@ mod tests {
         ] {
             assert_eq!(text.parse::<Uuid>(), Err(ParseUuidError), "{text}");
         }
+    }
+
+    #[test]
+    fn a_generated_id_has_no_hyphen() {
+        let with_hyphen = 62 << 122;
+        assert!(Uuid::from_random_bits(with_hyphen).to_string().starts_with('-'));
+        let mut draws = [with_hyphen, 7].into_iter();
+        assert_eq!(
+            Uuid::generate(|| draws.next().unwrap()),
+            Uuid::from_random_bits(7)
+        );
     }
 
     proptest! {

@@ -65,9 +65,11 @@ pub fn client_info(ctx: &RequestContext) -> ClientInfo {
 
 /// Returns a random ID for a new member.
 pub fn random_id(ctx: &RequestContext) -> Uuid {
-    let mut bits = [0; 16];
-    ctx.node.entropy.fill(&mut bits);
-    Uuid::from_random_bits(u128::from_be_bytes(bits))
+    Uuid::generate(|| {
+        let mut bits = [0; 16];
+        ctx.node.entropy.fill(&mut bits);
+        u128::from_be_bytes(bits)
+    })
 }
 
 /// Converts a duration for a response field in which -1 means that there is none.

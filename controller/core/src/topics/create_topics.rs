@@ -160,11 +160,11 @@ fn count_as_i32(length: usize) -> i32 {
         .expect("the count must fit in an i32, because it is bounded by the partition limit per request")
 }
 
-/// Returns a random ID whose text form a shell cannot mistake for an option (R2.6).
+/// Returns a random ID that no topic has (R2.6).
 fn new_topic_id(image: &Image, rng: &mut SeededRng) -> TopicId {
     loop {
-        let id = TopicId(Uuid::from_random_bits(rng.next_u128()));
-        if !id.to_string().contains('-') && !image.topics.contains_key(&id) {
+        let id = TopicId(Uuid::generate(|| rng.next_u128()));
+        if !image.topics.contains_key(&id) {
             return id;
         }
     }

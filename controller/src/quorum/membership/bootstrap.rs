@@ -64,7 +64,7 @@ impl RaftNode {
             let Some((members, supports_founding_id)) = self.initial_members().await else {
                 continue;
             };
-            let random_id = || Uuid::from_random_bits(self.random_u128()).to_string();
+            let random_id = || Uuid::generate(|| self.random_u128()).to_string();
             if supports_founding_id && self.peers.founding_id().is_none() {
                 self.peers.adopt_founding_id(&random_id())?;
             }
