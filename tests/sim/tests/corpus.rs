@@ -746,8 +746,11 @@ fn a_log_that_is_opened_again_is_recovered() {
     assert_passes_as_given(15_874_332, &limits);
 }
 
-/// The invariant missed a member's removal that reached the log after its coordinator had resigned.
+/// The invariant missed a member's removal that reached the log after its coordinator had resigned, and one that was
+/// lost in a failover and returned in the next.
 #[test]
-fn a_removal_that_is_appended_after_a_resignation_releases_partitions() {
-    assert_passes_as_given(15_877_880, &Constraints::default());
+fn a_removal_around_a_failover_releases_partitions() {
+    for seed in [15_877_880, 15_879_538] {
+        assert_passes_as_given(seed, &Constraints::default());
+    }
 }

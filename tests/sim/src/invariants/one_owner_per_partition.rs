@@ -35,6 +35,8 @@ struct Member {
     assigned: Partitions,
     reported: Partitions,
     is_removed: bool,
+    /// Some replica's log has a record that removes the member. The current coordinator's log may lack it.
+    has_removal_record: bool,
 }
 
 impl Member {
@@ -55,15 +57,25 @@ impl OneOwnerPerPartition {
         Some(epoch) < self.epoch
     }
 
+    /// An uncommitted removal is lost in a failover, and returns if its replica leads again before it is truncated.
+    fn on_loaded(&mut self, epoch: LeaderEpoch, members: &BTreeSet<MemberId>) {
+        self.epoch = Some(epoch);
+        self.stored.clone_from(members);
+        for (id, member) in &mut self.members {
+            member.is_removed = member.has_removal_record && !members.contains(id);
+        }
+    }
+
     fn on_stored(&mut self, members: &BTreeSet<MemberId>) {
         let before = std::mem::replace(&mut self.stored, members.clone());
         for removed in before.difference(members) {
-            self.member(removed).is_removed = true;
+            let member = self.member(removed);
+            (member.is_removed, member.has_removal_record) = (true, true);
         }
         // A member that rejoins under its old ID does not get its partitions back.
         for added in members.difference(&before) {
             let member = self.member(added);
-            member.is_removed = false;
+            (member.is_removed, member.has_removal_record) = (false, false);
             member.assigned.clear();
         }
     }
@@ -122,12 +134,7 @@ impl Invariant for OneOwnerPerPartition {
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {
         match observation {
             Observation::MembersLoaded { epoch, members } if !self.is_replaced(*epoch) => {
-                self.epoch = Some(*epoch);
-                self.stored.clone_from(members);
-                // The record of a removal may have been lost with the previous coordinator.
-                for id in members {
-                    self.member(id).is_removed = false;
-                }
+                self.on_loaded(*epoch, members)
             }
             Observation::MembersStored { epoch, members } if !self.is_replaced(*epoch) => {
                 self.on_stored(members)

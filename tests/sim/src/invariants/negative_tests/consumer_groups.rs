@@ -94,6 +94,17 @@ fn a_removal_that_is_lost_in_a_failover_releases_nothing() {
 }
 
 #[test]
+fn a_lost_removal_that_returns_in_a_later_failover_releases_the_partitions() {
+    let history = [
+        stored(1, &["b"]),
+        loaded(2, &["a", "b"]),
+        loaded(3, &["b"]),
+        assigned(3, "b"),
+    ];
+    assert_eq!(while_a_owns(&history), ACCEPTED);
+}
+
+#[test]
 fn only_a_replaced_coordinator_may_repeat_an_old_assignment() {
     let repeated_in = |epoch| {
         let moved = [
