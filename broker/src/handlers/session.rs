@@ -12,7 +12,7 @@ use tls::Peer;
 pub struct ClientSession {
     peer: Arc<Peer>,
     sasl_session: Option<SaslSession>,
-    software_name: OnceLock<String>,
+    is_librdkafka: OnceLock<bool>,
 }
 
 impl ClientSession {
@@ -21,7 +21,7 @@ impl ClientSession {
         ClientSession {
             peer: Arc::new(peer),
             sasl_session: None,
-            software_name: OnceLock::new(),
+            is_librdkafka: OnceLock::new(),
         }
     }
 
@@ -30,7 +30,7 @@ impl ClientSession {
         ClientSession {
             peer: Arc::new(peer),
             sasl_session: Some(sasl_session),
-            software_name: self.software_name.clone(),
+            is_librdkafka: self.is_librdkafka.clone(),
         }
     }
 
@@ -44,14 +44,14 @@ impl ClientSession {
         self.sasl_session.as_ref()
     }
 
-    /// Records the name of the client's library. The first name of a connection applies.
+    /// Identifies the client's library by its name. The first name of a connection applies.
     pub fn set_software_name(&self, name: &str) {
-        self.software_name.get_or_init(|| name.to_owned());
+        self.is_librdkafka
+            .get_or_init(|| name.contains("rdkafka") || name.starts_with("confluent-kafka-"));
     }
 
     /// Returns true if the client's library is librdkafka or one of its common bindings.
     pub fn is_librdkafka(&self) -> bool {
-        let name = self.software_name.get();
-        name.is_some_and(|name| name.contains("rdkafka") || name.starts_with("confluent-kafka-"))
+        self.is_librdkafka.get() == Some(&true)
     }
 }
