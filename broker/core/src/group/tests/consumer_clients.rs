@@ -91,10 +91,9 @@ impl Client {
         }
     }
 
-    /// Prepares the client for a new coordinator. As in Kafka, a classic rebalance stores a static member's new ID only
-    /// with the assignment. The new coordinator would fence that member, so its application restarts.
-    pub fn fail_over(&mut self) {
-        self.disconnect();
+    /// Restarts a classic static member that has no assignment yet. As in Kafka, a classic rebalance stores the
+    /// member's new ID only with the assignment, so a new coordinator would fence it.
+    pub fn restart_if_unsynced(&mut self) {
         if self.kind != Kind::Consumer && self.instance.is_some() && !self.has_synced {
             (self.member, self.epoch, self.next) = (MemberId::default(), Generation::JOIN, Next::Join);
         }

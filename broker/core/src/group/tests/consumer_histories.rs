@@ -121,7 +121,10 @@ impl History {
             let (mut loaded, mut compacted) = (self.fixture.load(&log), self.fixture.load(&compact(&log)));
             assert_eq!(loaded.consumer_group(), compacted.consumer_group());
             let mut clients = self.clients.clone();
-            clients.iter_mut().for_each(Client::fail_over);
+            clients.iter_mut().for_each(Client::disconnect);
+            if loaded.consumer_group().is_none() {
+                clients.iter_mut().for_each(Client::restart_if_unsynced);
+            }
             assert_single_owners(&mut loaded, &clients);
             converge(
                 if log.len().is_multiple_of(2) {
