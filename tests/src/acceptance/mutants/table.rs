@@ -95,7 +95,11 @@ pub const ALL: &[Mutant] = &[
         "leaders hold what was acknowledged",
     ),
     by_sim_with("read_past_watermark", "--without transactions", "the oracle"),
-    by_sim("offsets_loaded_to_watermark", MANY, "convergence after healing"),
+    by_sim_with(
+        "offsets_loaded_to_watermark",
+        "--without transactions",
+        "committed offsets never back",
+    ),
     by_sim("truncate_one_too_few", MANY, "convergence after healing"),
     by_sim("duplicate_sequence_accepted", MANY, "the oracle: Duplicate"),
     by_sim_with(
@@ -129,10 +133,10 @@ pub const ALL: &[Mutant] = &[
         MANY,
         "leaders hold what was acknowledged",
     ),
-    by_sim(
+    by_sim_with(
         "stale_alter_partition_accepted",
-        MANY,
-        "replicas in failed directories in no in-sync set",
+        "--without directories",
+        "fenced brokers in no in-sync set",
     ),
     by_sim("skipped_chain_check", MANY, "nobody calls for help"),
     by_sim(
