@@ -249,7 +249,8 @@ fn validate_configs(
                 .iter()
                 .map(|(key, value)| (key.clone(), Some(value.clone())))
                 .collect();
-            validate_topic(&pairs, &context.settings.node)
+            let cluster = context.image.configs.get(&ConfigResource::ClusterDefault);
+            validate_topic(&pairs, &context.settings.node, &cluster)
                 .map(drop)
                 .map_err(|refusal| Refusal::InvalidConfig(refusal.to_string()))
         }

@@ -11,6 +11,7 @@ use super::listeners::{
 };
 use super::metrics_listener::{MetricsListener, metrics_listener};
 use super::node::{NodeConfig, Role};
+use super::object_store::{ObjectStoreSettings, enabled_store};
 use super::per_ip_limits::validate_per_ip_limits;
 use super::sasl::SaslClientSettings;
 use super::tls::TlsSettings;
@@ -71,6 +72,8 @@ pub struct BrokerSettings {
     pub producer_expiration: Duration,
     /// `metrics.listener`.
     pub metrics: Option<MetricsListener>,
+    /// `None` unless `remote.log.storage.system.enable` is true.
+    pub object_store: Option<ObjectStoreSettings>,
 }
 
 /// Limits on connections and requests that are fixed at startup. The limits on the number of connections are dynamic:
@@ -198,6 +201,7 @@ impl BrokerSettings {
             ),
             producer_expiration: config.millis("producer.id.expiration.ms"),
             metrics: metrics_listener(config, &mut errors),
+            object_store: enabled_store(config, &mut errors),
         };
         check_less_than(
             config,

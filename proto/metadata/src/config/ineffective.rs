@@ -7,6 +7,7 @@ use ids::BrokerId;
 use super::catalogue::{Key, KeyState, NodeRoles, Scope, catalogue};
 use super::describe::{ConfigLayer, ConfigSource, Synonym, describe_broker};
 use super::node::{NodeConfig, Role};
+use super::object_store::unused_store_warning;
 use super::unused_security::security_warnings;
 use crate::feature::MIN_ISR_CONFIG;
 use crate::image::Image;
@@ -19,6 +20,7 @@ pub fn startup_warnings(node: &NodeConfig) -> Vec<String> {
     of_keys
         .chain(other_role_warnings(node))
         .chain(security_warnings(node))
+        .chain(unused_store_warning(node))
         .collect()
 }
 

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::catalogue::{KeyState, Scope, catalogue};
-use super::describe::{ConfigLayers, topic_value};
+use super::catalogue::{Scope, catalogue};
+use super::describe::{ConfigLayer, ConfigLayers, topic_value};
 use super::error::ConfigError;
-use super::key_errors::{is_safe_value, unsupported_error};
 use super::node::NodeConfig;
+use super::tiering::check_tiered_topic;
 
 /// The reason why a topic configuration is rejected. Each maps to INVALID_CONFIG, with the display text as the message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub enum TopicConfigRefusal {
     MissingValue(Vec<String>),
     /// The key is not a topic key.
     UnknownKey(String),
-    /// The value has the wrong type, is out of range, or enables an unsupported feature.
+    /// The value has the wrong type, is out of range, or breaks a rule of tiered topics.
     InvalidValue(ConfigError),
     /// `min_key` exceeds `max_key`, although each is valid on its own.
     Conflict {
@@ -51,13 +51,15 @@ impl fmt::Display for TopicConfigRefusal {
 impl std::error::Error for TopicConfigRefusal {}
 
 /// Validates a topic's overrides and returns them as written. The last value of a duplicate key wins. `node` is the
-/// deciding node's static configuration, which supplies the defaults for checks across keys.
+/// deciding node's static configuration, which supplies the defaults for checks across keys. For a tiered topic, the
+/// cluster-wide overrides in `cluster` take precedence over it.
 ///
 /// # Errors
 /// The first problem found.
 pub fn validate_topic(
     provided: &[(String, Option<String>)],
     node: &NodeConfig,
+    cluster: &dyn ConfigLayer,
 ) -> Result<BTreeMap<String, String>, TopicConfigRefusal> {
     let empty: Vec<String> = provided
         .iter()
@@ -72,10 +74,7 @@ pub fn validate_topic(
     for (name, text) in &overrides {
         let key = catalogue().find(Scope::Topic, name);
         let key = key.ok_or_else(|| TopicConfigRefusal::UnknownKey(name.clone()))?;
-        let value = key.parse(text).map_err(TopicConfigRefusal::InvalidValue)?;
-        if key.state == KeyState::Rejected && !is_safe_value(key, &value) {
-            return Err(TopicConfigRefusal::InvalidValue(unsupported_error(key, text)));
-        }
+        key.parse(text).map_err(TopicConfigRefusal::InvalidValue)?;
     }
     let layers = ConfigLayers {
         topic: &overrides,
@@ -84,6 +83,7 @@ pub fn validate_topic(
         node,
     };
     check_at_most(&layers, "min.compaction.lag.ms", "max.compaction.lag.ms")?;
+    check_tiered_topic(&ConfigLayers { cluster, ..layers }).map_err(TopicConfigRefusal::InvalidValue)?;
     Ok(overrides)
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::catalogue::{Scope, catalogue};
 use super::describe::{ConfigLayers, topic_value};
+use super::tiering::TieringSettings;
 use super::value::Value;
 
 /// The effective settings of a topic.
@@ -58,6 +59,8 @@ pub struct TopicSettings {
     pub compaction_lag_max: Option<Duration>,
     /// `min.cleanable.dirty.ratio`, in millionths.
     pub dirty_ppm_min: u32,
+    /// `None` unless `remote.storage.enable` is true.
+    pub tiering: Option<TieringSettings>,
 }
 
 /// The compression of stored batches.
@@ -132,12 +135,13 @@ impl TopicSettings {
             compaction_lag_min: reader.millis("min.compaction.lag.ms"),
             compaction_lag_max: reader.limit("max.compaction.lag.ms").map(Duration::from_millis),
             dirty_ppm_min: reader.ppm("min.cleanable.dirty.ratio"),
+            tiering: TieringSettings::effective(&reader),
         }
     }
 }
 
-struct TopicConfigReader<'a> {
-    layers: &'a ConfigLayers<'a>,
+pub(super) struct TopicConfigReader<'a> {
+    pub(super) layers: &'a ConfigLayers<'a>,
 }
 
 impl TopicConfigReader<'_> {
@@ -147,7 +151,7 @@ impl TopicConfigReader<'_> {
         topic_value(key, self.layers)
     }
 
-    fn integer(&self, name: &str) -> i64 {
+    pub(super) fn integer(&self, name: &str) -> i64 {
         self.value(name)
             .integer()
             .unwrap_or_else(|| panic!("the key has no integer value: {name}"))
@@ -175,7 +179,7 @@ impl TopicConfigReader<'_> {
         u32::try_from(ratio.scaled(6)).unwrap_or(u32::MAX)
     }
 
-    fn boolean(&self, name: &str) -> bool {
+    pub(super) fn boolean(&self, name: &str) -> bool {
         self.value(name) == Value::Boolean(true)
     }
 
@@ -191,7 +195,7 @@ impl TopicConfigReader<'_> {
         provided.unwrap_or_else(|| self.non_negative("segment.bytes"))
     }
 
-    fn cleanup(&self) -> CleanupPolicy {
+    pub(super) fn cleanup(&self) -> CleanupPolicy {
         let Value::List(items) = self.value("cleanup.policy") else {
             panic!("cleanup.policy is not a list")
         };

@@ -70,11 +70,11 @@ fn an_error_is_one_line_with_key_value_and_what_is_allowed() {
              keys` lists the valid keys",
         ),
         (
-            "remote.log.storage.system.enable",
-            "true",
+            "log.flush.scheduler.interval.ms",
+            "1000",
             ConfigErrorKind::Unsupported,
-            "remote.log.storage.system.enable=true: refused; Millrace does not support this feature yet and cannot \
-             safely ignore it; the value must be false",
+            "log.flush.scheduler.interval.ms=1000: refused; Millrace does not support this feature yet and cannot \
+             safely ignore it; the value must be 9223372036854775807",
         ),
         (
             "auto.create.topics.enable",
