@@ -249,8 +249,7 @@ fn validate_configs(
                 .iter()
                 .map(|(key, value)| (key.clone(), Some(value.clone())))
                 .collect();
-            let cluster = context.image.configs.get(&ConfigResource::ClusterDefault);
-            validate_topic(&pairs, &context.settings.node, &cluster)
+            validate_topic(&pairs, &context.settings.node)
                 .map(drop)
                 .map_err(|refusal| Refusal::InvalidConfig(refusal.to_string()))
         }

@@ -120,8 +120,7 @@ fn create_one(
     }
     validate_name(&topic.name)?;
     normalised.check_collision(&topic.name)?;
-    let cluster = context.image.configs.get(&ConfigResource::ClusterDefault);
-    let configs = validate_topic(&topic.configs, &context.settings.node, &cluster)
+    let configs = validate_topic(&topic.configs, &context.settings.node)
         .map_err(|refusal| Refusal::InvalidConfig(refusal.to_string()))?;
     let replicas = if topic.assignments.is_empty() {
         automatic_assignment(context, topic, rng)?

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::catalogue::{Scope, catalogue};
-use super::describe::{ConfigLayer, ConfigLayers, topic_value};
+use super::describe::{ConfigLayers, topic_value};
 use super::error::ConfigError;
 use super::node::NodeConfig;
 use super::tiering::check_tiered_topic;
@@ -51,15 +51,13 @@ impl fmt::Display for TopicConfigRefusal {
 impl std::error::Error for TopicConfigRefusal {}
 
 /// Validates a topic's overrides and returns them as written. The last value of a duplicate key wins. `node` is the
-/// deciding node's static configuration, which supplies the defaults for checks across keys. For a tiered topic, the
-/// cluster-wide overrides in `cluster` take precedence over it.
+/// deciding node's static configuration, which supplies the defaults for checks across keys.
 ///
 /// # Errors
 /// The first problem found.
 pub fn validate_topic(
     provided: &[(String, Option<String>)],
     node: &NodeConfig,
-    cluster: &dyn ConfigLayer,
 ) -> Result<BTreeMap<String, String>, TopicConfigRefusal> {
     let empty: Vec<String> = provided
         .iter()
@@ -83,7 +81,7 @@ pub fn validate_topic(
         node,
     };
     check_at_most(&layers, "min.compaction.lag.ms", "max.compaction.lag.ms")?;
-    check_tiered_topic(&ConfigLayers { cluster, ..layers }).map_err(TopicConfigRefusal::InvalidValue)?;
+    check_tiered_topic(&layers).map_err(TopicConfigRefusal::InvalidValue)?;
     Ok(overrides)
 }
 

@@ -57,7 +57,7 @@ fn values_are_accepted_and_rejected_as_in_kafka() {
     ];
     for pair in taken {
         assert!(
-            validate_topic(&given(&[pair]), &default_config(), &()).is_ok(),
+            validate_topic(&given(&[pair]), &default_config()).is_ok(),
             "{pair:?}"
         );
     }
@@ -85,7 +85,7 @@ fn values_are_accepted_and_rejected_as_in_kafka() {
         ("flush.messages", "0"),
     ];
     for pair in invalid {
-        let refusal = validate_topic(&given(&[pair]), &default_config(), &()).unwrap_err();
+        let refusal = validate_topic(&given(&[pair]), &default_config()).unwrap_err();
         assert!(
             matches!(refusal, TopicConfigRefusal::InvalidValue(_)),
             "{pair:?}: {refusal:?}"
@@ -98,7 +98,7 @@ fn values_are_accepted_and_rejected_as_in_kafka() {
         "message.timestamp.difference.max.ms",
         "RETENTION.MS",
     ] {
-        let refusal = validate_topic(&given(&[(unknown, "1")]), &default_config(), &()).unwrap_err();
+        let refusal = validate_topic(&given(&[(unknown, "1")]), &default_config()).unwrap_err();
         assert_eq!(refusal, TopicConfigRefusal::UnknownKey(unknown.to_owned()));
     }
 }
@@ -109,7 +109,7 @@ fn missing_value_is_reported_before_other_errors() {
         ("nonsense".to_owned(), Some("1".to_owned())),
         ("retention.ms".to_owned(), None),
     ];
-    let refusal = validate_topic(&configs, &default_config(), &()).unwrap_err();
+    let refusal = validate_topic(&configs, &default_config()).unwrap_err();
     assert_eq!(
         refusal,
         TopicConfigRefusal::MissingValue(vec!["retention.ms".to_owned()])
@@ -125,7 +125,6 @@ fn last_value_of_a_duplicate_key_is_kept_verbatim() {
     let taken = validate_topic(
         &given(&[("retention.ms", "x"), ("retention.ms", " 2000 ")]),
         &default_config(),
-        &(),
     )
     .unwrap();
     assert_eq!(taken, map(&[("retention.ms", " 2000 ")]));
@@ -134,15 +133,15 @@ fn last_value_of_a_duplicate_key_is_kept_verbatim() {
 #[test]
 fn compaction_lags_are_checked_against_node_defaults() {
     let together = given(&[("min.compaction.lag.ms", "100"), ("max.compaction.lag.ms", "10")]);
-    let refusal = validate_topic(&together, &default_config(), &()).unwrap_err();
+    let refusal = validate_topic(&together, &default_config()).unwrap_err();
     assert_eq!(
         refusal.to_string(),
         "min.compaction.lag.ms=100: must not be more than max.compaction.lag.ms, which is 10"
     );
     let node = broker(&[("log.cleaner.max.compaction.lag.ms", "50")]).unwrap();
-    assert!(validate_topic(&given(&[("min.compaction.lag.ms", "100")]), &node, &()).is_err());
+    assert!(validate_topic(&given(&[("min.compaction.lag.ms", "100")]), &node).is_err());
     let kafka_accepts = given(&[("retention.ms", "100"), ("local.retention.ms", "200")]);
-    assert!(validate_topic(&kafka_accepts, &default_config(), &()).is_ok());
+    assert!(validate_topic(&kafka_accepts, &default_config()).is_ok());
 }
 
 #[test]
@@ -302,7 +301,7 @@ fn cleaner_threads_share_memory_and_broker_overrides_win() {
         buffer_bytes: 128 << 10,
         bytes_per_second: None,
     };
-    assert_eq!(CleanerSettings::effective(&node, &(), &()), by_default);
+    assert_eq!(CleanerSettings::effective(&node, &()), by_default);
 
     let overrides = map(&[("log.cleaner.io.max.bytes.per.second", "1.5E6")]);
     let for_all = map(&[
