@@ -39,6 +39,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     ("broker/log", "partition-log", &["host", "wire"]),
     ("broker/core", "broker-core", &["metadata"]),
     ("broker/records", "coordinator-records", &["wire", "broker-core"]),
+    ("broker/store", "store", &["metadata"]),
     (
         "broker",
         "broker",
@@ -55,6 +56,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "partition-log",
             "broker-core",
             "coordinator-records",
+            "store",
         ],
     ),
     // `millrace log dump` reads segments without a broker and reuses its reader. The node crates are only for the node
@@ -73,6 +75,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "wire",
             "partition-log",
             "controller-core",
+            "store",
             "broker",
             "controller",
         ],

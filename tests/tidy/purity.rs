@@ -23,7 +23,7 @@ const WITHOUT_ASYNC: &[&str] = &[
     "broker/records/src",
 ];
 
-/// All shipped code except `host`.
+/// All shipped code except `host` and the directory store, which the simulator replaces as a whole.
 const OUTSIDE_HOST: &[&str] = &[
     "proto/src",
     "proto/ids/src",
@@ -37,6 +37,7 @@ const OUTSIDE_HOST: &[&str] = &[
     "proto/wire/src",
     "broker/log/src",
     "broker/records/src",
+    "broker/store/src/s3",
     "deploy/cli/src",
 ];
 

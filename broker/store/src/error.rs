@@ -1,0 +1,36 @@
+//! Failures of store requests, classified by what the caller can do about them.
+
+/// Messages appear in log lines and status tables.
+const MESSAGE_CHARS_MAX: usize = 300;
+
+/// A failed request, or a store that cannot be opened.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub struct StoreError {
+    pub kind: StoreErrorKind,
+    /// One line without secrets.
+    pub message: String,
+}
+
+/// The class of a [`StoreError`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StoreErrorKind {
+    /// The store works and has no such object. A missing bucket or root directory is `Unavailable`.
+    NotFound,
+    /// A conditional write found an existing object.
+    AlreadyExists,
+    /// The server responded with 503 or 429.
+    Throttled,
+    /// Credentials or permissions are missing or wrong, or the key is invalid.
+    Denied,
+    /// Any other failure, including timeouts.
+    Unavailable,
+}
+
+impl StoreError {
+    pub(crate) fn new(kind: StoreErrorKind, message: impl AsRef<str>) -> StoreError {
+        let characters = message.as_ref().chars().take(MESSAGE_CHARS_MAX);
+        let message = characters.map(|c| if c.is_control() { ' ' } else { c }).collect();
+        StoreError { kind, message }
+    }
+}
