@@ -674,3 +674,38 @@ async fn process_that_only_mentions_a_node_in_its_arguments_is_ignored() {
     drop(other.stdin.take());
     assert_eq!(other.wait().await.unwrap().code(), Some(1));
 }
+
+#[tokio::test]
+async fn tiered_is_remembered_and_the_store_moves_with_the_directory() {
+    let run = async |fixture: &Fixture, args: &[&str]| {
+        let mut up = fixture.up(args);
+        let serving = up.ready_line().await;
+        up.terminate();
+        assert_eq!(up.wait_for_exit().await.0, Some(0));
+        serving["object_store"].as_str().map(str::to_owned)
+    };
+    let (first, moved) = (Fixture::new(), Fixture::new());
+    assert_eq!(run(&first, &[]).await, None);
+    assert!(run(&first, &["--tiered"]).await.is_some());
+
+    std::fs::rename(first.cluster(), moved.cluster()).unwrap();
+    let url = run(&moved, &[]).await.unwrap();
+
+    assert_eq!(url, format!("file://{}/object-store", moved.cluster().display()));
+    let text = std::fs::read_to_string(moved.cluster().join("broker-1/server.properties")).unwrap();
+    let config = metadata::config::NodeConfig::resolve(Some(&text), &[], &[]).unwrap();
+    let settings = metadata::config::BrokerSettings::from_config(&config).unwrap();
+    assert_eq!(settings.object_store.unwrap().location.to_string(), url);
+}
+
+#[tokio::test]
+async fn tiered_rejects_another_store() {
+    let fixture = Fixture::new();
+    let other = format!("object.store.url=file://{}/other", fixture.dir.path().display());
+
+    let (code, lines) = fixture.up(&["--tiered", "--set", &other]).wait_for_exit().await;
+
+    assert_eq!(code, Some(2));
+    position(&lines, "object.store.url cannot be set");
+    assert!(!fixture.cluster().exists());
+}

@@ -32,6 +32,9 @@ pub struct UpArgs {
     /// creates a user with a password and enables ACLs.
     #[arg(long)]
     pub secure: bool,
+    /// Enable tiered storage, with DIR/object-store as the object store. Later starts in DIR keep it enabled.
+    #[arg(long)]
+    pub tiered: bool,
     /// A configuration setting for every node; may be repeated. `min.insync.replicas` applies only at the first start;
     /// change it later with `millrace config set brokers`.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_key_value)]

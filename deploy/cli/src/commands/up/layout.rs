@@ -2,10 +2,11 @@
 //!
 //! ```text
 //! millrace-data/
-//!   cluster.properties     the cluster id and the number of controllers
+//!   cluster.properties     the cluster id, the number of controllers, and whether --tiered was used
 //!   up.lock                held while `millrace up` runs
 //!   certificates/          with --secure: see `millrace certificates`
 //!   users/alice/           with --secure: the user's credentials
+//!   object-store/          with --tiered: the object store, which the brokers create
 //!   broker-1/              server.properties, node.log, data/
 //!   controller-101/        server.properties, node.log, data/
 //! ```
@@ -58,6 +59,7 @@ pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
         .map_err(|error| usage_error("cannot determine the current directory", &error))?;
     let dir: PathBuf = here.join(&args.dir).components().collect();
     let binaries = find_binaries(&disk)?;
+    let args = &with_remembered_options(args, &dir);
     // Validate the options before creating the directory, so that a mistake leaves nothing behind.
     let draft = ClusterPlan::new(args, dir.clone(), "unborn".to_owned()).map_err(CliError::Usage)?;
     let warnings = draft.check(&host::env_vars()).map_err(CliError::Usage)?;
@@ -81,7 +83,7 @@ pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
     })?;
     let existing = load_and_check_cluster(&disk, &draft, args)?;
     let was_started = existing.is_some();
-    let cluster = cluster_for(existing, &dir, args.controllers)?;
+    let cluster = cluster_for(existing, &dir, args)?;
     let controllers = cluster.controllers;
     let mut plan = ClusterPlan::new(
         &UpArgs {
@@ -116,6 +118,16 @@ pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
         is_resizing: cluster.is_resizing,
         _lock: lock,
     })
+}
+
+/// Keeps `--tiered` from an earlier start, because the store may hold the only copy of some records.
+fn with_remembered_options(args: &UpArgs, dir: &Path) -> UpArgs {
+    // `load_and_check_cluster` reports an unreadable file.
+    let was_tiered = matches!(read_cluster(&OsDisk, dir), Ok(Some(cluster)) if cluster.is_tiered);
+    UpArgs {
+        tiered: args.tiered || was_tiered,
+        ..args.clone()
+    }
 }
 
 fn print_warnings(plan: &ClusterPlan, warnings: &[ConfigWarning], was_started: bool) {
@@ -285,6 +297,7 @@ struct ClusterFile {
     controllers: u8,
     /// True if some of the controllers may not be voters.
     is_resizing: bool,
+    is_tiered: bool,
 }
 
 fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<ClusterFile>, CliError> {
@@ -311,24 +324,30 @@ fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<ClusterFile>, CliE
             id,
             controllers,
             is_resizing: value("resizing").is_some(),
+            is_tiered: value("tiered").is_some_and(|value| value == "true"),
         })),
         _ => Err(broken("the file must set cluster.id and controllers".to_owned())),
     }
 }
 
 /// Returns the cluster to start. Records a resize before it begins, so that the next start finishes an interrupted one.
-fn cluster_for(existing: Option<ClusterFile>, dir: &Path, controllers: u8) -> Result<ClusterFile, CliError> {
+fn cluster_for(existing: Option<ClusterFile>, dir: &Path, args: &UpArgs) -> Result<ClusterFile, CliError> {
+    let (controllers, is_tiered) = (args.controllers, args.tiered);
     let cluster = match existing {
-        Some(existing) if existing.controllers == controllers => return Ok(existing),
+        Some(existing) if existing.controllers == controllers && existing.is_tiered == is_tiered => {
+            return Ok(existing);
+        }
         Some(existing) => ClusterFile {
             controllers: controllers.max(existing.controllers),
-            is_resizing: true,
+            is_resizing: existing.is_resizing || existing.controllers != controllers,
+            is_tiered,
             ..existing
         },
         None => ClusterFile {
             id: new_cluster_id(&OsEntropy),
             controllers,
             is_resizing: false,
+            is_tiered,
         },
     };
     write_cluster(dir, &cluster).map(|()| cluster)
@@ -336,9 +355,10 @@ fn cluster_for(existing: Option<ClusterFile>, dir: &Path, controllers: u8) -> Re
 
 fn write_cluster(dir: &Path, cluster: &ClusterFile) -> Result<(), CliError> {
     let text = format!(
-        "# Managed by `millrace up`. The data in this directory belongs to this cluster.\n{}\n{}\n{}",
+        "# Managed by `millrace up`. The data in this directory belongs to this cluster.\n{}\n{}\n{}{}",
         render_property("cluster.id", &cluster.id),
         render_property("controllers", &cluster.controllers.to_string()),
+        if cluster.is_tiered { "tiered=true\n" } else { "" },
         if cluster.is_resizing {
             "resizing=true\n"
         } else {
@@ -360,6 +380,7 @@ impl Layout {
             id: self.plan.cluster_id,
             controllers,
             is_resizing: false,
+            is_tiered: self.plan.object_store.is_some(),
         };
         write_cluster(&self.plan.dir, &cluster)
     }
@@ -395,11 +416,23 @@ mod tests {
     use super::*;
     use host::SeededEntropy;
 
+    fn args(controllers: u8) -> UpArgs {
+        UpArgs {
+            controllers,
+            brokers: 1,
+            dir: PathBuf::new(),
+            port: 9092,
+            secure: false,
+            tiered: false,
+            sets: vec![],
+        }
+    }
+
     #[test]
     fn cluster_file_is_created_once_and_read_back() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(read_cluster(&OsDisk, dir.path()).unwrap(), None);
-        let made = cluster_for(None, dir.path(), 3).unwrap();
+        let made = cluster_for(None, dir.path(), &args(3)).unwrap();
         assert_eq!((made.controllers, made.is_resizing), (3, false));
         assert_eq!(read_cluster(&OsDisk, dir.path()).unwrap(), Some(made));
     }
@@ -408,8 +441,12 @@ mod tests {
     fn interrupted_resize_is_remembered_with_all_its_controllers() {
         let dir = tempfile::tempdir().unwrap();
         let started = [3, 5, 3, 5].map(|requested| {
-            let cluster =
-                cluster_for(read_cluster(&OsDisk, dir.path()).unwrap(), dir.path(), requested).unwrap();
+            let cluster = cluster_for(
+                read_cluster(&OsDisk, dir.path()).unwrap(),
+                dir.path(),
+                &args(requested),
+            )
+            .unwrap();
             (cluster.controllers, cluster.is_resizing)
         });
         assert_eq!(started, [(3, false), (5, true), (5, true), (5, true)]);
@@ -444,12 +481,8 @@ mod tests {
         let held = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = held.local_addr().unwrap().port();
         let args = UpArgs {
-            controllers: 1,
-            brokers: 1,
-            dir: PathBuf::new(),
             port: port.min(65_532),
-            secure: false,
-            sets: vec![],
+            ..args(1)
         };
         let plan = ClusterPlan::new(&args, PathBuf::new(), String::new()).unwrap();
         let error = check_ports(&plan).unwrap_err();

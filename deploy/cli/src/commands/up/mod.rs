@@ -12,10 +12,13 @@ pub(crate) mod plan;
 pub(crate) mod ready;
 mod resize;
 mod stop;
+mod tiered;
 mod tls_setup;
 mod user;
 
 use std::time::Duration;
+
+use metadata::config::StoreLocation;
 
 use crate::cluster::client::Client;
 use crate::cluster::connection_config::ConnectionConfig;
@@ -185,6 +188,9 @@ fn serving_json(plan: &ClusterPlan, nodes: &Supervisor) -> serde_json::Value {
     if let Some(path) = plan.user_properties() {
         summary["user_config"] = path.display().to_string().into();
     }
+    if let Some(store) = &plan.object_store {
+        summary["object_store"] = StoreLocation::Directory(store.clone()).to_string().into();
+    }
     summary
 }
 
@@ -219,6 +225,9 @@ fn serving_lines(plan: &ClusterPlan, program: &str, topics: &[String]) -> Vec<St
         ),
         format!("  {program} status{at}"),
     ]);
+    if let Some(store) = &plan.object_store {
+        lines.extend(tiered::example_lines(store, program, &at));
+    }
     lines
 }
 
@@ -274,6 +283,7 @@ mod tests {
             dir: "d".into(),
             port: 9092,
             secure: false,
+            tiered: false,
             sets: vec![],
         };
         let plan = ClusterPlan::new(&args, "/d".into(), "c".to_owned()).unwrap();

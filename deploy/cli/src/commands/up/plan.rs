@@ -11,6 +11,7 @@ use metadata::config::{
 
 use super::args::UpArgs;
 use super::password::{self, INITIAL_CREDENTIALS};
+use super::tiered;
 use crate::address::Address;
 use crate::commands::certificates::properties;
 use crate::commands::certificates::subject::Subject;
@@ -141,6 +142,8 @@ pub struct ClusterPlan {
     pub certificates: Option<PathBuf>,
     /// The password of a secure cluster's user, once it is known.
     pub password: Option<Secret>,
+    /// The folder of the object store, with `--tiered`.
+    pub object_store: Option<PathBuf>,
     overrides: Vec<(String, String)>,
 }
 
@@ -192,6 +195,7 @@ impl ClusterPlan {
             nodes,
             certificates: args.secure.then(|| dir.join(CERTIFICATES_DIR)),
             password: None,
+            object_store: args.tiered.then(|| dir.join(tiered::STORE_DIR)),
             overrides: args.sets.clone(),
         })
     }
@@ -299,6 +303,8 @@ impl ClusterPlan {
                 ("transaction.state.log.replication.factor", replication_factor),
                 ("transaction.state.log.min.isr", self.min_isr().to_string()),
             ]);
+            let store = self.object_store.as_deref();
+            pairs.extend(store.into_iter().flat_map(tiered::broker_properties));
         }
         if let Some(certificates) = &self.certificates {
             let mut subjects: Vec<Subject> = self.nodes.iter().map(Node::subject).collect();
@@ -434,6 +440,9 @@ impl ClusterPlan {
                 ));
             }
         }
+        if self.object_store.is_some() {
+            errors.extend(tiered::conflicts(&self.overrides, environment));
+        }
         let to_check: &[Node] = if errors.is_empty() { &self.nodes } else { &[] };
         for node in to_check {
             match resolve(&self.properties(node), environment, node.role) {
@@ -474,6 +483,7 @@ pub fn test_plan(dir: &std::path::Path, secure: bool) -> ClusterPlan {
         dir: dir.to_owned(),
         port: 9092,
         secure,
+        tiered: false,
         sets: vec![],
     };
     ClusterPlan::new(&args, dir.to_owned(), "c".to_owned()).expect("the test plan must be valid")
@@ -494,6 +504,7 @@ mod tests {
             dir: PathBuf::from("d"),
             port,
             secure: false,
+            tiered: false,
             sets,
         }
     }

@@ -111,6 +111,7 @@ impl BenchEnv {
             dir: self.dir.join(name),
             port,
             secure: false,
+            tiered: false,
             sets: Vec::new(),
         }
     }
