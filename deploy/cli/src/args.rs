@@ -23,6 +23,7 @@ use crate::commands::produce::args::ProduceArgs;
 use crate::commands::quota::QuotaCommand;
 use crate::commands::roll::RollCommand;
 use crate::commands::status::args::StatusArgs;
+use crate::commands::store::StoreCommand;
 use crate::commands::topic::TopicCommand;
 use crate::commands::transaction::TransactionCommand;
 use crate::commands::up::args::UpArgs;
@@ -163,6 +164,9 @@ pub enum Command {
         #[command(subcommand)]
         command: KubernetesCommand,
     },
+    /// Check the object store for tiered storage.
+    #[command(subcommand)]
+    Store(StoreCommand),
     /// Inspect the files of a partition log.
     Log {
         /// The subcommand to run.

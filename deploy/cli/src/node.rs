@@ -28,7 +28,7 @@ fn parse_key_value(text: &str) -> Result<(String, String), String> {
 impl NodeArgs {
     /// Runs a node with its configuration, and prints the reason if it exits abnormally.
     pub fn run(&self, program: &str, run: impl FnOnce(NodeConfig) -> ExitReason) -> ExitCode {
-        let exit = self.load_config().map_or_else(ExitReason::StartupFailed, run);
+        let exit = self.load_config("").map_or_else(ExitReason::StartupFailed, run);
         let log = observe::stderr();
         if exit == ExitReason::Restart {
             log.drain();
@@ -43,19 +43,19 @@ impl NodeArgs {
         ExitCode::from(code)
     }
 
-    /// Merges the file, the environment and the arguments.
+    /// Merges the file, the environment and the arguments. Without `--config`, the file's text is `default_file`.
     ///
     /// # Errors
     /// Returns one message per problem.
-    fn load_config(&self) -> Result<NodeConfig, Vec<String>> {
+    pub fn load_config(&self, default_file: &str) -> Result<NodeConfig, Vec<String>> {
         let text = match &self.config {
             Some(path) => {
                 let read = host::read_config_file(path);
-                Some(read.map_err(|error| vec![format!("--config {}: {error}", path.display())])?)
+                read.map_err(|error| vec![format!("--config {}: {error}", path.display())])?
             }
-            None => None,
+            None => default_file.to_owned(),
         };
-        NodeConfig::load(text.as_deref(), &self.sets, local_sources(&host::env_vars()))
+        NodeConfig::load(Some(&text), &self.sets, local_sources(&host::env_vars()))
             .map_err(|errors| errors.iter().map(ToString::to_string).collect())
     }
 }

@@ -8,8 +8,8 @@ use clap::CommandFactory as _;
 use crate::args::{Cli, Command, LogCommand};
 use crate::commands::{
     acl, bench, broker, certificates, cluster_file, config, consume, controller, drill, explain, features,
-    group, keys, kubernetes, log_dump, metadata, partition, produce, quota, ready, roll, status, topic,
-    transaction, up, user,
+    group, keys, kubernetes, log_dump, metadata, partition, produce, quota, ready, roll, status, store,
+    topic, transaction, up, user,
 };
 use crate::error::CliError;
 use crate::terminal::{self, Style, TrackedStdout, eprint};
@@ -84,6 +84,7 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
             command: LogCommand::Dump(args),
         } => log_dump::run(args, style),
         Command::Status(args) => status::run(args, style).await,
+        Command::Store(command) => store::run(command, style).await,
         Command::Ready { node } => ready::run(node, style).await,
         Command::Bench(args) => bench::run(args, style).await,
         Command::Roll(command) => roll::run(command, style).await,

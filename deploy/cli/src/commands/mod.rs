@@ -25,6 +25,7 @@ pub mod quota;
 pub mod ready;
 pub mod roll;
 pub mod status;
+pub mod store;
 pub mod topic;
 pub mod transaction;
 pub mod up;

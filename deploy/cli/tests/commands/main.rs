@@ -5,6 +5,7 @@ mod fake_broker;
 mod over_tls;
 mod records;
 mod security;
+mod store_check;
 mod waiting;
 
 use std::process::{Output, Stdio};
