@@ -14,6 +14,7 @@ fn variants() -> Vec<Value> {
             "external": { "type": "LoadBalancer", "host": "kafka-{id}.example.com", "annotations": { "a": "{id}" } },
             "tls": { "source": "certManager", "certManager": { "issuerRef": { "name": "shop" } } },
             "clients": { "protocol": "SSL" },
+            "tieredStorage": static_store(),
             "controller": { "replicas": 5, "tolerations": [{ "operator": "Exists" }] },
         }),
         json!({
@@ -22,6 +23,8 @@ fn variants() -> Vec<Value> {
             "placement": { "rackFromZone": false },
             "ownVolumes": false,
             "drills": true,
+            "tieredStorage": { "url": "s3://records", "region": "eu-west-1", "credentials": "web-identity" },
+            "broker": { "serviceAccountAnnotations": { "eks.amazonaws.com/role-arn": "role" } },
             "backup": { "enabled": true, "existingClaim": "vault" },
         }),
         values("laptop.yaml").unwrap(),
@@ -43,6 +46,27 @@ fn variants() -> Vec<Value> {
             },
         }),
     ]
+}
+
+fn static_store() -> Value {
+    json!({ "url": "s3://records/shop", "endpoint": "https://store.invalid", "credentials": "static", "existingSecret": "keys" })
+}
+
+/// Returns a node's configuration variables. A value from a Secret is `SECRET/KEY`.
+fn config_variables(set: &Value) -> Vec<(String, String)> {
+    let pair = |variable: &Value| {
+        let name = variable["name"]
+            .as_str()
+            .filter(|name| name.starts_with("MILLRACE_CONF_"))?;
+        let secret = &variable["valueFrom"]["secretKeyRef"];
+        let value = match variable["value"].as_str() {
+            Some(value) => value.to_owned(),
+            None => format!("{}/{}", secret["name"].as_str()?, secret["key"].as_str()?),
+        };
+        Some((name.to_owned(), value))
+    };
+    let variables = set["spec"]["template"]["spec"]["containers"][0]["env"].as_array();
+    variables.unwrap().iter().filter_map(pair).collect()
 }
 
 #[test]
@@ -126,7 +150,7 @@ fn configurations(values: &Value) -> Vec<NodeConfig> {
                     .collect();
                 format!("controller.quorum.voters={}", voters.join(","))
             });
-        NodeConfig::resolve(located.as_deref(), &[], &sets).unwrap()
+        NodeConfig::resolve(located.as_deref(), &config_variables(set), &sets).unwrap()
     };
     let all = objects(&render(values).unwrap()).unwrap();
     all.iter()
@@ -218,6 +242,45 @@ fn invalid_values_are_rejected_by_name() {
     }
 }
 
+#[test]
+fn only_brokers_get_the_store_and_its_secret() {
+    let configs = configurations(&json!({ "tieredStorage": static_store() }));
+    for (key, text) in [
+        ("remote.log.storage.system.enable", "true"),
+        ("follower.fetch.last.tiered.offset.enable", "true"),
+        ("object.store.url", "s3://records/shop"),
+        ("object.store.endpoint", "https://store.invalid"),
+        ("object.store.access.key.id", "keys/AWS_ACCESS_KEY_ID"),
+        ("object.store.secret.access.key", "keys/AWS_SECRET_ACCESS_KEY"),
+    ] {
+        assert_eq!(configs[0].raw_value(key), Some(text), "{key}");
+        assert_eq!(configs[1].raw_value(key), None, "{key}");
+    }
+}
+
+#[test]
+fn incomplete_or_conflicting_store_values_are_rejected_by_name() {
+    let rejection = |values: Value| render(&values).map(drop).unwrap_err().to_string();
+    for (key, value, message) in [
+        ("url", "", "tieredStorage.url is required"),
+        ("url", "file:///store", "tieredStorage.url must be"),
+        ("endpoint", "store.invalid", "tieredStorage.endpoint must be"),
+        ("endpoint", "", "tieredStorage.region is required"),
+        ("credentials", "", "tieredStorage.credentials is required"),
+        ("credentials", "container", "tieredStorage.existingSecret needs"),
+        ("existingSecret", "", "tieredStorage.existingSecret is required"),
+    ] {
+        let mut store = static_store();
+        store[key] = json!(value);
+        let rejected = rejection(json!({ "tieredStorage": store }));
+        assert!(rejected.contains(message), "{rejected}");
+    }
+    let no_role = json!({ "url": "s3://records", "region": "eu-west-1", "credentials": "web-identity" });
+    assert!(rejection(json!({ "tieredStorage": no_role })).contains("broker.serviceAccountAnnotations"));
+    let twice = json!({ "tieredStorage": static_store(), "config": { "object.store.url": "s3://other" } });
+    assert!(rejection(twice).contains("use tieredStorage"));
+}
+
 /// Returns every leaf value with its key path.
 fn leaves(value: &Value, keys: &[String]) -> Vec<(Vec<String>, Value)> {
     match value.as_object().filter(|inner| !inner.is_empty()) {
@@ -239,6 +302,9 @@ fn different_value(keys: &[String], value: &Value) -> Value {
         ("external.externalTrafficPolicy", _) => json!("Local"),
         ("provisioning.users", _) => json!([{ "name": "other" }]),
         ("monitoring.disabledAlerts", _) => json!(["MillraceConsumerLag"]),
+        ("tieredStorage.url", _) => json!("s3://other"),
+        ("tieredStorage.endpoint", _) => json!("https://other.invalid"),
+        ("tieredStorage.credentials", _) => json!("container"),
         ("tls.source", _) => json!("generated"),
         (name, Value::Number(_)) => json!(if name.starts_with("config") { 1 } else { 7 }),
         (_, Value::Bool(truth)) => json!(!truth),
@@ -350,6 +416,7 @@ fn missing_defaults_are_added() {
         tests::chart::values("values.yaml").unwrap(),
         "run deploy/kubernetes/render"
     );
+    assert!(render(&json!({ "tieredStorage": null })).unwrap() == render(&json!({})).unwrap());
     let older = json!({ "provisioning": null, "dns": null, "broker": { "volume": { "count": null } } });
     assert!(tests::chart::render(&older).unwrap() == tests::chart::render(&json!({})).unwrap());
 }

@@ -71,6 +71,12 @@ broker:
   extraContainers: []
   extraInitContainers: []
   serviceAccountAnnotations: {}
+tieredStorage:
+  url: ""
+  endpoint: ""
+  region: ""
+  credentials: ""
+  existingSecret: ""
 scaleUp:
   rebalance: false
   throttle: 50000000

@@ -106,6 +106,19 @@ broker:
   extraInitContainers: []
   serviceAccountAnnotations: {}
 
+# Topics with remote.storage.enable=true keep their older segments in a bucket.
+tieredStorage:
+  # s3://BUCKET or s3://BUCKET/PREFIX. The bucket must exist and be private. Empty disables tiered storage.
+  url: ""
+  # The address of an S3-compatible server, such as https://minio.example.com:9000. Empty selects Amazon S3.
+  endpoint: ""
+  # Required for Amazon S3.
+  region: ""
+  # static (with existingSecret), web-identity (with a role in broker.serviceAccountAnnotations), container or instance.
+  credentials: ""
+  # The name of a Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.
+  existingSecret: ""
+
 scaleUp:
   # Adds a Job that moves replicas to the new brokers after you raise `broker.replicas`.
   rebalance: false

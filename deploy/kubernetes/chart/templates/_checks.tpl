@@ -90,6 +90,11 @@
     {{- fail (printf "config: %s is %s, but broker.replicas is only %d; lower the replication factor, or start from laptop.yaml" . (get $keys .) $brokers) }}
   {{- end }}
 {{- end }}
+{{- if ((first .).Values.tieredStorage).url }}
+  {{- range list "url" "endpoint" "region" "credentials" "access.key.id" "secret.access.key" "session.token" }}
+    {{- if hasKey $keys (print "object.store." .) }}{{ fail (printf "config: object.store.%s is managed by the chart and cannot be set; use tieredStorage" .) }}{{ end }}
+  {{- end }}
+{{- end }}
 {{- range $key, $instead := dict "super.users" "use clients.superUsers" "node.id" "it is derived from the pod's ordinal" "controller.quorum.voters" "use controller.replicas" "restart.lease.wait.ms" "use restartLeaseWaitSeconds" }}
   {{- if hasKey $keys $key }}{{ fail (printf "config: %s is managed by the chart and cannot be set; %s" $key $instead) }}{{ end }}
 {{- end }}

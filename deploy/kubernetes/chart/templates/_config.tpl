@@ -51,6 +51,11 @@ sasl.enabled.mechanisms: SCRAM-SHA-512
 {{- end }}
 # Retry forever: a broker that exited would stay in CrashLoopBackOff for minutes after the controllers return.
 initial.broker.registration.timeout.ms: "2147483647"
+{{- if ($values.tieredStorage).url }}
+remote.log.storage.system.enable: "true"
+# A broker with a new volume copies only the records that are not in the store yet.
+follower.fetch.last.tiered.offset.enable: "true"
+{{- end }}
 {{- if $values.external.type }}
 listeners: BROKERS://:9091,CLIENTS://:9092,EXTERNAL://:9094
 listener.security.protocol.map: {{ $protocols }},EXTERNAL:{{ $values.external.protocol }}
@@ -138,6 +143,9 @@ advertised.listeners: {{ include "millrace.advertised" $root }}
 - {name: ADMIN, valueFrom: {secretKeyRef: {name: {{ $admin }}, key: username}}}
 # With these variables, `kubectl exec POD -- millrace …` needs no options.
 {{ include "millrace.client" $root }}
+{{- if and (eq (last .) "broker") ($root.Values.tieredStorage).url }}
+{{- include "millrace.storeEnvironment" $root.Values.tieredStorage }}
+{{- end }}
 {{- with (get $root.Values (last .)).env }}
 {{ toYaml . }}
 {{- end }}

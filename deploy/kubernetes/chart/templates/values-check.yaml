@@ -4,4 +4,5 @@
 {{- end }}
 {{- include "millrace.checkValues" . }}
 {{- include "millrace.checkUsers" . }}
+{{- include "millrace.checkTieredStorage" . }}
 {{- range list "controller" "broker" }}{{ include "millrace.checkChange" (list $ .) }}{{ end }}
