@@ -974,6 +974,19 @@ pub struct BrokerReport {
     /// The reason why clients cannot authenticate at this broker, or other brokers cannot connect to it.
     #[prost(string, optional, tag = "7")]
     pub security_problem: ::core::option::Option<::prost::alloc::string::String>,
+    /// The reasons why tiered storage does not work at this broker.
+    #[prost(message, repeated, tag = "8")]
+    pub tiering_problems: ::prost::alloc::vec::Vec<TieringProblem>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TieringProblem {
+    /// As TOPIC-NUMBER. Absent if the problem affects all tiered partitions of the broker.
+    #[prost(string, optional, tag = "1")]
+    pub partition: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(string, tag = "2")]
+    pub cause: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub next_step: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RelayedStatus {
@@ -1472,6 +1485,9 @@ pub struct Register {
     /// min.insync.replicas in the broker's static configuration. Absent from older releases.
     #[prost(uint32, optional, tag = "25")]
     pub min_insync_replicas: ::core::option::Option<u32>,
+    /// The broker is configured for tiered storage.
+    #[prost(bool, tag = "26")]
+    pub has_object_store: bool,
     /// Replaces `followed`.
     #[prost(message, optional, tag = "40")]
     pub lineage: ::core::option::Option<Lineage>,
@@ -2130,6 +2146,27 @@ pub struct AllocateProducerIdsReply {
     pub first: i64,
     #[prost(int32, tag = "3")]
     pub count: i32,
+}
+/// Commits what a broker has written to the object store.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CommitRemoteRequest {
+    #[prost(int32, tag = "1")]
+    pub broker: i32,
+    #[prost(int64, tag = "2")]
+    pub broker_epoch: i64,
+    /// Each is an encoded `metadata::remote::RemoteChange`.
+    #[prost(bytes = "bytes", repeated, tag = "3")]
+    pub changes: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    #[prost(message, optional, tag = "40")]
+    pub lineage: ::core::option::Option<Lineage>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CommitRemoteReply {
+    #[prost(message, optional, tag = "1")]
+    pub refusal: ::core::option::Option<Refusal>,
+    /// One for each change.
+    #[prost(bool, repeated, tag = "2")]
+    pub accepted: ::prost::alloc::vec::Vec<bool>,
 }
 /// Reports the log directories in which a broker stores its replicas (R3.81).
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -2918,6 +2955,30 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("millrace.v1.Admin", "AllocateProducerIds"));
             self.inner.unary(req, path, codec).await
         }
+        pub async fn commit_remote(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CommitRemoteRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CommitRemoteReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Admin/CommitRemote",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Admin", "CommitRemote"));
+            self.inner.unary(req, path, codec).await
+        }
         pub async fn assign_directories(
             &mut self,
             request: impl tonic::IntoRequest<super::AssignDirectoriesRequest>,
@@ -3273,6 +3334,13 @@ pub mod admin_server {
             tonic::Response<super::AllocateProducerIdsReply>,
             tonic::Status,
         >;
+        async fn commit_remote(
+            &self,
+            request: tonic::Request<super::CommitRemoteRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CommitRemoteReply>,
+            tonic::Status,
+        >;
         async fn assign_directories(
             &self,
             request: tonic::Request<super::AssignDirectoriesRequest>,
@@ -3600,6 +3668,51 @@ pub mod admin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AllocateProducerIdsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Admin/CommitRemote" => {
+                    #[allow(non_camel_case_types)]
+                    struct CommitRemoteSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::CommitRemoteRequest>
+                    for CommitRemoteSvc<T> {
+                        type Response = super::CommitRemoteReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CommitRemoteRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::commit_remote(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CommitRemoteSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

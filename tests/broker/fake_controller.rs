@@ -231,6 +231,7 @@ impl FakeController {
             fenced: true,
             in_controlled_shutdown: false,
             static_min_isr: None,
+            has_object_store: false,
         })]);
         epoch
     }
@@ -438,6 +439,13 @@ impl Admin for FakeController {
         _: Request<v1::AlterPartitionRequest>,
     ) -> Result<Response<v1::AlterPartitionReply>, Status> {
         Ok(Response::new(v1::AlterPartitionReply::default()))
+    }
+
+    async fn commit_remote(
+        &self,
+        _: Request<v1::CommitRemoteRequest>,
+    ) -> Result<Response<v1::CommitRemoteReply>, Status> {
+        Ok(Response::new(v1::CommitRemoteReply::default()))
     }
 
     async fn allocate_producer_ids(

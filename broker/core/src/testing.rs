@@ -136,6 +136,7 @@ fn registered(id: i32, epoch: BrokerEpoch) -> BrokerRegistered {
         fenced: false,
         in_controlled_shutdown: false,
         static_min_isr: None,
+        has_object_store: false,
     }
 }
 

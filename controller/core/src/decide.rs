@@ -9,6 +9,7 @@ use crate::leaders::{alter_partition, elect_leaders, preferred, unclean_election
 use crate::liveness::BrokerLiveness;
 use crate::reassignment;
 use crate::refusal::Refusal;
+use crate::remote;
 use crate::restart::{expiry, lease, maintenance, shutdown};
 use crate::rollback::{accept, deferred, rejoin, reset};
 use crate::security::{alter_client_quotas, alter_user_scram_credentials, create_acls, delete_acls};
@@ -73,6 +74,11 @@ fn dispatch(
         Command::EndRestartLeases => Ok(expiry::end_leases(context, liveness)),
         Command::SetMaintenance { broker, is_on } => maintenance::set(context, *broker, *is_on),
         Command::EnforceMaintenance => Ok(maintenance::enforce(context)),
+        Command::CommitRemote {
+            broker,
+            epoch,
+            changes,
+        } => remote::commit(context.image, *broker, *epoch, changes),
         Command::RecordRollback => reset::record_recovery(context),
         Command::AcceptRollback(command) => accept::accept(context, liveness, command),
         Command::ElectDeferredLeaders => Ok(deferred::elect(context)),

@@ -34,6 +34,7 @@ pub mod features;
 pub mod leaders;
 pub mod liveness;
 pub mod reassignment;
+mod remote;
 pub mod restart;
 pub mod rollback;
 pub mod routine_heartbeat;

@@ -53,4 +53,8 @@ metadata::define_mutants! {
     RollbackElectsAnyLog = "rollback_elects_any_log",
     /// A rollback is noticed only while the controllers' log is shorter than the broker's.
     RollbackComparesOnlyOffsets = "rollback_compares_only_offsets",
+    /// A deposed leader may replace the pointer to a remote log.
+    RemoteCommitIgnoresEpoch = "remote_commit_ignores_epoch",
+    /// A pointer is replaced although the commit is based on an older one.
+    RemoteCommitIgnoresVersion = "remote_commit_ignores_version",
 }

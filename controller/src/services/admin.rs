@@ -10,6 +10,7 @@ use controller_core::command::{
 use controller_core::refusal::Refusal;
 use ids::{BrokerEpoch, BrokerId};
 use metadata::record::LeaderRecovery;
+use metadata::remote::RemoteChange;
 use millrace_proto::v1;
 use millrace_proto::v1::RefusalKind;
 use tonic::{Request, Response, Status};
@@ -264,6 +265,42 @@ impl v1::admin_server::Admin for AdminService {
                 reply.first = first.0;
                 reply.count = count;
             }
+            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
+            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+        }
+        Ok(Response::new(reply))
+    }
+
+    async fn commit_remote(
+        &self,
+        request: Request<v1::CommitRemoteRequest>,
+    ) -> Result<Response<v1::CommitRemoteReply>, Status> {
+        let (caller, request) = (CallerIdentity::from_request(&request), request.into_inner());
+        let decode = |bytes: &bytes::Bytes| RemoteChange::decode(bytes).map_err(|error| error.to_string());
+        let changes = caller
+            .verify_broker(request.broker)
+            .and_then(|()| request.changes.iter().map(decode).collect());
+        let mut reply = v1::CommitRemoteReply::default();
+        let command = match changes {
+            Ok(changes) => Command::CommitRemote {
+                broker: BrokerId(request.broker),
+                epoch: BrokerEpoch(request.broker_epoch),
+                changes,
+            },
+            Err(reason) => {
+                reply.refusal = Some(new_refusal(RefusalKind::InvalidRequest, reason));
+                return Ok(Response::new(reply));
+            }
+        };
+        let lineage = self
+            .0
+            .broker_lineage(request.broker, request.lineage.as_ref(), None);
+        match self
+            .execute(command, broker_origin(request.broker, lineage))
+            .await
+            .result
+        {
+            Ok(Reply::RemoteCommitted(accepted)) => reply.accepted = accepted,
             Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
             Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
         }

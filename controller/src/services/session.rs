@@ -289,6 +289,7 @@ fn register_broker(message: v1::Register) -> Result<RegisterBroker, MalformedFie
         endpoints: endpoints?,
         features: features?,
         rack: message.rack,
+        has_object_store: message.has_object_store,
         static_min_isr: message
             .min_insync_replicas
             .filter(|count| (1..=MIN_ISR_MAX).contains(count)),

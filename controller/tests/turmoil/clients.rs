@@ -71,6 +71,7 @@ async fn register(inbox: &CommandQueue, node: NodeIndex) -> Option<BrokerEpoch> 
         previous_epoch: None,
         unserved_incarnations: Vec::new(),
         static_min_isr: Some(1),
+        has_object_store: false,
     };
     match submit(inbox, Command::RegisterBroker(command))
         .await

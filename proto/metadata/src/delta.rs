@@ -11,6 +11,7 @@ use imbl::ordmap::DiffItem;
 
 use crate::image::{Broker, Image, Partition, Topic};
 use crate::record::ConfigResource;
+use crate::remote::{AttachedStore, RemoteLog};
 use crate::restart::RestartImage;
 use crate::rollback::{RollbackImage, TermHistory};
 use crate::security::SecurityImage;
@@ -31,6 +32,10 @@ pub struct Delta {
     pub rollback: Option<RollbackImage>,
     /// The new restart leases and maintenance modes, if any changed.
     pub restarts: Option<RestartImage>,
+    /// The new state of the object store, if it changed.
+    pub object_store: Option<Option<AttachedStore>>,
+    /// Pointers to remote logs that were set or removed (`None`).
+    pub remote_logs: BTreeMap<PartitionId, Option<RemoteLog>>,
     /// Registrations that were added, changed or removed (`None`).
     pub brokers: BTreeMap<BrokerId, Option<Arc<Broker>>>,
     /// New topics, with all their partitions.
@@ -91,6 +96,12 @@ impl Delta {
         let mut delta = Self {
             to: after.snapshot_header(),
             terms: after.terms.clone(),
+            object_store: (before.remote.store != after.remote.store).then_some(after.remote.store),
+            remote_logs: after
+                .remote
+                .changed_since(&before.remote)
+                .map(|id| (id, after.remote.logs.get(&id).copied()))
+                .collect(),
             restarts: (before.restarts != after.restarts).then(|| after.restarts.clone()),
             rollback: (before.rollback != after.rollback).then(|| after.rollback.clone()),
             brokers: changed_values(&touched.brokers, &before.brokers, &after.brokers),
@@ -154,6 +165,8 @@ impl Delta {
             && self.security.is_none()
             && self.rollback.is_none()
             && self.restarts.is_none()
+            && self.object_store.is_none()
+            && self.remote_logs.is_empty()
             && self.next_producer_id.is_none()
     }
 
@@ -161,6 +174,8 @@ impl Delta {
     pub fn apply(&self, image: &mut Image) {
         apply_changes(&mut image.brokers, &self.brokers);
         apply_changes(&mut image.configs, &self.configs);
+        apply_changes(&mut image.remote.logs, &self.remote_logs);
+        image.remote.store = self.object_store.unwrap_or(image.remote.store);
         if let Some(access) = &self.security {
             image.security = access.clone();
         }

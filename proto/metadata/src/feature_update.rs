@@ -13,7 +13,9 @@ use crate::image::Image;
 use crate::min_isr;
 use crate::reassignment_keys::{ALL, CORDONED_LOG_DIRS};
 use crate::record::{ConfigResource, LevelRange, Record};
+use crate::remote::{REMOTE_STORAGE_ENABLE, RemoteImage};
 use crate::snapshot::snapshot_records;
+use crate::tiering::pointer_records;
 use ids::ControllerId;
 
 /// The features that each controller supports. `None` for a controller that did not respond.
@@ -150,7 +152,17 @@ pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeL
     rest.topics.clear();
     // A lease is temporary, so a downgrade releases it and loses nothing.
     rest.restarts.leases.clear();
+    // Without a tiered topic, every pointer is empty.
+    rest.remote = RemoteImage::default();
     let mut lost: BTreeMap<RequiredLevel, Vec<Record>> = BTreeMap::new();
+    for topic in image
+        .tiered_topics()
+        .filter(|_| is_dropped(&RequiredLevel::FOR_TIERING))
+    {
+        let resource = ConfigResource::Topic(topic.name.clone());
+        let enabled = config_record(resource, REMOTE_STORAGE_ENABLE, Some(true.to_string()));
+        lost.entry(RequiredLevel::FOR_TIERING).or_default().push(enabled);
+    }
     for record in snapshot_records(&rest) {
         if let Some(requirement) = RequiredLevel::for_record(&record)
             .iter()
@@ -182,6 +194,10 @@ pub fn feature_update_records(image: &Image, name: &str, level: i16, controller_
             node: *node,
             lease: None,
         }));
+    }
+    if name == RequiredLevel::FOR_TIERING.feature && level < RequiredLevel::FOR_TIERING.level {
+        records.extend(pointer_records(image.remote.logs.keys().map(|id| (*id, None))));
+        records.extend(image.remote.store.map(|_| Record::ObjectStoreSet(None)));
     }
     let name = name.to_owned();
     records.push(Record::FeatureLevelSet { name, level });

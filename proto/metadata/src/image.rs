@@ -12,6 +12,7 @@ use imbl::OrdMap;
 pub use crate::partition::{LogEndPosition, LogReport, Partition};
 use crate::partition_index::PartitionLookup;
 use crate::record::{ConfigResource, Endpoint, LevelRange};
+use crate::remote::RemoteImage;
 use crate::restart::RestartImage;
 use crate::rollback::{Counters, Lineage, RollbackImage, TermHistory};
 use crate::security::SecurityImage;
@@ -34,6 +35,8 @@ pub struct Image {
     pub rollback: RollbackImage,
     /// Restart leases and maintenance mode.
     pub restarts: RestartImage,
+    /// The object store and the remote logs.
+    pub remote: RemoteImage,
     /// Registered brokers, fenced ones included.
     pub brokers: OrdMap<BrokerId, Arc<Broker>>,
     /// Topics by ID.
@@ -67,6 +70,8 @@ pub struct Broker {
     pub rack: Option<String>,
     /// `min.insync.replicas` in the broker's static configuration; `None` if an older release did not record it.
     pub static_min_isr: Option<u32>,
+    /// The broker is configured for tiered storage.
+    pub has_object_store: bool,
     /// Online log directories.
     pub directories: Vec<DirectoryId>,
     /// The directories that get no new replicas, as the broker last reported (R3.83).

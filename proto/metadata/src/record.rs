@@ -3,6 +3,7 @@
 //! This module has only the types. [`crate::codec`] encodes records, and [`crate::replay`] applies them.
 
 use crate::partition::Partition;
+use crate::remote::{AttachedStore, RemoteLog};
 use crate::restart::{ClusterNode, RestartLease};
 use crate::rollback::{Counters, ReportedLogs, Rollback, TermHistory};
 use crate::security::{Acl, QuotaEntity, QuotaKey, Rate, ScramCredential, ScramMechanism};
@@ -116,6 +117,10 @@ pub enum Record {
     },
     /// A broker entered or left maintenance mode.
     MaintenanceSet { broker: BrokerId, is_on: bool },
+    /// The pointers to remote logs were set or removed.
+    RemoteLogsChanged(Vec<(PartitionId, Option<RemoteLog>)>),
+    /// The object store was attached, received a newer metadata copy, or was detached.
+    ObjectStoreSet(Option<AttachedStore>),
 }
 
 /// A network address under a listener name.
@@ -194,6 +199,8 @@ pub struct BrokerRegistered {
     pub rack: Option<String>,
     /// `min.insync.replicas` in the broker's static configuration; `None` if an older release did not record it.
     pub static_min_isr: Option<u32>,
+    /// The broker is configured for tiered storage.
+    pub has_object_store: bool,
     /// The log directories that are online.
     pub directories: Vec<DirectoryId>,
     /// New incarnations start fenced (R1.3).

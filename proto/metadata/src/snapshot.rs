@@ -1,7 +1,7 @@
 //! Conversion between an image and the records of a snapshot.
 //!
 //! The order is: features, brokers, each topic with its partitions and configuration, other configuration, ACLs,
-//! quotas, credentials, producer IDs, the most recent rollback, the term history.
+//! quotas, credentials, producer IDs, tiered storage, the most recent rollback, the term history.
 //!
 //! Equal images must give equal snapshots.
 
@@ -11,6 +11,7 @@ use crate::image::{Broker, Image, Topic};
 use crate::record::{BrokerRegistered, ConfigResource, PartitionCreated, Record};
 use crate::replay::{ChangedKeys, ReplayError};
 use crate::security::SecurityImage;
+use crate::tiering::pointer_records;
 use ids::{BrokerEpoch, BrokerId, MetadataOffset, PartitionId, ProducerId, Term};
 
 /// The log position of a snapshot, which contains every record below `next_offset`.
@@ -100,6 +101,15 @@ pub fn snapshot_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
         .chain(others)
         .chain(security_records(&image.security))
         .chain(producer_ids)
+        .chain(
+            image
+                .remote
+                .store
+                .map(|store| Record::ObjectStoreSet(Some(store))),
+        )
+        .chain(pointer_records(
+            image.remote.logs.iter().map(|(id, log)| (*id, Some(*log))),
+        ))
         .chain(restart_records(image))
         .chain(rollback_records(image))
 }
@@ -174,6 +184,7 @@ fn registration_record(id: BrokerId, broker: &Broker) -> Record {
         features: broker.features.clone(),
         rack: broker.rack.clone(),
         static_min_isr: broker.static_min_isr,
+        has_object_store: broker.has_object_store,
         directories: broker.directories.clone(),
         fenced: broker.fenced,
         in_controlled_shutdown: broker.in_controlled_shutdown,

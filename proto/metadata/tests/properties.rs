@@ -98,6 +98,7 @@ fn registered(image: &Image, broker: BrokerId, b: u8) -> Record {
         fenced: true,
         in_controlled_shutdown: false,
         static_min_isr: None,
+        has_object_store: false,
     })
 }
 

@@ -46,6 +46,7 @@ fn registered(epoch: i64, incarnation: u128) -> Record {
         fenced: true,
         in_controlled_shutdown: false,
         static_min_isr: None,
+        has_object_store: false,
     })
 }
 

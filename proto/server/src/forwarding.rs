@@ -7,11 +7,11 @@ use millrace_proto::v1::{
     AllocateProducerIdsReply, AllocateProducerIdsRequest, AlterClientQuotasReply, AlterClientQuotasRequest,
     AlterConfigsReply, AlterConfigsRequest, AlterPartitionReply, AlterPartitionRequest,
     AlterUserScramCredentialsReply, AlterUserScramCredentialsRequest, AssignDirectoriesReply,
-    AssignDirectoriesRequest, ChangeVoterReply, ChangeVoterRequest, CreateAclsReply, CreateAclsRequest,
-    CreatePartitionsReply, CreatePartitionsRequest, CreateTopicsReply, CreateTopicsRequest, DeleteAclsReply,
-    DeleteAclsRequest, DeleteTopicsReply, DeleteTopicsRequest, ElectLeadersReply, ElectLeadersRequest,
-    ReassignReply, ReassignRequest, Refusal, UnregisterBrokerReply, UnregisterBrokerRequest,
-    UpdateFeaturesReply, UpdateFeaturesRequest,
+    AssignDirectoriesRequest, ChangeVoterReply, ChangeVoterRequest, CommitRemoteReply, CommitRemoteRequest,
+    CreateAclsReply, CreateAclsRequest, CreatePartitionsReply, CreatePartitionsRequest, CreateTopicsReply,
+    CreateTopicsRequest, DeleteAclsReply, DeleteAclsRequest, DeleteTopicsReply, DeleteTopicsRequest,
+    ElectLeadersReply, ElectLeadersRequest, ReassignReply, ReassignRequest, Refusal, UnregisterBrokerReply,
+    UnregisterBrokerRequest, UpdateFeaturesReply, UpdateFeaturesRequest,
 };
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
@@ -114,6 +114,7 @@ command!(
     assign_directories
 );
 command!(AlterPartitionRequest, AlterPartitionReply, alter_partition);
+command!(CommitRemoteRequest, CommitRemoteReply, commit_remote);
 command!(
     AllocateProducerIdsRequest,
     AllocateProducerIdsReply,

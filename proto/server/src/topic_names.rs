@@ -2,15 +2,14 @@
 //!
 //! This module must not know whether a topic exists.
 
-/// Topics that the cluster itself writes.
-const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
+use metadata::tiering::INTERNAL_TOPICS;
 
 /// Longest topic name in bytes.
 const NAME_BYTES_MAX: usize = 249;
 
 /// Returns true for an internal topic.
 pub fn is_internal(name: &str) -> bool {
-    INTERNAL.contains(&name)
+    INTERNAL_TOPICS.contains(&name)
 }
 
 /// Returns true for a valid topic name.

@@ -28,6 +28,7 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
         release: millrace_proto::RELEASE.to_owned(),
         not_serving: ctx.node.health.not_serving_reason(ctx.node.now()),
         security_problem: ctx.node.health.security_problem(),
+        tiering_problems: Vec::new(),
         controller_addresses: controllers.known_addresses(),
         controllers: match request.include_controller_statuses {
             true => controllers.relay_statuses(ctx.cluster_id()).await,

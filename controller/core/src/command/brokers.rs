@@ -22,6 +22,8 @@ pub struct RegisterBroker {
     pub rack: Option<String>,
     /// `min.insync.replicas` in the broker's static configuration; `None` if the broker runs an older release.
     pub static_min_isr: Option<u32>,
+    /// The broker is configured for tiered storage.
+    pub has_object_store: bool,
     /// The broker's online log directories.
     pub directories: Vec<DirectoryId>,
     /// The epoch in the broker's clean shutdown marker; `None` after an unclean shutdown (R1.15).

@@ -14,6 +14,7 @@ mod security;
 mod topics;
 
 use ids::{BrokerEpoch, BrokerId, PartitionId, ProducerId};
+use metadata::remote::RemoteChange;
 use metadata::restart::ClusterNode;
 
 use crate::refusal::{PartitionName, Refusal};
@@ -122,6 +123,12 @@ pub enum Command {
     EndRestartLeases,
     /// Moves leadership away from the brokers in maintenance mode.
     EnforceMaintenance,
+    /// Commits what a broker has written to the object store.
+    CommitRemote {
+        broker: BrokerId,
+        epoch: BrokerEpoch,
+        changes: Vec<RemoteChange>,
+    },
 }
 
 /// The reply to a command.
@@ -176,6 +183,8 @@ pub enum Reply {
     LeaseDenied(LeaseDenial),
     /// The node may stop despite the denial, because all nodes are stopping.
     ClusterStopping(LeaseDenial),
+    /// True for each change that was accepted, in request order.
+    RemoteCommitted(Vec<bool>),
     /// Success, with no data.
     Done,
 }

@@ -20,6 +20,7 @@ use crate::election_config::{UNCLEAN_LEADER_ELECTION_ENABLE, is_elr_enabled};
 use crate::features::gate;
 use crate::leaders::broker_changes;
 use crate::refusal::Refusal;
+use crate::remote;
 
 /// The maximum length of a value, in bytes (R4.13).
 const VALUE_BYTES_MAX: usize = 32_767;
@@ -94,6 +95,9 @@ fn alter_one(context: &DecisionContext<'_>, alteration: &ConfigAlteration) -> Re
             value: value.cloned(),
         })
         .collect();
+    if let ConfigResource::Topic(name) = resource {
+        records.extend(remote::alter_topic(context.image, name, before, &after)?);
+    }
     if changed.keys().any(|key| *key == MIN_ISR_CONFIG) {
         records.extend(clear_elr_record(context.image, resource));
     }

@@ -20,7 +20,7 @@ pub fn check(image: &Image, lineage: Option<&BrokerLineage>, command: &Command) 
         Command::Heartbeat(command) => command.broker,
         Command::AlterPartition(command) => command.broker,
         Command::AssignDirectories(command) => command.broker,
-        Command::AllocateProducerIds { broker, .. } => *broker,
+        Command::AllocateProducerIds { broker, .. } | Command::CommitRemote { broker, .. } => *broker,
         _ => return Ok(()),
     };
     if let Some(lineage) = lineage.filter(|lineage| has_diverged(image, lineage)) {

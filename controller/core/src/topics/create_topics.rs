@@ -17,6 +17,7 @@ use crate::decision::{Decision, DecisionContext};
 use crate::directories::DirectoryAssigner;
 use crate::mutation_quota::QuotaUsage;
 use crate::refusal::Refusal;
+use crate::remote;
 use crate::rng::SeededRng;
 use crate::time::check_timeout;
 
@@ -122,6 +123,7 @@ fn create_one(
     normalised.check_collision(&topic.name)?;
     let configs = validate_topic(&topic.configs, &context.settings.node)
         .map_err(|refusal| Refusal::InvalidConfig(refusal.to_string()))?;
+    remote::check_available(image, &configs)?;
     let replicas = if topic.assignments.is_empty() {
         automatic_assignment(context, topic, rng)?
     } else {

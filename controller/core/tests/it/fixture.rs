@@ -333,6 +333,7 @@ impl Fixture {
             previous_epoch: None,
             unserved_incarnations: Vec::new(),
             static_min_isr: Some(1),
+            has_object_store: false,
         }
     }
 

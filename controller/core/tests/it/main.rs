@@ -8,6 +8,7 @@ mod initial_credentials;
 mod mutation_quota;
 mod properties;
 mod registration;
+mod remote;
 mod restart;
 mod restart_properties;
 mod rollback;

@@ -7,7 +7,7 @@ use super::encoded::RecordType;
 use super::error::{DecodeError, malformed};
 use super::fields::FieldReader;
 use super::messages;
-use super::{restart, rollback, security};
+use super::{remote, restart, rollback, security};
 use crate::image::Partition;
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, Endpoint, LeaderChange, LeaderRecovery,
@@ -83,6 +83,8 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
         RecordType::EpochsRaised => rollback::decode_epochs_raised(fields, decode_message(bytes)?)?,
         RecordType::RestartLeaseSet => restart::decode_lease(decode_message(bytes)?),
         RecordType::MaintenanceSet => restart::decode_maintenance(&decode_message(bytes)?),
+        RecordType::RemoteLogsChanged => remote::decode_logs(&decode_message(bytes)?)?,
+        RecordType::ObjectStoreSet => Record::ObjectStoreSet(remote::decode_store(&decode_message(bytes)?)?),
         RecordType::RollbackSet => rollback::decode_rollback(fields, &decode_message(bytes)?)?,
         RecordType::ElectionDeferred => rollback::decode_deferred(fields, &decode_message(bytes)?)?,
     })
@@ -138,7 +140,7 @@ impl FieldReader {
         list.map(|list| self.brokers(field, list.ids)).transpose()
     }
 
-    fn uuid(self, field: &'static str, bytes: &[u8]) -> Result<Uuid, DecodeError> {
+    pub(super) fn uuid(self, field: &'static str, bytes: &[u8]) -> Result<Uuid, DecodeError> {
         let bytes = <[u8; 16]>::try_from(bytes).map_err(|_| self.invalid(field))?;
         Ok(Uuid::from_bytes(bytes))
     }
@@ -212,6 +214,7 @@ impl FieldReader {
             features: features.collect::<Result<_, _>>()?,
             rack: it.rack,
             static_min_isr: it.static_min_isr,
+            has_object_store: it.has_object_store,
             directories: self.directories(&it.directories)?,
             fenced: it.fenced,
             in_controlled_shutdown: it.in_controlled_shutdown,

@@ -5,7 +5,7 @@ use prost::Message;
 
 use super::encoded::RecordType;
 use super::messages;
-use super::{restart, rollback, security};
+use super::{remote, restart, rollback, security};
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, LeaderChange, LeaderRecovery,
     PartitionChanged, PartitionCreated, Record, SecurityProtocol,
@@ -25,10 +25,7 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
             typed(Type::BrokerUnregistered, &broker_unregistered(*broker, *epoch))
         }
         Record::TopicCreated { topic, name } => typed(Type::TopicCreated, &topic_created(*topic, name)),
-        Record::TopicDeleted { topic } => {
-            let topic = topic_id(*topic);
-            typed(Type::TopicDeleted, &messages::TopicDeleted { topic })
-        }
+        Record::TopicDeleted { topic } => typed(Type::TopicDeleted, &topic_deleted(*topic)),
         Record::PartitionCreated(it) => typed(Type::PartitionCreated, &partition_created(it)),
         Record::PartitionChanged(it) => typed(Type::PartitionChanged, &partition_changed(it)),
         Record::ConfigChanged { resource, key, value } => typed(
@@ -76,6 +73,8 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
         ),
         Record::RestartLeaseSet { node, lease } => restart::encode_lease(*node, lease.as_ref()),
         Record::MaintenanceSet { broker, is_on } => restart::encode_maintenance(*broker, *is_on),
+        Record::RemoteLogsChanged(logs) => typed(Type::RemoteLogsChanged, &remote::encode_logs(logs)),
+        Record::ObjectStoreSet(store) => typed(Type::ObjectStoreSet, &remote::encode_store(*store)),
         Record::RollbackSet(last) => typed(Type::RollbackSet, &rollback::encode_rollback(last.as_ref())),
         Record::ElectionDeferred { partition, logs } => typed(
             Type::ElectionDeferred,
@@ -86,6 +85,12 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
 
 fn typed(record_type: RecordType, message: &impl prost::Message) -> (RecordType, Bytes) {
     (record_type, to_bytes(message))
+}
+
+fn topic_deleted(topic: TopicId) -> messages::TopicDeleted {
+    messages::TopicDeleted {
+        topic: topic_id(topic),
+    }
 }
 
 fn producer_ids_allocated(
@@ -185,6 +190,7 @@ fn broker_registered(it: &BrokerRegistered) -> messages::BrokerRegistered {
         features: features.collect(),
         rack: it.rack.clone(),
         static_min_isr: it.static_min_isr,
+        has_object_store: it.has_object_store,
         directories: directories(&it.directories),
         fenced: it.fenced,
         in_controlled_shutdown: it.in_controlled_shutdown,

@@ -34,10 +34,13 @@ pub(super) enum RecordType {
     ElectionDeferred = 1004,
     RestartLeaseSet = 1005,
     MaintenanceSet = 1006,
+    /// Kafka keeps the state of tiered storage in a topic.
+    RemoteLogsChanged = 1007,
+    ObjectStoreSet = 1008,
 }
 
 impl RecordType {
-    pub const ALL: [Self; 23] = [
+    pub const ALL: [Self; 25] = [
         Self::BrokerRegistered,
         Self::BrokerUnregistered,
         Self::TopicCreated,
@@ -61,6 +64,8 @@ impl RecordType {
         Self::ElectionDeferred,
         Self::RestartLeaseSet,
         Self::MaintenanceSet,
+        Self::RemoteLogsChanged,
+        Self::ObjectStoreSet,
     ];
 
     /// Returns the stored number of this type.

@@ -129,6 +129,9 @@ pub(super) struct BrokerRegistered {
     /// Older releases skip this field.
     #[prost(uint32, optional, tag = "25")]
     pub static_min_isr: Option<u32>,
+    /// Older releases skip this field.
+    #[prost(bool, tag = "26")]
+    pub has_object_store: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

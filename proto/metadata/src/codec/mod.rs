@@ -11,6 +11,7 @@ mod encoded;
 mod error;
 mod fields;
 mod messages;
+mod remote;
 mod restart;
 mod rollback;
 mod security;

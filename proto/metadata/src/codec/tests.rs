@@ -3,6 +3,7 @@
 use super::*;
 use crate::image::Partition;
 use crate::record::*;
+use crate::remote::{AttachedStore, ObjectId, ObjectRef, RemoteLog};
 use crate::restart::{ClusterNode, RestartLease};
 use crate::rollback::{Counters, LogReport, ReplicaLog, Rollback, TermHistory, TermStart};
 use crate::security::{
@@ -41,6 +42,7 @@ fn registered() -> BrokerRegistered {
         fenced: true,
         in_controlled_shutdown: true,
         static_min_isr: None,
+        has_object_store: false,
     }
 }
 
@@ -96,6 +98,7 @@ fn golden() -> Vec<(Record, &'static str)> {
         golden_security(),
         golden_rollback(),
         restart_records(),
+        remote_records(),
     ]
     .concat()
 }
@@ -607,5 +610,47 @@ fn restart_records() -> Vec<(Record, &'static str)> {
             },
             "08ee0710011a0408031001",
         ),
+    ]
+}
+
+fn remote_records() -> Vec<(Record, &'static str)> {
+    let partition = PartitionId {
+        topic: TopicId(Uuid(9)),
+        index: PartitionIndex(1),
+    };
+    let log = RemoteLog {
+        version: MetadataOffset(1),
+        start: ids::Offset(2),
+        end: ids::Offset(3),
+        last_epoch: Some(LeaderEpoch(4)),
+        size_bytes: 5,
+        segments: 6,
+        largest_timestamp: 7,
+        manifest: Some(ObjectRef {
+            id: ObjectId {
+                written_at: MetadataOffset(8),
+                random: 9,
+            },
+            size_bytes: 10,
+        }),
+    };
+    let store = AttachedStore {
+        id: Uuid(9),
+        copied_offset: MetadataOffset(2),
+    };
+    vec![
+        (
+            Record::RemoteLogsChanged(vec![(partition, Some(log))]),
+            "08ef0710011a350a330a100000000000000000000000000000000910011a1d0801100218032004280530063807420d0808110900000000000000180a",
+        ),
+        (
+            Record::RemoteLogsChanged(vec![(partition, None)]),
+            "08ef0710011a160a140a10000000000000000000000000000000091001",
+        ),
+        (
+            Record::ObjectStoreSet(Some(store)),
+            "08f00710011a140a10000000000000000000000000000000091002",
+        ),
+        (Record::ObjectStoreSet(None), "08f0071001"),
     ]
 }

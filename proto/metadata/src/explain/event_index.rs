@@ -150,6 +150,7 @@ mod tests {
             features: Vec::new(),
             rack: None,
             static_min_isr: None,
+            has_object_store: false,
             directories: Vec::new(),
             fenced: true,
             in_controlled_shutdown: false,

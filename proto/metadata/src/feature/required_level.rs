@@ -36,12 +36,13 @@ const DIRECTORY_CORDONS: RequiredLevel =
     required_level("cordons of individual log directories", MILLRACE_VERSION, 2);
 const ROLLBACKS: RequiredLevel = required_level("records of a metadata rollback", MILLRACE_VERSION, 3);
 const RESTARTS: RequiredLevel = required_level("brokers in maintenance mode", MILLRACE_VERSION, 4);
+const TIERING: RequiredLevel = required_level("tiered topics", MILLRACE_VERSION, 5);
 const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
 const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
     /// All requirements.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         ACLS,
         QUOTAS,
         CREDENTIALS,
@@ -49,6 +50,7 @@ impl RequiredLevel {
         DIRECTORY_CORDONS,
         ROLLBACKS,
         RESTARTS,
+        TIERING,
         CORDONS,
         CIDR_ACLS,
     ];
@@ -60,6 +62,9 @@ impl RequiredLevel {
     pub const FOR_ROLLBACKS: Self = ROLLBACKS;
     /// The requirement of restart leases and maintenance mode.
     pub const FOR_RESTARTS: Self = RESTARTS;
+
+    /// The requirement of tiered storage.
+    pub const FOR_TIERING: Self = TIERING;
     /// The requirements of an ACL whose host is a CIDR range (R4.51).
     pub const FOR_CIDR_ACLS: &[Self] = &[CIDR_ACLS, ACLS];
 
@@ -77,6 +82,7 @@ impl RequiredLevel {
                 &[ROLLBACKS]
             }
             Record::RestartLeaseSet { .. } | Record::MaintenanceSet { .. } => &[RESTARTS],
+            Record::RemoteLogsChanged(_) | Record::ObjectStoreSet(_) => &[TIERING],
             Record::NoOp
             | Record::TermsListed(_)
             | Record::BrokerRegistered(_)

@@ -116,6 +116,7 @@ impl<'a> LeafCollector<'a> {
             .chain(deleted)
             .for_each(|id| leaves.partition(id));
         delta.configs.keys().for_each(|resource| leaves.configs(resource));
+        delta.remote_logs.keys().for_each(|id| leaves.remote_log(*id));
         if delta.security.is_some() {
             leaves.security(&image.security);
         }
@@ -179,6 +180,7 @@ impl<'a> LeafCollector<'a> {
             endpoints.map(|it| format!("{}://{}:{}", it.listener, it.host, it.port)),
         );
         self.put_list(at.join("rack"), &broker.rack);
+        self.put_list(at.join("object-store"), broker.has_object_store.then_some(true));
         self.put_list(at.join("directories"), &broker.directories);
         self.put_list(at.join("cordoned"), &broker.cordoned);
         let features = broker.features.iter();
@@ -217,6 +219,19 @@ impl<'a> LeafCollector<'a> {
             at.join("recovering"),
             (*recovery == LeaderRecovery::Recovering).then_some(true),
         );
+    }
+
+    fn remote_log(&mut self, id: PartitionId) {
+        let image = self.image;
+        if let (Some(topic), Some(log)) = (image.topics.get(&id.topic), image.remote.logs.get(&id)) {
+            let at = root_path("topics")
+                .join(&topic.name)
+                .join("partitions")
+                .join(id.index);
+            self.put(at.join("remote-start"), log.start);
+            self.put(at.join("remote-end"), log.end);
+            self.put(at.join("remote-bytes"), log.size_bytes);
+        }
     }
 
     fn configs(&mut self, resource: &ConfigResource) {

@@ -58,6 +58,7 @@ impl Image {
             features: it.features.clone(),
             rack: it.rack.clone(),
             static_min_isr: it.static_min_isr,
+            has_object_store: it.has_object_store,
             directories: it.directories.clone(),
             cordoned: (self.brokers.get(&it.broker))
                 .map_or_else(Vec::new, |existing| existing.cordoned.clone()),

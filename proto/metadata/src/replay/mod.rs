@@ -205,6 +205,11 @@ impl Image {
                 self.restarts.set_maintenance(*broker, *is_on);
                 Ok(())
             }
+            Record::RemoteLogsChanged(logs) => self.replay_remote_logs(logs),
+            Record::ObjectStoreSet(store) => {
+                self.remote.store = *store;
+                Ok(())
+            }
             Record::ElectionDeferred { partition, logs } => self.replay_election_deferred(*partition, logs),
             Record::AclAdded(_)
             | Record::AclRemoved(_)

@@ -6,6 +6,7 @@ use super::ReplayErrorKind;
 use super::changed_keys::ChangedKeys;
 use crate::image::{Image, Partition, Topic};
 use crate::record::{ConfigResource, LeaderChange, PartitionChanged, PartitionCreated};
+use crate::remote::RemoteLog;
 use ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId};
 
 impl Image {
@@ -42,6 +43,7 @@ impl Image {
             };
             self.lookup.replace(partition_id, Some(partition.as_ref()), None);
             self.rollback.deferred.remove(&partition_id);
+            self.remote.logs.remove(&partition_id);
         }
         self.topic_names.remove(&topic.name);
         let resource = ConfigResource::Topic(topic.name.clone());
@@ -106,6 +108,22 @@ impl Image {
             .insert(id.index, Arc::clone(&after));
         self.lookup.replace(id, before.as_deref(), Some(after.as_ref()));
         touched.partitions.insert(id);
+    }
+
+    pub(super) fn replay_remote_logs(
+        &mut self,
+        logs: &[(PartitionId, Option<RemoteLog>)],
+    ) -> Result<(), ReplayErrorKind> {
+        if let Some((unknown, _)) = logs.iter().find(|(id, _)| self.partition(*id).is_none()) {
+            return Err(ReplayErrorKind::UnknownPartition(*unknown));
+        }
+        for (id, log) in logs {
+            match log {
+                Some(log) => self.remote.logs.insert(*id, *log),
+                None => self.remote.logs.remove(id),
+            };
+        }
+        Ok(())
     }
 
     pub(super) fn replay_elr_cleared(

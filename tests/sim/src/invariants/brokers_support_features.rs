@@ -70,6 +70,7 @@ mod tests {
             fenced: true,
             in_controlled_shutdown: false,
             static_min_isr: None,
+            has_object_store: false,
         };
         let mut image = Image::default();
         image.brokers.insert(BrokerId(1), broker.into());

@@ -82,6 +82,7 @@ fn registered(broker: i32, fenced: bool) -> Record {
         fenced,
         in_controlled_shutdown: false,
         static_min_isr: None,
+        has_object_store: false,
     })
 }
 

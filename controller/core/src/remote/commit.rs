@@ -1,0 +1,77 @@
+//! Commits pointers to remote logs. A commit is a compare-and-set on the pointer's version, so a retry changes nothing.
+
+use std::collections::BTreeMap;
+
+use ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionId};
+use metadata::image::Image;
+use metadata::record::Record;
+use metadata::remote::{AttachedStore, COMMIT_CHANGES_MAX, RemoteChange, RemoteLog};
+use metadata::tiering::pointer_records;
+
+use crate::command::Reply;
+use crate::decision::{Decision, check_broker_epoch};
+use crate::mutants::{self, Mutant};
+use crate::refusal::Refusal;
+
+/// Accepts or rejects each change on its own.
+///
+/// # Errors
+/// The broker epoch is stale, or there are too many changes.
+pub fn commit(
+    image: &Image,
+    broker: BrokerId,
+    epoch: BrokerEpoch,
+    changes: &[RemoteChange],
+) -> Result<Decision, Refusal> {
+    check_broker_epoch(image, broker, epoch)?;
+    if COMMIT_CHANGES_MAX < changes.len() {
+        return Err(Refusal::InvalidRequest(format!(
+            "a commit may have at most {COMMIT_CHANGES_MAX} changes"
+        )));
+    }
+    let (mut logs, mut store) = (BTreeMap::new(), image.remote.store);
+    let mut accept = |change: &RemoteChange| match *change {
+        RemoteChange::Log {
+            partition,
+            leader_epoch,
+            log,
+        } => {
+            let is_valid = is_leader(image, partition, broker, leader_epoch)
+                && can_replace(image, partition, &log)
+                && !logs.contains_key(&partition);
+            if is_valid {
+                let version = image.next_offset;
+                logs.insert(partition, Some(RemoteLog { version, ..log }));
+            }
+            is_valid
+        }
+        RemoteChange::Store(new) => {
+            let is_older = |old: AttachedStore| old.id == new.id && old.copied_offset < new.copied_offset;
+            let is_valid = new.copied_offset <= image.next_offset && store.is_none_or(is_older);
+            if is_valid {
+                store = Some(new);
+            }
+            is_valid
+        }
+    };
+    let reply = Reply::RemoteCommitted(changes.iter().map(&mut accept).collect());
+    let mut records = pointer_records(logs);
+    records.extend((store != image.remote.store).then_some(Record::ObjectStoreSet(store)));
+    Ok(Decision {
+        records,
+        ..Decision::new(reply)
+    })
+}
+
+fn is_leader(image: &Image, partition: PartitionId, broker: BrokerId, epoch: LeaderEpoch) -> bool {
+    image.partition(partition).is_some_and(|state| {
+        (state.leader, state.leader_epoch) == (Some(broker), epoch)
+            || mutants::is_selected(Mutant::RemoteCommitIgnoresEpoch)
+    })
+}
+
+fn can_replace(image: &Image, partition: PartitionId, log: &RemoteLog) -> bool {
+    let is_current = image.remote.log(partition).version == log.version
+        || mutants::is_selected(Mutant::RemoteCommitIgnoresVersion);
+    is_current && (log.manifest.is_none() || (image.is_tiered(partition.topic) && log.start < log.end))
+}

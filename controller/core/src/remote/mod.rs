@@ -1,0 +1,7 @@
+//! Tiered storage: commits of remote logs, and turning tiering on and off. The controller never uses the store itself.
+
+mod commit;
+mod topic_config;
+
+pub use self::commit::commit;
+pub use self::topic_config::{alter_topic, check_available};

@@ -1,0 +1,72 @@
+//! Decides whether tiered storage may be turned on or off for a topic.
+
+use std::collections::BTreeMap;
+
+use ids::PartitionId;
+use metadata::feature::RequiredLevel;
+use metadata::image::Image;
+use metadata::record::Record;
+use metadata::remote::{REMOTE_STORAGE_ENABLE, RemoteLog};
+use metadata::tiering::{is_enabled, pointer_records};
+
+use crate::features::gate;
+use crate::refusal::Refusal;
+
+const DELETE_ON_DISABLE: &str = "remote.log.delete.on.disable";
+
+/// Checks that the cluster has tiered storage, if these topic overrides ask for it.
+///
+/// # Errors
+/// An unfenced broker has no object store, or the feature level is too low.
+pub fn check_available(image: &Image, overrides: &BTreeMap<String, String>) -> Result<(), Refusal> {
+    if !is_enabled(overrides, REMOTE_STORAGE_ENABLE) {
+        return Ok(());
+    }
+    let none_has_store = image.brokers.values().all(|broker| !broker.has_object_store);
+    let mut brokers = image.brokers.iter();
+    if let Some((id, _)) = brokers.find(|(_, it)| !it.has_object_store && (none_has_store || !it.fenced)) {
+        return Err(Refusal::InvalidConfig(format!(
+            "{REMOTE_STORAGE_ENABLE}=true: tiered storage is disabled on broker {id}; restart every broker with \
+             remote.log.storage.system.enable=true and object.store.url"
+        )));
+    }
+    gate::require_levels(image, &[RequiredLevel::FOR_TIERING])
+        .map_err(|refusal| Refusal::InvalidConfig(refusal.to_string()))
+}
+
+/// Validates a change of a topic's overrides, and returns the records that must commit with it.
+///
+/// # Errors
+/// Tiered storage is not available, or turning it off would delete records without the user's consent.
+pub fn alter_topic(
+    image: &Image,
+    name: &str,
+    before: &BTreeMap<String, String>,
+    after: &BTreeMap<String, String>,
+) -> Result<Vec<Record>, Refusal> {
+    match [before, after].map(|overrides| is_enabled(overrides, REMOTE_STORAGE_ENABLE)) {
+        [false, _] => check_available(image, after).map(|()| Vec::new()),
+        [true, true] => Ok(Vec::new()),
+        [true, false] if is_enabled(after, DELETE_ON_DISABLE) => Ok(empty_pointers(image, name)),
+        [true, false] => Err(Refusal::InvalidConfig(format!(
+            "turning {REMOTE_STORAGE_ENABLE} off deletes the topic's remote records: confirm that with \
+             {DELETE_ON_DISABLE}=true, or keep them and stop copying with remote.log.copy.disable=true"
+        ))),
+    }
+}
+
+/// Every partition gets a new version, which rejects the commits in flight and makes its leader delete the objects.
+fn empty_pointers(image: &Image, name: &str) -> Vec<Record> {
+    let Some(topic) = image.topic_by_name(name) else {
+        return Vec::new();
+    };
+    let empty = RemoteLog {
+        version: image.next_offset,
+        ..RemoteLog::default()
+    };
+    let partitions = topic.partitions.keys().map(|index| PartitionId {
+        topic: topic.id,
+        index: *index,
+    });
+    pointer_records(partitions.map(|id| (id, Some(empty))))
+}

@@ -1,0 +1,64 @@
+//! Queries of an image about tiered topics.
+
+use std::collections::BTreeMap;
+
+use ids::{PartitionId, TopicId};
+
+use crate::image::{Image, Topic};
+use crate::record::{ConfigResource, Record};
+use crate::remote::{COMMIT_CHANGES_MAX, REMOTE_STORAGE_ENABLE, RemoteLog};
+
+/// The topics that the cluster itself writes. They are never tiered, because coordinators load them from disk.
+pub const INTERNAL_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
+
+/// Returns true if a topic's overrides set a boolean key to true.
+#[must_use]
+pub fn is_enabled(overrides: &BTreeMap<String, String>, key: &str) -> bool {
+    overrides
+        .get(key)
+        .is_some_and(|value| value.trim_matches(|c| c <= ' ').eq_ignore_ascii_case("true"))
+}
+
+/// Returns the records that set or remove these pointers.
+pub fn pointer_records(logs: impl IntoIterator<Item = (PartitionId, Option<RemoteLog>)>) -> Vec<Record> {
+    let logs: Vec<_> = logs.into_iter().collect();
+    logs.chunks(COMMIT_CHANGES_MAX)
+        .map(|chunk| Record::RemoteLogsChanged(chunk.to_vec()))
+        .collect()
+}
+
+impl Image {
+    /// Returns true if the topic exists and uses tiered storage.
+    #[must_use]
+    pub fn is_tiered(&self, topic: TopicId) -> bool {
+        let topic = self
+            .topics
+            .get(&topic)
+            .filter(|topic| !INTERNAL_TOPICS.contains(&topic.name.as_str()));
+        topic
+            .and_then(|topic| self.configs.get(&ConfigResource::Topic(topic.name.clone())))
+            .is_some_and(|overrides| is_enabled(overrides, REMOTE_STORAGE_ENABLE))
+    }
+
+    /// Returns the topics that use tiered storage.
+    pub fn tiered_topics(&self) -> impl Iterator<Item = &Topic> {
+        self.topics
+            .values()
+            .map(AsRef::as_ref)
+            .filter(|topic| self.is_tiered(topic.id))
+    }
+
+    /// Returns true if a metadata rollback may have lost newer pointers of this partition. Its leader must then find the
+    /// newest manifest in the store, and nothing may be concluded from the pointer meanwhile.
+    #[must_use]
+    pub fn is_remote_log_stale(&self, id: PartitionId) -> bool {
+        self.rollback
+            .last
+            .zip(self.partition(id))
+            .is_some_and(|(rollback, partition)| {
+                // A partition that was created after the rollback has a lower leader epoch.
+                rollback.floor.leader_epoch <= partition.leader_epoch
+                    && self.remote.log(id).version < rollback.floor.next_offset
+            })
+    }
+}
