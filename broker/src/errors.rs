@@ -174,6 +174,7 @@ pub fn code_for_deletion(failure: &DeletionFailure) -> ErrorCode {
 pub fn code_for_read(error: &ReadError) -> ErrorCode {
     match error {
         ReadError::OffsetOutOfRange { .. } => ErrorCode::OFFSET_OUT_OF_RANGE,
+        ReadError::MovedToTieredStorage { .. } => ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE,
         ReadError::Fault(fault) => code_for_fault(fault),
     }
 }

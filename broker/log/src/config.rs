@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use host::WallMs;
+use ids::Offset;
 use wire::codec::Codec;
 
 /// The timestamp type of a topic's records.
@@ -113,6 +114,23 @@ impl Default for CompactionConfig {
     }
 }
 
+/// The facts about a partition's remote log that decide what its local log may delete.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RemoteTier {
+    /// The log start offset is at least this.
+    pub start: Offset,
+    /// The records from `start` to this offset are committed to the object store.
+    pub end: Offset,
+    /// No remote segment is newer than this timestamp.
+    pub largest_timestamp: i64,
+    /// The fields above may be out of date after a metadata rollback, so nothing is deleted because of them.
+    pub is_stale: bool,
+    /// `local.retention.ms`; `None` is unlimited.
+    pub local_retention_ms: Option<u64>,
+    /// `local.retention.bytes`; `None` is unlimited.
+    pub local_retention_bytes: Option<u64>,
+}
+
 /// Configuration of one log. `Default` gives Kafka's defaults.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogConfig {
@@ -148,6 +166,8 @@ pub struct LogConfig {
     pub retention_ms: Option<u64>,
     /// `retention.bytes`; `None` is no limit.
     pub retention_bytes: Option<u64>,
+    /// Set if the topic uses tiered storage.
+    pub remote: Option<RemoteTier>,
     /// The delay before the files of a deleted segment are removed (`file.delete.delay.ms`).
     pub file_delete_delay: Duration,
     /// The time after which an idle producer expires (`producer.id.expiration.ms`).
@@ -158,6 +178,16 @@ pub struct LogConfig {
 }
 
 impl LogConfig {
+    /// Returns the lowest log start offset from which the two tiers have every record.
+    pub(crate) fn lowest_log_start(&self, first_segment: Offset) -> Offset {
+        match self.remote {
+            None => first_segment,
+            Some(remote) if remote.is_stale => Offset::ZERO,
+            Some(remote) if remote.end < first_segment => first_segment.max(remote.start),
+            Some(remote) => remote.start,
+        }
+    }
+
     /// Returns the size of the largest batch that a log accepts.
     pub(crate) fn batch_bytes_max(&self) -> u32 {
         self.max_message_bytes.min(self.segment_bytes)
@@ -183,6 +213,7 @@ impl Default for LogConfig {
             flush_interval: None,
             retention_ms: Some(604_800_000),
             retention_bytes: None,
+            remote: None,
             file_delete_delay: Duration::from_secs(60),
             producer_id_expiration_ms: 86_400_000,
             max_decompressed_bytes: 256 * 1024 * 1024,

@@ -291,6 +291,9 @@ pub enum AppendError {
 /// The error of a read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
+    /// The offset is in the log, but only the object store has it.
+    #[error("offset {requested} was moved to tiered storage")]
+    MovedToTieredStorage { requested: Offset },
     /// The offset is not in the log (L-44).
     #[error("offset {requested} is outside the log's range {log_start} to {log_end}")]
     OffsetOutOfRange {

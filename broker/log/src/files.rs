@@ -113,6 +113,10 @@ impl LazyFile {
         LazyFile::new(self.disk.clone(), self.path.clone())
     }
 
+    pub(crate) fn disk(&self) -> &dyn Disk {
+        &*self.disk
+    }
+
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }

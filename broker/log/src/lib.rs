@@ -41,7 +41,7 @@ pub use cleaner::{
     CancelToken, CleanerLimits, CleanerStats, CleaningPass, CleaningProgress, OffsetMapSize,
     SegmentReplacement, ThrottleFn, TombstonePolicy,
 };
-pub use config::{CleanupPolicy, CompactionConfig, LogConfig, StoredCompression, TimestampKind};
+pub use config::{CleanupPolicy, CompactionConfig, LogConfig, RemoteTier, StoredCompression, TimestampKind};
 pub use dir::{DirIdentity, DirOwner, LogDir, LogDirError, PartitionDir, StoredEnd};
 pub use errors::{
     AppendError, AppendRefusal, CleaningError, InvalidRecord, LogFault, ReadError, RecordError,
@@ -49,13 +49,15 @@ pub use errors::{
 pub use files::LogHost;
 pub use leader_epoch_cache::{EpochEnd, EpochEntry, LeaderEpochCache};
 pub use log::{
-    AbortedTransaction, ActiveProducer, AppendInfo, AppendOrigin, AppendOutcome, BatchList, CleanableRange,
-    CleaningReason, CompletedCopy, CopyProgress, DeletedSegment, DeletionReason, EmptyTail, FileSlice,
-    FirstBatch, FollowerAppendInfo, FullScan, FutureLog, LeaderAppendParams, ListLimits, ListedBatch, Log,
-    LogBounds, ProduceVersionLimits, ReadView, ReplacedFiles, RetentionLimits, SyncAction, SyncJob,
-    SyncReceipt, TimestampedOffset, Writeback, check_payload,
+    AbortedTransaction, ActiveProducer, AppendInfo, AppendOrigin, AppendOutcome, BatchBuffer, BatchList,
+    CleanableRange, CleaningReason, ClosedSegment, CompletedCopy, CopyProgress, DeletedSegment,
+    DeletionReason, EmptyTail, FileSlice, FirstBatch, FollowerAppendInfo, FullScan, FutureLog,
+    LeaderAppendParams, ListLimits, ListedBatch, Log, LogBounds, LogExcerpt, LogTail, ProduceVersionLimits,
+    ReadView, ReplacedFiles, RestartPoint, RetentionLimits, SyncAction, SyncJob, SyncReceipt,
+    TimestampedOffset, Writeback, check_payload,
 };
 pub use producer_state::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
 pub use recovery::{OpenOptions, OpenReport, TruncatedTail};
+pub use segment::AbortedTxn;
 pub use summary::LogSummary;
 pub use types::{CoordinatorEpoch, ProducerEpoch, TopicPartition};

@@ -19,6 +19,8 @@ static OLD_SEGMENTS_GO_FIRST: AtomicBool = AtomicBool::new(false);
 static ABORTED_NOT_INDEXED_AGAIN: AtomicBool = AtomicBool::new(false);
 static STABLE_PAST_OPEN_TRANSACTION: AtomicBool = AtomicBool::new(false);
 static FINISHED_TRANSACTION_REOPENS: AtomicBool = AtomicBool::new(false);
+static DELETED_BEFORE_COPIED: AtomicBool = AtomicBool::new(false);
+static COPIED_PAST_LAST_STABLE: AtomicBool = AtomicBool::new(false);
 static FENCED_OFFSETS_ACCEPTED: AtomicBool = AtomicBool::new(false);
 
 /// Enables a mutant for the life of the process. Returns false if this crate has none of that name.
@@ -40,6 +42,8 @@ pub fn select(name: &str) -> bool {
         "stable_past_open_transaction" => &STABLE_PAST_OPEN_TRANSACTION,
         "finished_transaction_reopens" => &FINISHED_TRANSACTION_REOPENS,
         "fenced_offsets_accepted" => &FENCED_OFFSETS_ACCEPTED,
+        "deleted_before_copied" => &DELETED_BEFORE_COPIED,
+        "copied_past_last_stable" => &COPIED_PAST_LAST_STABLE,
         _ => return false,
     };
     fault.store(true, Ordering::Relaxed);
@@ -119,4 +123,14 @@ pub(crate) fn finished_transaction_reopens() -> bool {
 /// Without verification, a coordinator may append the batch of a fenced producer (breaks T-23).
 pub(crate) fn fenced_offsets_accepted() -> bool {
     FENCED_OFFSETS_ACCEPTED.load(Ordering::Relaxed)
+}
+
+/// Local retention deletes segments that the object store does not have.
+pub(crate) fn deleted_before_copied() -> bool {
+    DELETED_BEFORE_COPIED.load(Ordering::Relaxed)
+}
+
+/// A segment with an open transaction is copied to the object store.
+pub(crate) fn copied_past_last_stable() -> bool {
+    COPIED_PAST_LAST_STABLE.load(Ordering::Relaxed)
 }

@@ -39,6 +39,7 @@ pub fn log_config(topic: &TopicSettings, producer_expiration: Duration) -> LogCo
         flush_interval: topic.flush_interval,
         retention_ms: topic.retention.map(millis),
         retention_bytes: topic.retention_bytes,
+        remote: None,
         producer_id_expiration_ms: millis(producer_expiration),
         max_decompressed_bytes: topic.decompressed_bytes_max,
     }

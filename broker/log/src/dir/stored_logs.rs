@@ -5,7 +5,7 @@ use ids::{LeaderEpoch, Offset, TopicId};
 
 use super::{LogDir, PartitionDir, STRAY_SUFFIX, strip_unique_suffix};
 use crate::checkpoint;
-use crate::config::LogConfig;
+use crate::config::{LogConfig, RemoteTier};
 use crate::errors::LogFault;
 use crate::files::{EPOCH_CHECKPOINT, PARTITION_METADATA, read_text};
 use crate::leader_epoch_cache::EpochEntry;
@@ -59,6 +59,11 @@ impl LogDir {
     /// As [`Log::open`].
     pub fn recover_end(&self, partition: &TopicPartition, now: WallMs) -> Result<StoredEnd, LogFault> {
         let config = LogConfig {
+            // The log may be tiered, and must then keep the leader epochs of its remote records.
+            remote: Some(RemoteTier {
+                is_stale: true,
+                ..RemoteTier::default()
+            }),
             // The topic's configuration is not known yet, so no producer may expire.
             producer_id_expiration_ms: i64::MAX.unsigned_abs() / 2,
             ..LogConfig::default()

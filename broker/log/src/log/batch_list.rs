@@ -10,7 +10,7 @@ use wire::batch::{BatchHeader, HEADER_SIZE};
 use super::file_slice::FileSlice;
 use super::view::{FirstBatch, LogSnapshot, ReadView};
 use crate::errors::LogFault;
-use crate::segment::{ReadAhead, ScanError};
+use crate::segment::{AbortedTxn, ReadAhead, ScanError};
 
 /// From this batch size, one read for each header costs less than copying the records between headers.
 const LARGE_BATCH_BYTES: u32 = 2048;
@@ -28,7 +28,7 @@ pub struct ListLimits {
 #[derive(Clone, Debug)]
 pub struct ListedBatch {
     pub header: BatchHeader,
-    position: u64,
+    pub(super) position: u64,
 }
 
 impl ListedBatch {
@@ -54,10 +54,22 @@ pub struct BatchList {
     /// The log has no other batch between the first requested offset and this one.
     pub end: Offset,
     /// A slice that starts at the first batch.
-    first: Option<FileSlice>,
+    pub(super) first: Option<FileSlice>,
 }
 
 impl BatchList {
+    /// Returns whether each batch belongs to one of these transactions.
+    pub fn aborted_by(&self, aborted: &[AbortedTxn]) -> Vec<bool> {
+        let is_aborted = |batch: &ListedBatch| {
+            let mut of_producer = aborted
+                .iter()
+                .filter(|it| it.producer.0 == batch.header.producer_id);
+            batch.header.attributes.is_transactional()
+                && of_producer.any(|it| (it.first_offset..it.last_offset).contains(&batch.offsets().start))
+        };
+        self.batches.iter().map(is_aborted).collect()
+    }
+
     /// Returns the bytes of the chosen batches, if there are any.
     pub fn slice(&self, mut is_chosen: impl FnMut(&ListedBatch) -> bool) -> Option<FileSlice> {
         let mut chosen = self.batches.iter().filter(|batch| is_chosen(batch));
@@ -100,14 +112,7 @@ impl ReadView {
         };
         let aborted =
             self.with_snapshot(|snapshot| snapshot.aborted_entries(from.offsets().start, list.end))?;
-        let is_aborted = |batch: &ListedBatch| {
-            let mut of_producer = aborted
-                .iter()
-                .filter(|it| it.producer.0 == batch.header.producer_id);
-            is_transactional(batch)
-                && of_producer.any(|it| (it.first_offset..it.last_offset).contains(&batch.offsets().start))
-        };
-        Ok(list.batches.iter().map(is_aborted).collect())
+        Ok(list.aborted_by(&aborted))
     }
 }
 
@@ -118,6 +123,11 @@ impl LogSnapshot {
             end: offsets.end.min(self.bounds.log_end),
             first: None,
         };
+        if self.bounds.log_start.max(offsets.start) < self.local_start() {
+            // The batches are remote, and must not look deleted.
+            list.end = offsets.start;
+            return Ok(list);
+        }
         let Some((index, start)) = self.find(offsets.start)? else {
             return Ok(list);
         };

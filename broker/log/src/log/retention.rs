@@ -26,7 +26,7 @@ pub struct DeletedSegment {
 impl Log {
     /// Deletes the segments that retention allows, oldest first, and raises the log start offset to the first remaining
     /// segment. The files are only renamed; the caller removes the returned paths after `file.delete.delay.ms`. Nothing
-    /// is deleted during a compaction pass.
+    /// is deleted during a compaction pass. Local retention of a tiered log does not move the log start offset.
     ///
     /// # Errors
     /// I/O errors. The log start offset may have moved all the same.
@@ -35,10 +35,14 @@ impl Log {
             return Ok(Vec::new());
         }
         self.apply_pending_renames()?;
+        self.align_log_start()?;
         let limits = match self.config.cleanup.deletes() {
             true => RetentionLimits {
                 bytes: self.config.retention_bytes,
-                ms: self.config.retention_ms,
+                ms: self
+                    .config
+                    .retention_ms
+                    .filter(|ms| self.has_remote_expired(*ms, now)),
             },
             false => RetentionLimits::default(),
         };
@@ -50,19 +54,13 @@ impl Log {
                 rolled => rolled?,
             }
         }
+        if !reasons.is_empty() {
+            self.raise_log_start(self.segments[reasons.len()].base)?;
+        }
+        let copied = self.apply_local_retention(reasons.len(), now)?;
+        reasons.extend(std::iter::repeat_n(DeletionReason::LocalRetention, copied));
         if reasons.is_empty() {
             return Ok(Vec::new());
-        }
-        let first_kept = self.segments[reasons.len()].base;
-        let start = self
-            .bounds
-            .log_start
-            .max(first_kept)
-            .min(self.bounds.high_watermark);
-        match self.increment_log_start(start) {
-            Ok(_) => {}
-            Err(ReadError::Fault(fault)) => return Err(fault),
-            Err(e) => unreachable!("only committed segments are deletable: {e}"),
         }
         let removed: Vec<_> = self.segments.drain(..reasons.len()).collect();
         self.publish_snapshot();
@@ -77,6 +75,15 @@ impl Log {
             });
         }
         Ok(deleted)
+    }
+
+    /// Raises the log start offset, at most to the high watermark.
+    pub(super) fn raise_log_start(&mut self, to: Offset) -> Result<(), LogFault> {
+        match self.increment_log_start(to.min(self.bounds.high_watermark)) {
+            Ok(_) => Ok(()),
+            Err(ReadError::Fault(fault)) => Err(fault),
+            Err(e) => unreachable!("the offset is committed: {e}"),
+        }
     }
 
     /// Renames the files of a deleted segment, or removes them on a full disk. Readers with open handles are unaffected.

@@ -19,6 +19,8 @@ pub enum DeletionReason {
     Size,
     /// Its newest record is older than `retention.ms`.
     Age,
+    /// The object store has its records, and it is past `local.retention.ms` or `local.retention.bytes`.
+    LocalRetention,
 }
 
 /// The retention limits of a log. `None` is unlimited.

@@ -40,7 +40,8 @@ impl Log {
             return Ok(SyncAction::None);
         }
         if end < self.segments[0].base {
-            return self.truncate_fully_and_start_at(end);
+            // A tiered log keeps its log start offset, which would otherwise delete the remote records.
+            return self.truncate_fully_and_start_at(end.min(self.bounds.log_start));
         }
         self.apply_pending_renames()?;
         self.generation += 1;
@@ -191,7 +192,7 @@ impl Log {
     }
 
     /// Removes the newest segment first, so that a crash midway leaves no gap.
-    fn remove_segment_files(&mut self, removed: &[Arc<Segment>]) -> Result<(), LogFault> {
+    pub(super) fn remove_segment_files(&mut self, removed: &[Arc<Segment>]) -> Result<(), LogFault> {
         self.unsynced.dir_state = DirState::Changed;
         for segment in removed.iter().rev() {
             for path in Segment::paths(&self.dir, segment.base) {

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
 use host::File;
+use wire::batch::{Batch, BatchError};
 
 use super::file_slice::FileSlice;
 use super::validate::record_timestamp;
@@ -82,6 +83,11 @@ impl ReadView {
         self.current.load().bounds
     }
 
+    /// Returns the first offset that is on this disk. The records between the log start offset and it are remote.
+    pub fn local_start(&self) -> Offset {
+        self.current.load().local_start()
+    }
+
     /// Returns the size of the largest batch that the log accepts.
     pub fn batch_bytes_max(&self) -> u32 {
         self.current.load().batch_bytes_max
@@ -138,6 +144,9 @@ impl ReadView {
                     log_start,
                     log_end,
                 }));
+            }
+            if from < snapshot.local_start() {
+                return Ok(Err(ReadError::MovedToTieredStorage { requested: from }));
             }
             read(snapshot).map(Ok)
         })?
@@ -221,6 +230,10 @@ impl ReadView {
 }
 
 impl LogSnapshot {
+    pub(super) fn local_start(&self) -> Offset {
+        self.bounds.log_start.max(self.segments[0].base)
+    }
+
     pub(super) fn segment_size(&self, index: usize) -> u32 {
         if index + 1 == self.segments.len() {
             self.end_position
@@ -352,28 +365,13 @@ impl LogSnapshot {
             .map_err(ScanError::Fault)?;
         while let Some((position, batch)) = scanner.next_batch()? {
             let path = segment.log.path();
-            let bad = |e: wire::batch::BatchError| ScanError::Corrupt {
+            let bad = |e: BatchError| ScanError::Corrupt {
                 path: path.to_owned(),
                 position,
                 reason: e.to_string(),
             };
-            if batch.header.record_count == 0 {
-                continue;
-            }
-            let mut records = batch.stream(MAX_DECODE_BYTES).map_err(bad)?;
-            while let Some(record) = records.next_summary() {
-                let record = record.map_err(bad)?;
-                let offset = Offset(batch.header.base_offset + i64::from(record.offset_delta));
-                let timestamp = record_timestamp(&batch.header, record.timestamp_delta);
-                if matches_time(timestamp) && lowest <= offset {
-                    let epoch = batch.header.partition_leader_epoch;
-                    let leader_epoch = (0 <= epoch).then_some(LeaderEpoch(epoch));
-                    return Ok(Some(TimestampedOffset {
-                        timestamp,
-                        offset,
-                        leader_epoch,
-                    }));
-                }
+            if let Some(found) = find_record(&batch, lowest, &matches_time).map_err(bad)? {
+                return Ok(Some(found));
             }
         }
         Ok(None)
@@ -426,6 +424,33 @@ impl LogSnapshot {
         }
         Ok(found)
     }
+}
+
+/// Finds the first record of a batch at or after `lowest` whose timestamp satisfies `matches_time`.
+pub(super) fn find_record(
+    batch: &Batch,
+    lowest: Offset,
+    matches_time: impl Fn(i64) -> bool,
+) -> Result<Option<TimestampedOffset>, BatchError> {
+    if batch.header.record_count == 0 {
+        return Ok(None);
+    }
+    let mut records = batch.stream(MAX_DECODE_BYTES)?;
+    while let Some(record) = records.next_summary() {
+        let record = record?;
+        let offset = Offset(batch.header.base_offset + i64::from(record.offset_delta));
+        let timestamp = record_timestamp(&batch.header, record.timestamp_delta);
+        if matches_time(timestamp) && lowest <= offset {
+            let epoch = batch.header.partition_leader_epoch;
+            let leader_epoch = (0 <= epoch).then_some(LeaderEpoch(epoch));
+            return Ok(Some(TimestampedOffset {
+                timestamp,
+                offset,
+                leader_epoch,
+            }));
+        }
+    }
+    Ok(None)
 }
 
 /// Stored batches already passed a size limit on append. This limit only bounds the time spent on corrupt data.

@@ -69,7 +69,9 @@ impl Log {
 
         let (segments, log_end) = (recovery.segments, recovery.log_end);
         let (epochs, report) = (recovery.epochs, recovery.report);
-        let high_watermark = options.high_watermark.clamp(log_start, log_end);
+        let high_watermark = options
+            .high_watermark
+            .clamp(log_start.max(segments[0].base), log_end);
         let recovery_point = options.recover_from.unwrap_or(log_end).min(log_end);
         let active = ActiveSegment::new(host, &config, active_roll_timestamp(&segments), now);
         // A log that was closed cleanly and is not changed needs no sync.

@@ -31,7 +31,11 @@ impl LogLoader<'_> {
             self.epochs.clear();
             self.stale_txn_indexes.clear();
         }
-        Ok(options.log_start.max(self.segments[0].base))
+        // The records above the first segment's base offset are not yet known to be committed.
+        let first = self.segments[0].base;
+        Ok(options
+            .log_start
+            .max(self.config.lowest_log_start(first).min(first)))
     }
 
     /// Trims and writes the leader epochs. On a full disk the file is written with the next record, and the next
@@ -99,7 +103,7 @@ impl LogLoader<'_> {
                     .any(|other| offset < other && *other <= checked_from);
             if self.log_end < *offset || superseded {
                 remove_if_exists(disk, &self.dir.join(file_name(*offset, ".snapshot")))?;
-            } else if *offset <= checked_from && log_start <= *offset {
+            } else if *offset <= checked_from && log_start.max(self.segments[0].base) <= *offset {
                 usable.push(*offset);
             }
         }

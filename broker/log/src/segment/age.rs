@@ -1,5 +1,7 @@
 //! The age of a segment's records. If records have no timestamp, the file's modification time is used.
 
+use host::WallMs;
+
 use super::Segment;
 use super::scan::{ReadAhead, ScanError};
 use crate::errors::LogFault;
@@ -8,6 +10,12 @@ impl Segment {
     /// Returns the timestamp of the newest record.
     pub(crate) fn largest_timestamp(&self) -> Result<i64, LogFault> {
         self.timestamp_or_mtime(self.max_timestamp()?.timestamp)
+    }
+
+    /// Like [`Segment::largest_timestamp`], but ignores a timestamp in the future, which would keep the segment on disk.
+    pub(crate) fn largest_past_timestamp(&self, now: WallMs) -> Result<i64, LogFault> {
+        let timestamp = self.max_timestamp()?.timestamp;
+        self.timestamp_or_mtime(if now.0 < timestamp { -1 } else { timestamp })
     }
 
     /// Returns the timestamp of the first batch, which must exist.

@@ -29,7 +29,7 @@ use ids::Offset;
 
 pub(crate) use self::scan::{BatchScanner, ReadAhead, ScanError};
 pub(crate) use self::tail::{find_end_offset, find_max_timestamp};
-pub(crate) use self::txn_index::AbortedTxn;
+pub use self::txn_index::AbortedTxn;
 
 /// The number of newest batches whose exact location is cached, so that readers at the tail need no disk lookup.
 const TAIL_BATCHES: usize = 64;

@@ -23,7 +23,7 @@ const ENTRIES_PER_READ: u64 = 128;
 
 /// One aborted transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct AbortedTxn {
+pub struct AbortedTxn {
     pub producer: ProducerId,
     pub first_offset: Offset,
     /// The offset of the abort marker.

@@ -219,7 +219,7 @@ impl LocalPartition {
         let operation = "cannot advance the log start offset";
         match error {
             ReadError::Fault(fault) => self.handle_fault(shared, operation, fault),
-            ReadError::OffsetOutOfRange { .. } => {
+            ReadError::OffsetOutOfRange { .. } | ReadError::MovedToTieredStorage { .. } => {
                 error!(partition = %self.handle.name, %error, what = operation)
             }
         }
