@@ -40,6 +40,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     ("broker/core", "broker-core", &["metadata"]),
     ("broker/records", "coordinator-records", &["wire", "broker-core"]),
     ("broker/store", "store", &["metadata"]),
+    ("broker/remote", "remote-log", &["metadata", "partition-log"]),
     (
         "broker",
         "broker",
@@ -56,6 +57,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "partition-log",
             "broker-core",
             "coordinator-records",
+            "remote-log",
             "store",
         ],
     ),
@@ -88,6 +90,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "controller-core",
             "broker-core",
             "coordinator-records",
+            "remote-log",
             "partition-log",
             "host",
             "wire",

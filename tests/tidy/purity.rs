@@ -8,6 +8,7 @@ const PURE: &[&str] = &[
     "proto/metadata/src",
     "controller/core/src",
     "broker/records/src",
+    "broker/remote/src",
     "broker/core/src",
 ];
 
@@ -21,6 +22,7 @@ const WITHOUT_ASYNC: &[&str] = &[
     "proto/wire/src",
     "broker/log/src",
     "broker/records/src",
+    "broker/remote/src",
 ];
 
 /// All shipped code except `host` and the directory store, which the simulator replaces as a whole.
@@ -37,6 +39,7 @@ const OUTSIDE_HOST: &[&str] = &[
     "proto/wire/src",
     "broker/log/src",
     "broker/records/src",
+    "broker/remote/src",
     "broker/store/src/s3",
     "deploy/cli/src",
 ];

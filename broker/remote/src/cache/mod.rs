@@ -1,0 +1,114 @@
+//! The broker's cache of the object store.
+//!
+//! A lookup never waits. If it misses, the cache queues a download, and the caller repeats the lookup when a download of
+//! its partition has ended. A download therefore outlives the request that caused it, and all readers share it.
+
+mod download;
+mod pool;
+
+use ids::Moment;
+
+pub(crate) use self::download::{Block, Part, PartKey, PartKind};
+pub use self::download::{Download, Downloaded, UnreadableObject};
+use self::pool::Pool;
+pub(crate) use self::pool::Usage;
+use crate::settings::RemoteSettings;
+
+/// The reason why a lookup has no result.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RemoteError {
+    /// The lookup waits for a download, for memory, or for newer metadata.
+    Pending,
+    Unreadable(UnreadableObject),
+}
+
+/// The parts of objects that were read recently.
+#[derive(Debug)]
+#[doc(alias = "RemoteIndexCache")]
+pub struct RemoteCache {
+    pub(crate) settings: RemoteSettings,
+    records: Pool,
+    /// Separate, so that a scan of records evicts nothing that finds them.
+    indexes: Pool,
+    queued: Vec<Download>,
+}
+
+impl RemoteCache {
+    /// Creates an empty cache.
+    pub fn new(settings: RemoteSettings) -> Self {
+        Self {
+            settings,
+            records: Pool::new(settings.record_cache_bytes),
+            indexes: Pool::new(settings.index_cache_bytes),
+            queued: Vec::new(),
+        }
+    }
+
+    /// Returns the downloads to start. Call it after every use of the cache.
+    pub fn take_downloads(&mut self) -> Vec<Download> {
+        std::mem::take(&mut self.queued)
+    }
+
+    /// Stores the result of a download.
+    pub fn complete(&mut self, done: Downloaded, now: Moment) {
+        self.pool(&done.download.kind)
+            .complete(done.download.key, done.result, now);
+    }
+
+    /// Returns the bytes of records and producer snapshots that are cached or being downloaded.
+    pub fn record_bytes(&self) -> u64 {
+        self.records.used_bytes
+    }
+
+    /// Returns the bytes of manifests, pages and indexes that are cached or being downloaded.
+    pub fn index_bytes(&self) -> u64 {
+        self.indexes.used_bytes
+    }
+
+    /// Returns the part that covers the start of `wanted`, or queues that download.
+    pub(crate) fn get(&mut self, wanted: Download, now: Moment) -> Result<Part, RemoteError> {
+        let pool = self.pool(&wanted.kind);
+        match pool
+            .find(wanted.key, now)
+            .map(|(key, entry)| (key, entry.result.clone()))
+        {
+            Some((key, Some(Ok(part)))) => {
+                pool.touch(key, Usage::InUse, now);
+                return Ok(part);
+            }
+            Some((key, Some(Err(reason)))) => return Err(RemoteError::Unreadable(key.unreadable(reason))),
+            Some((_, None)) => {}
+            None if pool.reserve(wanted.key, wanted.size_bytes, now) => self.queued.push(wanted),
+            None => {}
+        }
+        Err(RemoteError::Pending)
+    }
+
+    /// Adds a manifest that this broker has written, which saves its download.
+    pub(crate) fn insert(&mut self, key: PartKey, size_bytes: u64, part: Part, now: Moment) {
+        if self.indexes.reserve(key, size_bytes, now) {
+            self.indexes.complete(key, Some(Ok(part)), now);
+            self.indexes.touch(key, Usage::InUse, now);
+        }
+    }
+
+    /// Returns the end of the block that covers a position, even if it is still being downloaded.
+    pub(crate) fn block_end(&mut self, key: PartKey, now: Moment) -> Option<u64> {
+        self.records.find(key, now).map(|(_, entry)| entry.end)
+    }
+
+    pub(crate) fn mark_consumed(&mut self, block: PartKey, now: Moment) {
+        self.records.touch(block, Usage::Consumed, now);
+    }
+
+    pub(crate) fn spare_record_bytes(&self, now: Moment) -> u64 {
+        self.records.spare_bytes(now)
+    }
+
+    fn pool(&mut self, kind: &PartKind) -> &mut Pool {
+        match kind {
+            PartKind::Manifest | PartKind::Page | PartKind::Index => &mut self.indexes,
+            PartKind::Snapshot | PartKind::Batches { .. } => &mut self.records,
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Deletes the objects of deleted topics, one request's keys at a time.
+//!
+//! A topic is deleted if an image lacks it although an object of it was written before that image. After a metadata
+//! rollback the topic may instead be one that was not adopted. Its objects are then kept, as its local logs are. A topic
+//! that survived the rollback has written a manifest since.
+
+use std::sync::Arc;
+
+use ids::{MetadataOffset, Moment, TopicId};
+use metadata::image::Image;
+
+use crate::keys::{ObjectName, TOPICS, topic_prefix};
+use crate::step::{Outcome, StoreRequest};
+
+#[derive(Debug)]
+pub(super) struct TopicSweep {
+    /// An image of which the store has a copy.
+    image: Arc<Image>,
+    pub starts_at: Moment,
+    request_keys: usize,
+    /// The topics in the store that the image lacks, once they are listed. The last one is in progress.
+    topics: Option<Vec<TopicId>>,
+    /// The topic in progress existed after the last rollback.
+    is_deletable: bool,
+    listed_to: Option<String>,
+    to_delete: Vec<String>,
+}
+
+impl TopicSweep {
+    pub fn new(image: Arc<Image>, starts_at: Moment, request_keys: usize) -> Self {
+        let is_deletable = image.rollback.last.is_none();
+        Self {
+            image,
+            starts_at,
+            request_keys,
+            topics: None,
+            is_deletable,
+            listed_to: None,
+            to_delete: Vec::new(),
+        }
+    }
+
+    /// Returns `None` when the sweep has finished, or when another rollback may have brought topics back.
+    pub fn next_request(&self, current: &Image) -> Option<StoreRequest> {
+        if rollback_floor(current) != rollback_floor(&self.image) {
+            return None;
+        }
+        if !self.to_delete.is_empty() {
+            return Some(StoreRequest::Delete {
+                keys: self.to_delete.clone(),
+            });
+        }
+        Some(match &self.topics {
+            None => StoreRequest::ListFolders {
+                prefix: TOPICS.to_owned(),
+            },
+            Some(topics) => StoreRequest::List {
+                prefix: topic_prefix(*topics.last()?),
+                after: self.listed_to.clone(),
+                limit: self.request_keys,
+            },
+        })
+    }
+
+    pub fn complete(&mut self, outcome: Outcome) {
+        match outcome {
+            Outcome::Done => self.to_delete.clear(),
+            Outcome::Listed(folders) if self.topics.is_none() => {
+                let topics = folders.iter().filter_map(|name| name.parse().ok().map(TopicId));
+                self.topics = Some(topics.filter(|id| !self.image.topics.contains_key(id)).collect());
+            }
+            Outcome::Listed(keys) => self.on_listed(keys),
+            _ => {}
+        }
+    }
+
+    fn on_listed(&mut self, mut keys: Vec<String>) {
+        self.listed_to = keys.last().filter(|_| self.request_keys <= keys.len()).cloned();
+        let written_at = |key: &String| ObjectName::parse(key).map(|name| name.id.written_at);
+        keys.retain(|key| written_at(key).is_some_and(|at| at <= self.image.next_offset));
+        if self.is_deletable {
+            self.to_delete = keys;
+        } else if keys
+            .iter()
+            .any(|key| rollback_floor(&self.image) <= written_at(key))
+        {
+            (self.is_deletable, self.listed_to) = (true, None);
+            return;
+        }
+        if let Some(topics) = self.topics.as_mut().filter(|_| self.listed_to.is_none()) {
+            topics.pop();
+            self.is_deletable = self.image.rollback.last.is_none();
+        }
+    }
+}
+
+fn rollback_floor(image: &Image) -> Option<MetadataOffset> {
+    image.rollback.last.map(|it| it.floor.next_offset)
+}

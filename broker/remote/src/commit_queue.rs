@@ -1,0 +1,49 @@
+//! Combines the commits of all partitions of a broker, so that the controllers' load does not grow with the data.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use ids::Moment;
+use metadata::remote::{COMMIT_CHANGES_MAX, RemoteChange};
+
+/// The minimum time between two commits of a broker.
+const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The changes that wait for the next commit, each with its sender. A sender has at most one.
+#[derive(Debug)]
+pub struct CommitQueue<Sender> {
+    waiting: VecDeque<(RemoteChange, Sender)>,
+    next_at: Moment,
+}
+
+impl<Sender> Default for CommitQueue<Sender> {
+    fn default() -> Self {
+        Self {
+            waiting: VecDeque::new(),
+            next_at: Moment::START,
+        }
+    }
+}
+
+impl<Sender> CommitQueue<Sender> {
+    /// Adds a change.
+    pub fn push(&mut self, change: RemoteChange, sender: Sender) {
+        self.waiting.push_back((change, sender));
+    }
+
+    /// Returns when the next commit is due, or `None` if nothing waits.
+    pub fn due_at(&self) -> Option<Moment> {
+        (!self.waiting.is_empty()).then_some(self.next_at)
+    }
+
+    /// Returns the changes of the next commit, if it is due.
+    pub fn take_due(&mut self, now: Moment) -> Option<(Vec<RemoteChange>, Vec<Sender>)> {
+        self.due_at().filter(|due| *due <= now)?;
+        self.next_at = now.after(COMMIT_INTERVAL);
+        Some(
+            self.waiting
+                .drain(..self.waiting.len().min(COMMIT_CHANGES_MAX))
+                .unzip(),
+        )
+    }
+}

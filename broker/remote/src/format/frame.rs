@@ -1,0 +1,78 @@
+//! The frame around every part of an object, except for the record batches.
+//!
+//! ```text
+//! magic, 4 bytes | format version u16 = 1 | body | CRC-32C u32 of all that precedes it
+//! ```
+//! All numbers are big-endian. A list is a u32 count followed by its items.
+
+use bytes::{Buf, BufMut, Bytes, TryGetError};
+use ids::Offset;
+
+const VERSION: u16 = 1;
+
+/// The reason why bytes from the store cannot be used.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum FormatError {
+    #[error("is missing")]
+    Missing,
+    #[error("is damaged")]
+    Damaged,
+    #[error("has format version {0}, which needs a newer release")]
+    UnknownVersion(u16),
+}
+
+impl From<TryGetError> for FormatError {
+    fn from(_: TryGetError) -> Self {
+        Self::Damaged
+    }
+}
+
+pub(super) type Decoded<T> = Result<T, FormatError>;
+
+pub(super) fn encode(magic: &[u8; 4], write_body: impl FnOnce(&mut Vec<u8>)) -> Bytes {
+    let mut out = magic.to_vec();
+    out.put_u16(VERSION);
+    write_body(&mut out);
+    out.put_u32(crc32c::crc32c(&out));
+    out.into()
+}
+
+pub(super) fn decode<T>(
+    magic: &[u8; 4],
+    bytes: &[u8],
+    read_body: impl FnOnce(&mut &[u8]) -> Decoded<T>,
+) -> Decoded<T> {
+    let (checked, crc) = bytes.split_last_chunk().ok_or(FormatError::Damaged)?;
+    require(crc32c::crc32c(checked) == u32::from_be_bytes(*crc))?;
+    let mut body = checked.strip_prefix(magic).ok_or(FormatError::Damaged)?;
+    let version = body.try_get_u16()?;
+    if version != VERSION {
+        return Err(FormatError::UnknownVersion(version));
+    }
+    let decoded = read_body(&mut body)?;
+    require(body.is_empty()).map(|()| decoded)
+}
+
+pub(super) fn require(condition: bool) -> Decoded<()> {
+    condition.then_some(()).ok_or(FormatError::Damaged)
+}
+
+pub(super) fn put_list<T>(out: &mut Vec<u8>, items: &[T], put: impl Fn(&T, &mut Vec<u8>)) {
+    out.put_u32(items.len() as u32);
+    items.iter().for_each(|item| put(item, out));
+}
+
+/// The list grows with the items that were read, so a wrong count allocates nothing.
+pub(super) fn get_list<T>(body: &mut &[u8], get: impl Fn(&mut &[u8]) -> Decoded<T>) -> Decoded<Vec<T>> {
+    let mut items = Vec::new();
+    for _ in 0..body.try_get_u32()? {
+        items.push(get(body)?);
+    }
+    items.shrink_to_fit();
+    Ok(items)
+}
+
+pub(super) fn get_offset(body: &mut &[u8]) -> Decoded<Offset> {
+    let offset = body.try_get_i64()?;
+    require(0 <= offset).map(|()| Offset(offset))
+}

@@ -1,0 +1,255 @@
+//! The manifest of a remote log, and its pages.
+//!
+//! ```text
+//! "MRMF": list of (leader epoch i32, start offset i64) | list of page entries | list of segment entries
+//! "MRPG": list of segment entries
+//! page entry:    object ID | summary | size of the page u32
+//! segment entry: object ID | summary | size of the index u32 | size of the producer snapshot u32
+//! object ID:     metadata offset i64 | random u64
+//! summary:       start i64 | end i64 | bytes u64 | segments u32 | max timestamp i64 | timestamp for retention i64
+//! ```
+
+use std::ops::Range;
+
+use bytes::{Buf, BufMut, Bytes};
+use ids::{LeaderEpoch, MetadataOffset, Offset};
+use metadata::remote::{ObjectId, ObjectRef};
+use partition_log::{EpochEntry, LeaderEpochCache};
+
+use super::frame::{self, Decoded, FormatError, get_list, get_offset, put_list, require};
+
+const MANIFEST_MAGIC: &[u8; 4] = b"MRMF";
+const PAGE_MAGIC: &[u8; 4] = b"MRPG";
+
+/// The segments of a remote log, oldest first. Each starts where the previous one ends.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Manifest {
+    pub epochs: LeaderEpochCache,
+    /// The older segments.
+    pub pages: Vec<PageEntry>,
+    /// The newest segments. The last one has a producer snapshot.
+    pub segments: Vec<SegmentEntry>,
+}
+
+/// Older segments that a manifest does not list itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Page(pub Vec<SegmentEntry>);
+
+/// A page in a manifest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PageEntry {
+    pub object: ObjectRef,
+    /// Covers only the segments that retention has left, so that a page never needs a rewrite.
+    pub summary: Summary,
+}
+
+/// A segment in a manifest or a page.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias = "RemoteLogSegmentMetadata")]
+pub struct SegmentEntry {
+    pub id: ObjectId,
+    pub summary: Summary,
+    pub index_bytes: u32,
+    /// Zero unless the segment ends where a local segment did.
+    pub snapshot_bytes: u32,
+}
+
+/// The totals of one segment or of consecutive ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Summary {
+    pub start: Offset,
+    pub end: Offset,
+    /// The size of the record batches.
+    pub size_bytes: u64,
+    pub segments: u32,
+    /// −1 if no record has a timestamp.
+    pub max_timestamp: i64,
+    /// The timestamp for retention: `max_timestamp`, or else the time at which the records were written.
+    pub largest_timestamp: i64,
+}
+
+impl Manifest {
+    /// Returns the totals of the whole remote log, or `None` if it is empty.
+    pub fn summary(&self) -> Option<Summary> {
+        self.summaries().reduce(Summary::followed_by)
+    }
+
+    fn summaries(&self) -> impl Iterator<Item = Summary> + Clone {
+        self.pages
+            .iter()
+            .map(|it| it.summary)
+            .chain(self.segments.iter().map(|it| it.summary))
+    }
+
+    /// Encodes the manifest.
+    ///
+    /// # Panics
+    /// If its segments overlap or have a gap, which indicates a bug in the caller.
+    pub fn encode(&self) -> Bytes {
+        assert!(
+            is_contiguous(self.summaries()),
+            "a remote segment must start where the previous one ends"
+        );
+        frame::encode(MANIFEST_MAGIC, |out| {
+            put_list(out, self.epochs.entries(), |entry, out| {
+                out.put_i32(entry.epoch.0);
+                out.put_i64(entry.start.0);
+            });
+            put_list(out, &self.pages, PageEntry::put);
+            put_list(out, &self.segments, SegmentEntry::put);
+        })
+    }
+
+    /// Decodes a manifest.
+    ///
+    /// # Errors
+    /// It is damaged or has an unknown version.
+    pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
+        frame::decode(MANIFEST_MAGIC, bytes, |body| {
+            let epochs = get_list(body, |body| {
+                Ok(EpochEntry {
+                    epoch: LeaderEpoch(body.try_get_i32()?),
+                    start: get_offset(body)?,
+                })
+            })?;
+            let manifest = Self {
+                epochs: LeaderEpochCache::from_entries(epochs),
+                pages: get_list(body, PageEntry::get)?,
+                segments: get_list(body, SegmentEntry::get)?,
+            };
+            require(is_contiguous(manifest.summaries())).map(|()| manifest)
+        })
+    }
+}
+
+impl Page {
+    /// Returns the segments that still belong to the remote log.
+    pub fn live_segments(&self, entry: &PageEntry) -> &[SegmentEntry] {
+        &self.0[self
+            .0
+            .partition_point(|it| it.summary.start < entry.summary.start)..]
+    }
+
+    /// Encodes the page.
+    pub fn encode(&self) -> Bytes {
+        frame::encode(PAGE_MAGIC, |out| put_list(out, &self.0, SegmentEntry::put))
+    }
+
+    /// Decodes a page.
+    ///
+    /// # Errors
+    /// It is damaged or has an unknown version.
+    pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
+        let segments = frame::decode(PAGE_MAGIC, bytes, |body| get_list(body, SegmentEntry::get))?;
+        require(is_contiguous(segments.iter().map(|it| it.summary))).map(|()| Self(segments))
+    }
+}
+
+impl PageEntry {
+    fn put(&self, out: &mut Vec<u8>) {
+        put_id(self.object.id, out);
+        self.summary.put(out);
+        out.put_u32(self.object.size_bytes);
+    }
+
+    fn get(body: &mut &[u8]) -> Decoded<Self> {
+        let (id, summary, size_bytes) = (get_id(body)?, Summary::get(body)?, body.try_get_u32()?);
+        Ok(Self {
+            object: ObjectRef { id, size_bytes },
+            summary,
+        })
+    }
+}
+
+impl SegmentEntry {
+    /// Returns the position of the index in the object.
+    pub fn index_range(&self) -> Range<u64> {
+        self.summary.size_bytes..self.summary.size_bytes + u64::from(self.index_bytes)
+    }
+
+    /// Returns the position of the producer snapshot in the object.
+    pub fn snapshot_range(&self) -> Range<u64> {
+        let start = self.index_range().end;
+        start..start + u64::from(self.snapshot_bytes)
+    }
+
+    /// Returns true if a replica can restart at the end of this segment.
+    pub fn has_snapshot(&self) -> bool {
+        0 < self.snapshot_bytes
+    }
+
+    fn put(&self, out: &mut Vec<u8>) {
+        put_id(self.id, out);
+        self.summary.put(out);
+        out.put_u32(self.index_bytes);
+        out.put_u32(self.snapshot_bytes);
+    }
+
+    fn get(body: &mut &[u8]) -> Decoded<Self> {
+        let entry = Self {
+            id: get_id(body)?,
+            summary: Summary::get(body)?,
+            index_bytes: body.try_get_u32()?,
+            snapshot_bytes: body.try_get_u32()?,
+        };
+        require(u32::try_from(entry.summary.size_bytes).is_ok()).map(|()| entry)
+    }
+}
+
+impl Summary {
+    /// Returns the totals of consecutive segments, or `None` if there are none.
+    pub fn from_segments(segments: &[SegmentEntry]) -> Option<Self> {
+        segments.iter().map(|it| it.summary).reduce(Self::followed_by)
+    }
+
+    fn followed_by(self, next: Self) -> Self {
+        Self {
+            start: self.start,
+            end: next.end,
+            size_bytes: self.size_bytes.saturating_add(next.size_bytes),
+            segments: self.segments.saturating_add(next.segments),
+            max_timestamp: self.max_timestamp.max(next.max_timestamp),
+            largest_timestamp: self.largest_timestamp.max(next.largest_timestamp),
+        }
+    }
+
+    fn put(&self, out: &mut Vec<u8>) {
+        out.put_i64(self.start.0);
+        out.put_i64(self.end.0);
+        out.put_u64(self.size_bytes);
+        out.put_u32(self.segments);
+        out.put_i64(self.max_timestamp);
+        out.put_i64(self.largest_timestamp);
+    }
+
+    fn get(body: &mut &[u8]) -> Decoded<Self> {
+        let summary = Self {
+            start: get_offset(body)?,
+            end: get_offset(body)?,
+            size_bytes: body.try_get_u64()?,
+            segments: body.try_get_u32()?,
+            max_timestamp: body.try_get_i64()?,
+            largest_timestamp: body.try_get_i64()?,
+        };
+        require(summary.start < summary.end).map(|()| summary)
+    }
+}
+
+fn is_contiguous(summaries: impl Iterator<Item = Summary> + Clone) -> bool {
+    summaries
+        .clone()
+        .zip(summaries.skip(1))
+        .all(|(one, next)| one.end == next.start)
+}
+
+fn put_id(id: ObjectId, out: &mut Vec<u8>) {
+    out.put_i64(id.written_at.0);
+    out.put_u64(id.random);
+}
+
+fn get_id(body: &mut &[u8]) -> Decoded<ObjectId> {
+    Ok(ObjectId {
+        written_at: MetadataOffset(body.try_get_i64()?),
+        random: body.try_get_u64()?,
+    })
+}

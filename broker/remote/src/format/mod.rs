@@ -1,0 +1,11 @@
+//! The byte formats of the objects. A released format version never changes; a new one needs a feature level.
+
+mod frame;
+mod identity;
+mod manifest;
+mod segment;
+
+pub use self::frame::FormatError;
+pub use self::identity::StoreIdentity;
+pub use self::manifest::{Manifest, Page, PageEntry, SegmentEntry, Summary};
+pub use self::segment::{Chunk, CopiedSegment, CopyJob, SegmentIndex, decode_snapshot};

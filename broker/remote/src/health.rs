@@ -1,0 +1,124 @@
+//! Tracks one kind of request to the object store: how many may run, how long to back off, and what to report.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ids::Moment;
+
+use crate::step::StoreRequest;
+
+const BACKOFF_MIN: Duration = Duration::from_millis(50);
+const BACKOFF_MAX: Duration = Duration::from_secs(5);
+
+/// Failures are reported once no request has succeeded for this long.
+const FAILING_AFTER: Duration = Duration::from_secs(3);
+
+/// A request that has run for this long is reported.
+const SLOW_AFTER: Duration = Duration::from_secs(10);
+
+/// A failure is no longer reported after this time, in which a retry would have failed or become slow.
+const FAILURE_EXPIRY: Duration = BACKOFF_MAX.saturating_add(SLOW_AFTER);
+
+/// The kinds of request. Each has its own limit and health, because a store may permit one and deny another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RequestKind {
+    Read,
+    Write,
+    /// Listing and deleting.
+    Cleanup,
+}
+
+impl StoreRequest {
+    /// Returns the kind of this request.
+    pub fn kind(&self) -> RequestKind {
+        match self {
+            Self::Get { .. } => RequestKind::Read,
+            Self::Put { .. } | Self::Create { .. } => RequestKind::Write,
+            Self::List { .. } | Self::ListFolders { .. } | Self::Delete { .. } => RequestKind::Cleanup,
+        }
+    }
+}
+
+/// The state of one kind of request.
+#[derive(Debug, Default)]
+pub struct StoreHealth {
+    /// The start time of each request in flight, by its number.
+    in_flight: BTreeMap<u64, Moment>,
+    next_request: u64,
+    /// The limit that throttling has imposed.
+    throttled_to: Option<usize>,
+    failures: Option<Failures>,
+}
+
+/// The failures since the last success.
+#[derive(Debug)]
+struct Failures {
+    count: u32,
+    first_at: Moment,
+    last_at: Moment,
+    message: String,
+}
+
+impl StoreHealth {
+    /// Starts a request and returns its number, unless `pool_size` or throttling allows no further one.
+    pub fn try_start(&mut self, pool_size: usize, now: Moment) -> Option<u64> {
+        if self.throttled_to.unwrap_or(pool_size).min(pool_size) <= self.in_flight.len() {
+            return None;
+        }
+        self.next_request += 1;
+        self.in_flight.insert(self.next_request, now);
+        Some(self.next_request)
+    }
+
+    /// Frees a request's place. A failed request keeps it during its backoff, which limits the rate of retries.
+    pub fn finish(&mut self, request: u64) {
+        self.in_flight.remove(&request);
+    }
+
+    /// Records a success.
+    pub fn on_success(&mut self) {
+        self.failures = None;
+        self.throttled_to = self.throttled_to.and_then(|limit| limit.checked_add(1));
+    }
+
+    /// Halves the concurrency, because the store has asked for fewer requests.
+    pub fn on_throttled(&mut self) {
+        self.throttled_to = Some((self.in_flight.len() / 2).max(1));
+    }
+
+    /// Records a failure, and returns the time to wait before the next attempt. `random` adds jitter.
+    pub fn on_failure(&mut self, message: String, now: Moment, random: u64) -> Duration {
+        let (count, first_at) = self
+            .failures
+            .as_ref()
+            .map_or((0, now), |it| (it.count, it.first_at));
+        self.failures = Some(Failures {
+            count: count.saturating_add(1),
+            first_at,
+            last_at: now,
+            message,
+        });
+        // Many requests can fail at once, so the backoff also grows no faster than the outage.
+        let backoff = BACKOFF_MIN
+            .saturating_mul(2_u32.saturating_pow(count))
+            .min(now.since(first_at));
+        let half = backoff.clamp(2 * BACKOFF_MIN, BACKOFF_MAX) / 2;
+        half + Duration::from_micros(random % half.as_micros() as u64)
+    }
+
+    /// Describes a lasting failure or a request that hangs.
+    pub fn problem(&self, now: Moment) -> Option<String> {
+        let is_current = |it: &&Failures| {
+            FAILING_AFTER <= it.last_at.since(it.first_at) && now.since(it.last_at) < FAILURE_EXPIRY
+        };
+        if let Some(failures) = self.failures.as_ref().filter(is_current) {
+            return Some(format!(
+                "requests have failed for {} s: {}",
+                now.since(failures.first_at).as_secs(),
+                failures.message
+            ));
+        }
+        let waited = now.since(*self.in_flight.values().next()?);
+        (SLOW_AFTER <= waited).then(|| format!("a request has had no response for {} s", waited.as_secs()))
+    }
+}

@@ -1,0 +1,90 @@
+//! The keys of the objects, relative to the store's prefix. Numbers are zero-padded, so that keys sort by them.
+
+use ids::{MetadataOffset, PartitionId, TopicId};
+use metadata::remote::ObjectId;
+
+/// The object that names the cluster to which the store belongs.
+pub const IDENTITY: &str = "identity";
+/// The prefix of the metadata copies.
+pub const METADATA: &str = "metadata/";
+/// The prefix of all remote logs.
+pub const TOPICS: &str = "topics/";
+
+/// The kinds of object in a remote log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ObjectKind {
+    Manifest,
+    Page,
+    Segment,
+}
+
+impl ObjectKind {
+    /// Returns the name of the object of this kind with an ID.
+    pub fn named(self, id: ObjectId) -> ObjectName {
+        ObjectName { id, kind: self }
+    }
+
+    fn extension(self) -> &'static str {
+        match self {
+            Self::Manifest => "manifest",
+            Self::Page => "page",
+            Self::Segment => "segment",
+        }
+    }
+}
+
+/// The name of an object within its partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ObjectName {
+    pub id: ObjectId,
+    pub kind: ObjectKind,
+}
+
+impl ObjectName {
+    /// Returns the object's key.
+    pub fn key(self, partition: PartitionId) -> String {
+        partition_prefix(partition) + &self.file_name()
+    }
+
+    /// Parses the last component of a key. Returns `None` for an object that Millrace did not write.
+    pub fn parse(key: &str) -> Option<Self> {
+        let file_name = key.rsplit('/').next()?;
+        let (written_at, random) = file_name.split_once('.')?.0.split_once('-')?;
+        let id = ObjectId {
+            written_at: MetadataOffset(written_at.parse().ok()?),
+            random: u64::from_str_radix(random, 16).ok()?,
+        };
+        let names = [ObjectKind::Segment, ObjectKind::Manifest, ObjectKind::Page].map(|kind| kind.named(id));
+        names.into_iter().find(|name| name.file_name() == file_name)
+    }
+
+    fn file_name(self) -> String {
+        format!(
+            "{:020}-{:016x}.{}",
+            self.id.written_at.0,
+            self.id.random,
+            self.kind.extension()
+        )
+    }
+}
+
+/// Returns the prefix of a topic's objects.
+pub fn topic_prefix(topic: TopicId) -> String {
+    format!("{TOPICS}{topic}/")
+}
+
+/// Returns the prefix of a partition's objects.
+pub fn partition_prefix(partition: PartitionId) -> String {
+    format!("{}{}/", topic_prefix(partition.topic), partition.index)
+}
+
+/// Returns the key of the copy of the image with this next offset.
+pub fn metadata_copy(offset: MetadataOffset) -> String {
+    format!("{METADATA}{:020}", offset.0)
+}
+
+/// Parses the key of a metadata copy.
+pub fn parse_metadata_copy(key: &str) -> Option<MetadataOffset> {
+    let offset = MetadataOffset(key.strip_prefix(METADATA)?.parse().ok()?);
+    (metadata_copy(offset) == key).then_some(offset)
+}

@@ -1,0 +1,230 @@
+//! Deletes the objects of a partition that nothing names: those that a commit has dropped, and orphans.
+//!
+//! An object may be deleted when a pointer does not name it although it was written before that pointer's version. Only
+//! its writer could still commit it, and that is either this leader or a fenced one. The deletion then waits for readers,
+//! and for a metadata copy that has the pointer.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use ids::{MetadataOffset, Moment};
+
+use super::context::LeaderContext;
+use crate::cache::RemoteError;
+use crate::format::{CopiedSegment, PageEntry, SegmentEntry};
+use crate::keys::{ObjectKind, ObjectName};
+use crate::mutants::{self, Mutant};
+use crate::settings::RemoteSettings;
+use crate::step::{Outcome, StoreRequest};
+
+/// The queue holds the keys of this many delete requests. A later sweep finds the rest.
+const QUEUED_REQUESTS_MAX: usize = 10;
+
+#[derive(Debug)]
+struct Garbage {
+    name: ObjectName,
+    /// The version of a pointer that does not name the object.
+    version: MetadataOffset,
+    due_at: Moment,
+}
+
+/// A comparison of the partition's objects with one version of its remote log.
+#[derive(Debug)]
+struct Sweep {
+    version: MetadataOffset,
+    /// The next offset of the image at the start.
+    started_at: MetadataOffset,
+    /// When the last reader of an older pointer has finished.
+    deletable_at: Moment,
+    named: BTreeSet<ObjectName>,
+    unread_pages: Vec<PageEntry>,
+    listed_to: Option<String>,
+}
+
+#[derive(Debug)]
+pub(super) struct Cleanup {
+    settings: RemoteSettings,
+    queue: VecDeque<Garbage>,
+    /// The number of queued objects that the request in flight deletes.
+    deleting: usize,
+    sweep: Option<Sweep>,
+    sweep_at: Moment,
+    paused_until: Moment,
+    /// The next sweep needs a pointer with at least this version, which rules out a commit of what it finds.
+    pub required_version: MetadataOffset,
+}
+
+impl Cleanup {
+    pub fn new(settings: RemoteSettings, now: Moment) -> Self {
+        Self {
+            settings,
+            queue: VecDeque::new(),
+            deleting: 0,
+            sweep: None,
+            // The previous leader's last uploads arrive meanwhile.
+            sweep_at: now.after(settings.delete_delay),
+            paused_until: now,
+            required_version: MetadataOffset(0),
+        }
+    }
+
+    pub fn request_sweep(&mut self, now: Moment) {
+        self.sweep_at = self.sweep_at.min(now.after(self.settings.delete_delay));
+    }
+
+    /// Queues the objects that the commit of `version` has dropped.
+    pub fn add(&mut self, names: Vec<ObjectName>, version: MetadataOffset, now: Moment) {
+        if self.free_places() < names.len() {
+            return self.request_sweep(now);
+        }
+        let due_at = now.after(self.settings.delete_delay);
+        self.queue.extend(names.into_iter().map(|name| Garbage {
+            name,
+            version,
+            due_at,
+        }));
+    }
+
+    pub fn queued_segments(&self) -> usize {
+        self.queue
+            .iter()
+            .filter(|it| it.name.kind == ObjectKind::Segment)
+            .count()
+    }
+
+    fn free_places(&self) -> usize {
+        (QUEUED_REQUESTS_MAX * self.settings.request_keys).saturating_sub(self.queue.len())
+    }
+
+    /// Returns the times at which there may be work.
+    pub fn timers(&self) -> impl Iterator<Item = Moment> {
+        [self.sweep_at, self.paused_until]
+            .into_iter()
+            .chain(self.queue.front().map(|it| it.due_at))
+    }
+
+    pub fn is_sweep_due(&self, now: Moment) -> bool {
+        self.sweep.is_none() && self.sweep_at <= now && !mutants::is_selected(Mutant::OrphansNotSwept)
+    }
+
+    /// `staged` are the uploads that this leader is going to commit.
+    pub fn next_request(
+        &mut self,
+        ctx: &mut LeaderContext<'_>,
+        staged: &[CopiedSegment],
+    ) -> Option<StoreRequest> {
+        if ctx.now < self.paused_until {
+            return None;
+        }
+        let is_copied = |version| {
+            ctx.image.remote.is_copied(version) || mutants::is_selected(Mutant::DeletedBeforeMetadataCopy)
+        };
+        let due = self
+            .queue
+            .iter()
+            .take_while(|it| it.due_at <= ctx.now && is_copied(it.version));
+        let keys: Vec<_> = due
+            .take(self.settings.request_keys)
+            .map(|it| it.name.key(ctx.partition))
+            .collect();
+        self.deleting = keys.len();
+        if !keys.is_empty() {
+            return Some(StoreRequest::Delete { keys });
+        }
+        self.continue_sweep(ctx, staged).unwrap_or_else(|error| {
+            // An unreadable manifest or page deletes nothing.
+            if error != RemoteError::Pending {
+                (self.sweep, self.sweep_at) = (None, ctx.now.after(self.settings.task_interval));
+            }
+            None
+        })
+    }
+
+    fn continue_sweep(
+        &mut self,
+        ctx: &mut LeaderContext<'_>,
+        staged: &[CopiedSegment],
+    ) -> Result<Option<StoreRequest>, RemoteError> {
+        if self.is_sweep_due(ctx.now) {
+            self.sweep = Some(Sweep::start(ctx, staged)?);
+            self.sweep_at = ctx.now.after(self.settings.sweep_interval);
+        }
+        let has_room = self.settings.request_keys <= self.free_places();
+        let Some(sweep) = &mut self.sweep else {
+            return Ok(None);
+        };
+        while let Some(entry) = sweep.unread_pages.last() {
+            sweep.named.extend(
+                ctx.reader()
+                    .page(entry)?
+                    .live_segments(entry)
+                    .iter()
+                    .map(segment_name),
+            );
+            sweep.unread_pages.pop();
+        }
+        Ok(has_room.then(|| ctx.list_request(sweep.listed_to.clone())))
+    }
+
+    pub fn complete(&mut self, outcome: Outcome, now: Moment) {
+        match outcome {
+            Outcome::Done => drop(self.queue.drain(..self.deleting)),
+            Outcome::Listed(keys) => self.on_listed(keys, now),
+            _ => self.paused_until = now.after(self.settings.failure_pause()),
+        }
+    }
+
+    fn on_listed(&mut self, mut keys: Vec<String>, now: Moment) {
+        let Some(mut sweep) = self.sweep.take() else {
+            return;
+        };
+        let queued: BTreeSet<_> = self.queue.iter().map(|it| it.name).collect();
+        let names = keys.iter().filter_map(|key| ObjectName::parse(key));
+        for name in names.filter(|name| !sweep.named.contains(name) && !queued.contains(name)) {
+            if name.id.written_at <= sweep.version || mutants::is_selected(Mutant::SweepDeletesNewerObjects) {
+                self.queue.push_back(Garbage {
+                    name,
+                    version: sweep.version,
+                    due_at: sweep.deletable_at,
+                });
+            } else if name.id.written_at <= sweep.started_at {
+                self.required_version = self.required_version.max(name.id.written_at);
+                self.request_sweep(now);
+            }
+        }
+        if self.settings.request_keys <= keys.len() {
+            sweep.listed_to = keys.pop();
+            self.sweep = Some(sweep);
+        }
+    }
+}
+
+impl Sweep {
+    fn start(ctx: &mut LeaderContext<'_>, staged: &[CopiedSegment]) -> Result<Self, RemoteError> {
+        let manifest = ctx.reader().manifest()?;
+        let segments = manifest
+            .segments
+            .iter()
+            .chain(staged.iter().map(|it| &it.entry))
+            .map(segment_name);
+        let pages = manifest
+            .pages
+            .iter()
+            .map(|it| ObjectKind::Page.named(it.object.id));
+        Ok(Self {
+            version: ctx.log().version,
+            started_at: ctx.image.next_offset,
+            deletable_at: ctx.now.after(ctx.settings().delete_delay),
+            named: segments
+                .chain(pages)
+                .chain(ctx.log().manifest.map(|it| ObjectKind::Manifest.named(it.id)))
+                .collect(),
+            // The oldest page is read first, before retention can drop it.
+            unread_pages: manifest.pages.iter().rev().copied().collect(),
+            listed_to: None,
+        })
+    }
+}
+
+fn segment_name(segment: &SegmentEntry) -> ObjectName {
+    ObjectKind::Segment.named(segment.id)
+}

@@ -1,0 +1,85 @@
+//! The inputs and the steps of a leader's task.
+
+use ids::{Moment, Offset, PartitionId};
+use metadata::image::Image;
+use metadata::remote::{ObjectId, RemoteChange, RemoteLog};
+use partition_log::{LeaderEpochCache, RestartPoint};
+
+use crate::cache::RemoteCache;
+use crate::format::CopyJob;
+use crate::keys::partition_prefix;
+use crate::reader::RemoteReader;
+use crate::replica::LocalLog;
+use crate::settings::{RemoteSettings, TopicPolicy};
+use crate::step::StoreRequest;
+
+/// The current state of a partition. Both the image and the replica must be in the task's leader epoch.
+#[derive(Debug)]
+pub struct LeaderContext<'a> {
+    pub partition: PartitionId,
+    pub image: &'a Image,
+    pub policy: TopicPolicy,
+    pub local: LocalLog,
+    /// False while [`crate::may_lead`] keeps the replica from serving.
+    pub is_serving: bool,
+    /// [`crate::Collector::is_store_verified`].
+    pub is_store_verified: bool,
+    pub cache: &'a mut RemoteCache,
+    pub now: Moment,
+    pub wall_ms: i64,
+    /// A new random number for every call.
+    pub random: u64,
+}
+
+/// The next step of a leader's task. Every step but `Wait` ends with a call of [`crate::LeaderTask::complete`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LeaderStep {
+    /// Wait until this time, or until the pointer changes or a download of the partition ends.
+    Wait(Moment),
+    /// Report [`partition_log::ReadView::tail`] at this offset as `Inspected`.
+    Inspect(Offset),
+    /// Read the excerpt, encode it, and upload it. The outcome is `Copied`, or `Rejected` if there is no excerpt.
+    Copy(CopyJob),
+    Store(StoreRequest),
+    /// Send the change to the controller. The outcome is `Done`, `Rejected`, or `Failed` without a response.
+    Commit(RemoteChange),
+    /// Call [`partition_log::Log::restart_from_remote`] if the replica is still not serving, and then let it serve.
+    Restart(RestartPoint),
+    /// Call [`partition_log::Log::restore_remote_epochs`].
+    RestoreEpochs(LeaderEpochCache),
+}
+
+impl LeaderContext<'_> {
+    pub(super) fn log(&self) -> RemoteLog {
+        self.image.remote.log(self.partition)
+    }
+
+    /// DeleteRecords and retention raise the replica's log start offset before the pointer has it, and the reverse.
+    pub(super) fn log_start(&self) -> Offset {
+        self.log().start.max(self.local.log_start)
+    }
+
+    pub(super) fn settings(&self) -> RemoteSettings {
+        self.cache.settings
+    }
+
+    pub(super) fn reader(&mut self) -> RemoteReader<'_> {
+        RemoteReader::new(self.cache, self.image, self.partition, self.now)
+    }
+
+    pub(super) fn new_object_id(&mut self) -> ObjectId {
+        self.random = self.random.wrapping_add(1);
+        ObjectId {
+            written_at: self.image.next_offset,
+            random: self.random,
+        }
+    }
+
+    pub(super) fn list_request(&self, after: Option<String>) -> StoreRequest {
+        StoreRequest::List {
+            prefix: partition_prefix(self.partition),
+            after,
+            limit: self.settings().request_keys,
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! The tiered storage work of one partition in one leader epoch, like Kafka's `RLMCopyTask` and `RLMExpirationTask`.
+//!
+//! ```text
+//!  every task interval:  inspect the log ─► commit the log start that retention requires
+//!                                        ─► upload segments ─► upload a manifest ─► commit the pointer
+//!  in between:           delete dropped objects, sweep for orphans
+//! ```
+//!
+//! The task has one step in flight, and derives the next one from the current image. A commit stays in doubt until the
+//! image has a new version of the pointer.
+
+mod cleanup;
+mod context;
+mod copy;
+mod plan;
+mod recovery;
+
+mod update;
+
+use std::time::Duration;
+
+use ids::{LeaderEpoch, Moment, Offset, PartitionId};
+use metadata::image::Image;
+use metadata::remote::RemoteLog;
+
+use self::cleanup::Cleanup;
+pub use self::context::{LeaderContext, LeaderStep};
+use self::copy::Copier;
+use self::recovery::Recovery;
+use self::update::Update;
+use crate::cache::{RemoteError, UnreadableObject};
+use crate::settings::RemoteSettings;
+use crate::step::Outcome;
+
+/// The longest wait of a task that has unfinished work. Free memory in the cache, for example, wakes no task.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The purpose of the step in flight.
+#[derive(Clone, Copy, Debug)]
+enum InFlight {
+    Inspection(Offset),
+    Copy,
+    Upload,
+    Commit,
+    Cleanup,
+    Recovery,
+    LogRepair,
+}
+
+/// The state machine of one partition's leader. A process must have only one for each leader epoch.
+#[derive(Debug)]
+pub struct LeaderTask {
+    leader_epoch: LeaderEpoch,
+    settings: RemoteSettings,
+    /// The pointer as of the last step.
+    seen: RemoteLog,
+    in_flight: Option<InFlight>,
+    paused_until: Moment,
+    next_round_at: Moment,
+    is_retention_due: bool,
+    /// The next round waits until this round's copies are committed or fail. Its retention could otherwise starve them.
+    is_turn_of_copies: bool,
+    has_restored_epochs: bool,
+    /// The manifest has no segment that ends at or below this offset.
+    trimmed_to: Offset,
+    update: Option<Update>,
+    copier: Copier,
+    cleanup: Cleanup,
+    recovery: Recovery,
+    problem: Option<UnreadableObject>,
+}
+
+impl LeaderTask {
+    /// Returns true if the partition's leader needs a task. After tiering is turned off, the task deletes the objects.
+    pub fn is_needed(image: &Image, partition: PartitionId) -> bool {
+        image.remote.logs.contains_key(&partition) || image.is_tiered(partition.topic)
+    }
+
+    /// Creates the task.
+    pub fn new(leader_epoch: LeaderEpoch, settings: RemoteSettings, now: Moment) -> Self {
+        Self {
+            leader_epoch,
+            settings,
+            seen: RemoteLog::default(),
+            in_flight: None,
+            paused_until: now,
+            next_round_at: now,
+            is_retention_due: false,
+            is_turn_of_copies: false,
+            has_restored_epochs: false,
+            trimmed_to: Offset::ZERO,
+            update: None,
+            copier: Copier::default(),
+            cleanup: Cleanup::new(settings, now),
+            recovery: Recovery::default(),
+            problem: None,
+        }
+    }
+
+    /// Returns the object that keeps the task from making progress.
+    pub fn problem(&self) -> Option<&UnreadableObject> {
+        self.problem.as_ref()
+    }
+
+    /// Returns the number of segments that wait for their deletion.
+    pub fn delete_lag_segments(&self) -> usize {
+        self.cleanup.queued_segments()
+    }
+
+    /// Returns the next step.
+    ///
+    /// # Panics
+    /// If the previous step is not complete.
+    pub fn next_step(&mut self, ctx: &mut LeaderContext<'_>) -> LeaderStep {
+        assert!(
+            self.in_flight.is_none(),
+            "a task must have at most one step in flight"
+        );
+        self.observe_pointer(ctx.log(), ctx.now);
+        if ctx.now < self.paused_until {
+            return LeaderStep::Wait(self.paused_until);
+        }
+        let mut wait = self.settings.task_interval;
+        match self.plan(ctx) {
+            Ok(Some((in_flight, step))) => {
+                self.in_flight = Some(in_flight);
+                return step;
+            }
+            Ok(None) => self.problem = None,
+            Err(RemoteError::Pending) => wait = wait.min(RECHECK_INTERVAL),
+            Err(RemoteError::Unreadable(object)) => {
+                (self.problem, self.recovery) = (Some(object), Recovery::default());
+                self.paused_until = ctx.now.after(wait);
+            }
+        }
+        let timers = self
+            .cleanup
+            .timers()
+            .chain([self.next_round_at])
+            .filter(|at| ctx.now < *at);
+        LeaderStep::Wait(timers.fold(ctx.now.after(wait), Moment::min))
+    }
+
+    /// Records the outcome of the step in flight.
+    pub fn complete(&mut self, outcome: Outcome, now: Moment) {
+        let Some(in_flight) = self.in_flight.take() else {
+            return;
+        };
+        self.is_turn_of_copies &=
+            !matches!(outcome, Outcome::Failed | Outcome::Rejected | Outcome::Throttled);
+        match (in_flight, outcome, &mut self.update) {
+            (InFlight::Cleanup, outcome, _) => self.cleanup.complete(outcome, now),
+            (InFlight::Recovery, outcome, _) => self.recovery.complete(outcome),
+            (InFlight::Inspection(from), Outcome::Inspected(tail), _) => {
+                self.copier.tail = Some((from, tail))
+            }
+            (InFlight::Copy, Outcome::Copied(segment), _) => self.copier.on_copied(segment, now),
+            (InFlight::Upload, Outcome::Done, Some(update)) => drop(update.uploads.pop()),
+            (InFlight::Copy | InFlight::Upload, Outcome::Failed, _) => {
+                self.update = None;
+                self.cleanup.request_sweep(now);
+            }
+            (InFlight::Commit, Outcome::Done, Some(update)) => update.is_accepted = true,
+            (InFlight::Commit, Outcome::Failed, _)
+            | (InFlight::LogRepair, Outcome::Done, _)
+            | (_, Outcome::Throttled, _) => {}
+            (InFlight::Commit, _, _) => {
+                // An earlier attempt may have been accepted. No sweep starts until the pointer has changed.
+                self.cleanup.required_version = self.cleanup.required_version.max(self.seen.version.next());
+                self.abandon_uploads(now);
+                self.paused_until = now.after(self.settings.task_interval);
+            }
+            _ => (self.paused_until, self.copier.tail) = (now.after(self.settings.failure_pause()), None),
+        }
+    }
+
+    fn observe_pointer(&mut self, log: RemoteLog, now: Moment) {
+        let before = std::mem::replace(&mut self.seen, log);
+        if before.version == log.version {
+            return;
+        }
+        (self.paused_until, self.recovery, self.problem) = (now, Recovery::default(), None);
+        let is_own = |update: &Update| {
+            update.log
+                == RemoteLog {
+                    version: before.version,
+                    ..log
+                }
+        };
+        let Some(update) = self.update.take().filter(is_own) else {
+            self.trimmed_to = Offset::ZERO;
+            return self.abandon_uploads(now);
+        };
+        if log.manifest.is_some() && log.manifest != before.manifest {
+            self.copier.staged.clear();
+        }
+        if update.needs_sweep {
+            self.cleanup.request_sweep(now);
+        }
+        self.cleanup.add(update.dropped, log.version, now);
+    }
+
+    fn abandon_uploads(&mut self, now: Moment) {
+        (self.update, self.copier) = (None, Copier::default());
+        self.cleanup.request_sweep(now);
+    }
+}

@@ -1,0 +1,183 @@
+//! Chooses the next step of a leader's task, most urgent first.
+
+use ids::Offset;
+use metadata::remote::{RemoteChange, RemoteLog};
+use partition_log::LogTail;
+
+use super::context::{LeaderContext, LeaderStep};
+use super::recovery::RecoveryStep;
+use super::update::Update;
+use super::{InFlight, LeaderTask};
+use crate::cache::RemoteError;
+use crate::format::Manifest;
+use crate::mutants::{self, Mutant};
+
+type Planned = Result<Option<(InFlight, LeaderStep)>, RemoteError>;
+
+impl LeaderTask {
+    pub(super) fn plan(&mut self, ctx: &mut LeaderContext<'_>) -> Planned {
+        if let Some(update) = self.update.take() {
+            return self.continue_update(ctx, update);
+        }
+        let (log, is_stale) = (ctx.log(), ctx.image.is_remote_log_stale(ctx.partition));
+        if !ctx.image.is_tiered(ctx.partition.topic) && (is_stale || log.manifest.is_some()) {
+            // A rollback has lost the record that emptied the pointer.
+            let empty = RemoteLog {
+                version: log.version,
+                ..RemoteLog::default()
+            };
+            return self.continue_update(ctx, Update::for_log_start(empty, Offset::ZERO));
+        }
+        if is_stale {
+            require_store(ctx)?;
+            return match self.recovery.next_step(ctx)? {
+                RecoveryStep::Request(request) => Ok(Some((InFlight::Recovery, LeaderStep::Store(request)))),
+                RecoveryStep::Finished(update) => self.continue_update(ctx, update),
+            };
+        }
+        if !ctx.is_serving {
+            let point = ctx.reader().restart_point(log.end)?;
+            return Ok(Some((InFlight::LogRepair, LeaderStep::Restart(point))));
+        }
+        if log.manifest.is_some() && log.end <= ctx.local.log_start {
+            return self.continue_update(ctx, Update::for_log_start(log, ctx.local.log_start));
+        }
+        self.plan_round(ctx)
+    }
+
+    fn continue_update(&mut self, ctx: &LeaderContext<'_>, update: Update) -> Planned {
+        let update = self.update.insert(update);
+        let change = RemoteChange::Log {
+            partition: ctx.partition,
+            leader_epoch: self.leader_epoch,
+            log: update.log,
+        };
+        match update.uploads.last() {
+            Some(upload) => Ok(Some((InFlight::Upload, LeaderStep::Store(upload.clone())))),
+            None if update.is_accepted => Err(RemoteError::Pending),
+            None => Ok(Some((InFlight::Commit, LeaderStep::Commit(change)))),
+        }
+    }
+
+    fn plan_round(&mut self, ctx: &mut LeaderContext<'_>) -> Planned {
+        if self.copier.is_obsolete(ctx) {
+            self.abandon_uploads(ctx.now);
+        }
+        let position = self.copier.position(ctx);
+        if self.next_round_at <= ctx.now && !self.is_turn_of_copies {
+            self.next_round_at = ctx.now.after(self.settings.task_interval);
+            (self.is_retention_due, self.is_turn_of_copies, self.copier.tail) = (true, true, None);
+        }
+        let Some((_, tail)) = self.copier.tail.filter(|(from, _)| *from == position) else {
+            return Ok(Some((
+                InFlight::Inspection(position),
+                LeaderStep::Inspect(position),
+            )));
+        };
+        // An activity that waits for the store does not hold up the others.
+        let mut idle = Ok(None);
+        for activity in [
+            Self::plan_epochs,
+            Self::plan_retention,
+            Self::plan_cleanup,
+            Self::plan_copy,
+        ] {
+            match activity(self, ctx, tail) {
+                Ok(Some(step)) => return Ok(Some(step)),
+                waiting => idle = idle.and(waiting),
+            }
+        }
+        self.is_turn_of_copies = false;
+        idle
+    }
+
+    fn plan_epochs(&mut self, ctx: &mut LeaderContext<'_>, _: LogTail) -> Planned {
+        let local = &ctx.local;
+        if self.has_restored_epochs
+            || !local.has_remote_records()
+            || local.epochs.epoch_for_offset(local.log_start).is_some()
+        {
+            return Ok(None);
+        }
+        let epochs = ctx.reader().manifest()?.epochs.clone();
+        self.has_restored_epochs = true;
+        Ok(Some((InFlight::LogRepair, LeaderStep::RestoreEpochs(epochs))))
+    }
+
+    fn plan_retention(&mut self, ctx: &mut LeaderContext<'_>, tail: LogTail) -> Planned {
+        let log = ctx.log();
+        if !self.is_retention_due || log.manifest.is_none() {
+            self.is_retention_due = false;
+            return Ok(None);
+        }
+        let mut uncopied_bytes = self.copier.staged_bytes() + tail.size_bytes;
+        if mutants::is_selected(Mutant::RetentionCountsTwice) {
+            let manifest = ctx.reader().manifest()?;
+            let in_both = manifest
+                .segments
+                .iter()
+                .filter(|it| ctx.local.local_start < it.summary.end);
+            uncopied_bytes += in_both.map(|it| it.summary.size_bytes).sum::<u64>();
+        }
+        let (policy, log_start, wall_ms) = (ctx.policy, ctx.log_start(), ctx.wall_ms);
+        let start = match ctx.reader().expiry(policy, log_start, uncopied_bytes, wall_ms) {
+            Err(_) if log.start < log_start => log_start,
+            expiry => expiry?.start,
+        };
+        self.is_retention_due = false;
+        match log.start < start {
+            true => self.continue_update(ctx, Update::for_log_start(log, start)),
+            false => Ok(None),
+        }
+    }
+
+    fn plan_cleanup(&mut self, ctx: &mut LeaderContext<'_>, _: LogTail) -> Planned {
+        require_store(ctx)?;
+        if self.cleanup.is_sweep_due(ctx.now) && ctx.log().version < self.cleanup.required_version {
+            return self.continue_update(ctx, Update::for_pointer(ctx.log()));
+        }
+        let request = self.cleanup.next_request(ctx, &self.copier.staged);
+        Ok(request.map(|request| (InFlight::Cleanup, LeaderStep::Store(request))))
+    }
+
+    fn plan_copy(&mut self, ctx: &mut LeaderContext<'_>, tail: LogTail) -> Planned {
+        require_store(ctx)?;
+        if let Some(job) = tail.closed.and_then(|segment| self.copier.next_job(ctx, segment)) {
+            return Ok(Some((InFlight::Copy, LeaderStep::Copy(job))));
+        }
+        if self.copier.is_within_segment()
+            || (self.copier.staged.is_empty() && !self.has_expired_entries(ctx)?)
+        {
+            return Ok(None);
+        }
+        let manifest = Manifest::clone(&*ctx.reader().manifest()?);
+        let update = Update::for_manifest(ctx, manifest, &self.copier.staged)?;
+        self.is_turn_of_copies = false;
+        self.continue_update(ctx, update)
+    }
+
+    fn has_expired_entries(&mut self, ctx: &mut LeaderContext<'_>) -> Result<bool, RemoteError> {
+        let start = ctx.log().start;
+        if start <= self.trimmed_to {
+            return Ok(false);
+        }
+        let mut reader = ctx.reader();
+        let has_expired = reader
+            .manifest()?
+            .pages
+            .first()
+            .is_some_and(|page| page.summary.end <= start)
+            || reader
+                .find_segment(|it| it.start < start, |it| it.summary.end <= start)?
+                .is_some();
+        if !has_expired {
+            self.trimmed_to = start;
+        }
+        Ok(has_expired)
+    }
+}
+
+/// Nothing is written to or deleted from a store that may belong to another cluster.
+fn require_store(ctx: &LeaderContext<'_>) -> Result<(), RemoteError> {
+    ctx.is_store_verified.then_some(()).ok_or(RemoteError::Pending)
+}

@@ -1,0 +1,153 @@
+//! Finds a remote log again after a metadata rollback has lost its newer pointers.
+//!
+//! A manifest is uploaded after its segments and has only committed records, so the newest one is usable even if its own
+//! commit never happened. The leader keeps as much of it as its local log agrees with.
+
+use std::collections::BTreeSet;
+
+use ids::Offset;
+
+use super::context::LeaderContext;
+use super::update::Update;
+use crate::cache::{RemoteError, UnreadableObject};
+use crate::format::{FormatError, Manifest, SegmentEntry};
+use crate::keys::{ObjectKind, ObjectName, partition_prefix};
+use crate::step::{Outcome, StoreRequest};
+
+/// Enough for a hundred million segments.
+const MANIFEST_BYTES_MAX: u64 = 64 * 1024 * 1024;
+
+#[derive(Debug, Default)]
+pub(super) struct Recovery {
+    stored: BTreeSet<ObjectName>,
+    listed_to: Option<String>,
+    is_listed: bool,
+    /// The manifest that is being examined, once it has been read.
+    candidate: Option<Result<Manifest, FormatError>>,
+    /// The newest manifest that could not be used.
+    skipped: Option<UnreadableObject>,
+}
+
+pub(super) enum RecoveryStep {
+    Request(StoreRequest),
+    Finished(Update),
+}
+
+impl Recovery {
+    /// # Errors
+    /// `Unreadable` if the replica depends on remote records that no usable manifest has. Nothing is deleted then.
+    pub fn next_step(&mut self, ctx: &mut LeaderContext<'_>) -> Result<RecoveryStep, RemoteError> {
+        if !self.is_listed {
+            return Ok(RecoveryStep::Request(ctx.list_request(self.listed_to.clone())));
+        }
+        while let Some(name) = self.newest_manifest(ctx) {
+            let key = name.key(ctx.partition);
+            let reason = match self.candidate.clone() {
+                None => {
+                    return Ok(RecoveryStep::Request(StoreRequest::Get {
+                        key,
+                        range: 0..MANIFEST_BYTES_MAX,
+                    }));
+                }
+                Some(Ok(manifest)) if self.has_pages(&manifest) => return self.finish(ctx, manifest),
+                Some(Ok(_)) => FormatError::Damaged,
+                Some(Err(reason)) => reason,
+            };
+            self.skipped.get_or_insert(UnreadableObject { key, reason });
+            self.stored.remove(&name);
+            self.candidate = None;
+        }
+        if self.stored.iter().any(|name| name.kind == ObjectKind::Segment) {
+            let key = format!("{}*.manifest", partition_prefix(ctx.partition));
+            self.skipped.get_or_insert(UnreadableObject {
+                key,
+                reason: FormatError::Missing,
+            });
+        }
+        self.finish(ctx, Manifest::default())
+    }
+
+    pub fn complete(&mut self, outcome: Outcome) {
+        match outcome {
+            Outcome::Listed(mut keys) => {
+                self.stored
+                    .extend(keys.iter().filter_map(|key| ObjectName::parse(key)));
+                self.is_listed = keys.is_empty();
+                self.listed_to = keys.pop();
+            }
+            Outcome::Read(bytes) => {
+                self.candidate = Some(
+                    bytes
+                        .ok_or(FormatError::Missing)
+                        .and_then(|it| Manifest::decode(&it)),
+                )
+            }
+            _ => {}
+        }
+    }
+
+    /// Manifests that the old pointer had already replaced do not count.
+    fn newest_manifest(&self, ctx: &LeaderContext<'_>) -> Option<ObjectName> {
+        let log = ctx.log();
+        let is_current = |name: &ObjectName| {
+            log.version < name.id.written_at || log.manifest.is_some_and(|it| it.id == name.id)
+        };
+        self.stored
+            .iter()
+            .copied()
+            .rfind(|name| name.kind == ObjectKind::Manifest && is_current(name))
+    }
+
+    fn has_pages(&self, manifest: &Manifest) -> bool {
+        manifest
+            .pages
+            .iter()
+            .all(|page| self.stored.contains(&ObjectKind::Page.named(page.object.id)))
+    }
+
+    fn finish(
+        &self,
+        ctx: &mut LeaderContext<'_>,
+        mut manifest: Manifest,
+    ) -> Result<RecoveryStep, RemoteError> {
+        self.truncate(ctx, &mut manifest)?;
+        let end = manifest.summary().map_or(Offset::ZERO, |it| it.end);
+        if let Some(skipped) = &self.skipped
+            && ctx.local.has_remote_records()
+            && end < ctx.local.local_start
+        {
+            return Err(RemoteError::Unreadable(skipped.clone()));
+        }
+        Ok(RecoveryStep::Finished(Update {
+            needs_sweep: true,
+            ..Update::for_manifest(ctx, manifest, &[])?
+        }))
+    }
+
+    /// Removes the segments at the end that a sweep has deleted as orphans, or from which the serving log has diverged.
+    fn truncate(&self, ctx: &mut LeaderContext<'_>, manifest: &mut Manifest) -> Result<(), RemoteError> {
+        let is_swept = |it: &SegmentEntry| {
+            ctx.local.local_start <= it.summary.start
+                && !self.stored.contains(&ObjectKind::Segment.named(it.id))
+        };
+        if let Some(index) = manifest.segments.iter().position(is_swept) {
+            manifest.segments.truncate(index);
+        }
+        loop {
+            let can_end_log = |it: &SegmentEntry| {
+                let last_epoch = manifest.epochs.epoch_for_offset(Offset(it.summary.end.0 - 1));
+                it.has_snapshot() && (!ctx.is_serving || ctx.local.continues(it.summary.end, last_epoch))
+            };
+            let kept = manifest
+                .segments
+                .iter()
+                .rposition(can_end_log)
+                .map_or(0, |last| last + 1);
+            manifest.segments.truncate(kept);
+            let Some(entry) = manifest.pages.pop_if(|_| kept == 0) else {
+                return Ok(());
+            };
+            manifest.segments = ctx.reader().page(&entry)?.live_segments(&entry).to_vec();
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! Builds the next version of a remote log: the objects to upload, the pointer to commit, and the objects that it drops.
+
+use bytes::Bytes;
+use ids::Offset;
+use metadata::remote::{ObjectRef, RemoteLog};
+
+use super::context::LeaderContext;
+use crate::cache::RemoteError;
+use crate::format::{CopiedSegment, Manifest, Page, PageEntry, SegmentEntry, Summary};
+use crate::keys::{ObjectKind, ObjectName};
+use crate::step::StoreRequest;
+
+/// A change to a remote log that is not committed yet.
+#[derive(Debug)]
+pub(super) struct Update {
+    /// The remaining uploads. The last one is sent first, so that the manifest is stored after its pages.
+    pub uploads: Vec<StoreRequest>,
+    /// The new pointer, with the version that it replaces.
+    pub log: RemoteLog,
+    pub dropped: Vec<ObjectName>,
+    /// The update drops more than `dropped` lists.
+    pub needs_sweep: bool,
+    /// The controller has committed it, and the image will show that.
+    pub is_accepted: bool,
+}
+
+impl Update {
+    /// Commits a pointer that needs no upload.
+    pub fn for_pointer(log: RemoteLog) -> Self {
+        Self {
+            uploads: Vec::new(),
+            log,
+            dropped: Vec::new(),
+            needs_sweep: false,
+            is_accepted: false,
+        }
+    }
+
+    /// Raises the log start offset. The manifest keeps its entries, unless none remains.
+    pub fn for_log_start(log: RemoteLog, start: Offset) -> Self {
+        if start < log.end {
+            return Self::for_pointer(RemoteLog { start, ..log });
+        }
+        let empty = RemoteLog {
+            version: log.version,
+            start,
+            end: log.end,
+            last_epoch: log.last_epoch,
+            ..RemoteLog::default()
+        };
+        Self {
+            needs_sweep: true,
+            ..Self::for_pointer(empty)
+        }
+    }
+
+    /// Replaces the manifest by `manifest`, with `copied` added and without the segments below the log start offset.
+    pub fn for_manifest(
+        ctx: &mut LeaderContext<'_>,
+        mut manifest: Manifest,
+        copied: &[CopiedSegment],
+    ) -> Result<Self, RemoteError> {
+        let mut update = Self::for_pointer(ctx.log());
+        update
+            .dropped
+            .extend(ctx.log().manifest.map(|it| ObjectKind::Manifest.named(it.id)));
+        update.trim_pages(ctx, &mut manifest.pages)?;
+        // The new segments stay in the manifest itself, where a recovery checks that they exist.
+        update.drop_expired(ctx.log_start(), &mut manifest.segments);
+        update.write_pages(ctx, &mut manifest);
+        for segment in copied {
+            manifest.segments.push(segment.entry);
+            for entry in segment.epochs.entries() {
+                if manifest.epochs.latest() < Some(entry.epoch) {
+                    let _ = manifest.epochs.assign(entry.epoch, entry.start);
+                }
+            }
+        }
+        update.drop_expired(ctx.log_start(), &mut manifest.segments);
+        let Some(summary) = manifest.summary() else {
+            let end = ctx.log().end.min(ctx.log_start());
+            return Ok(Self::for_log_start(
+                RemoteLog { end, ..ctx.log() },
+                ctx.log_start(),
+            ));
+        };
+        let _ = (
+            manifest.epochs.truncate_from_start(summary.start),
+            manifest.epochs.truncate_from_end(summary.end),
+        );
+        let object = update.add_upload(ctx, ObjectKind::Manifest, manifest.encode());
+        update.log = RemoteLog {
+            version: ctx.log().version,
+            start: ctx.log_start().max(summary.start),
+            end: summary.end,
+            last_epoch: manifest.epochs.latest(),
+            size_bytes: summary.size_bytes,
+            segments: summary.segments,
+            largest_timestamp: summary.largest_timestamp,
+            manifest: Some(object),
+        };
+        ctx.reader().cache_manifest(object, manifest);
+        Ok(update)
+    }
+
+    /// Reads at most the first and the last affected page. A sweep finds the segments of those in between.
+    fn trim_pages(
+        &mut self,
+        ctx: &mut LeaderContext<'_>,
+        pages: &mut Vec<PageEntry>,
+    ) -> Result<(), RemoteError> {
+        let start = ctx.log_start();
+        let expired = pages.partition_point(|page| page.summary.end <= start);
+        for (index, entry) in pages.drain(..expired).enumerate() {
+            self.dropped.push(ObjectKind::Page.named(entry.object.id));
+            match (index == 0).then(|| ctx.reader().page(&entry)) {
+                Some(Ok(page)) => self.drop_expired(start, &mut page.live_segments(&entry).to_vec()),
+                _ => self.needs_sweep = true,
+            }
+        }
+        if let Some(entry) = pages.first_mut().filter(|entry| entry.summary.start < start) {
+            let mut segments = ctx.reader().page(entry)?.live_segments(entry).to_vec();
+            self.drop_expired(start, &mut segments);
+            entry.summary = Summary::from_segments(&segments).unwrap_or(entry.summary);
+        }
+        Ok(())
+    }
+
+    fn drop_expired(&mut self, start: Offset, segments: &mut Vec<SegmentEntry>) {
+        let expired = segments.partition_point(|it| it.summary.end <= start);
+        self.dropped.extend(
+            segments
+                .drain(..expired)
+                .map(|it| ObjectKind::Segment.named(it.id)),
+        );
+    }
+
+    fn write_pages(&mut self, ctx: &mut LeaderContext<'_>, manifest: &mut Manifest) {
+        let count = ctx.settings().page_segments;
+        while count < manifest.segments.len() {
+            let page = Page(manifest.segments.drain(..count).collect());
+            let summary = Summary::from_segments(&page.0).expect("a page must have at least one segment");
+            let object = self.add_upload(ctx, ObjectKind::Page, page.encode());
+            manifest.pages.push(PageEntry { object, summary });
+        }
+    }
+
+    fn add_upload(&mut self, ctx: &mut LeaderContext<'_>, kind: ObjectKind, bytes: Bytes) -> ObjectRef {
+        let object = ObjectRef {
+            id: ctx.new_object_id(),
+            size_bytes: bytes.len() as u32,
+        };
+        self.uploads.insert(
+            0,
+            StoreRequest::Put {
+                key: kind.named(object.id).key(ctx.partition),
+                parts: vec![bytes],
+            },
+        );
+        object
+    }
+}

@@ -1,0 +1,41 @@
+//! Tiered storage without I/O: the formats in the object store, and the decisions about what to copy, read and delete.
+//! Kafka's equivalent is `RemoteLogManager`.
+//!
+//! ```text
+//!  metadata image          object store
+//!  pointer ──────────────► manifest ─┬─► newest segments
+//!                                    └─► pages ─► older segments
+//! ```
+//!
+//! Objects never change. A leader uploads segments and a new manifest, and then commits the pointer.
+//!
+//! - [`LeaderTask`] copies one partition, applies its retention and deletes its orphans.
+//! - [`Collector`] verifies the store, keeps a copy of the metadata in it, and deletes the objects of deleted topics.
+//! - [`RemoteReader`] serves reads from the [`RemoteCache`], which lists the downloads that they need.
+//!
+//! This crate is pure. The broker and the simulator execute its steps.
+
+#![deny(clippy::unwrap_used)]
+
+mod cache;
+mod collector;
+mod commit_queue;
+pub mod format;
+mod health;
+pub mod keys;
+mod leader;
+pub mod mutants;
+mod reader;
+mod replica;
+mod settings;
+mod step;
+
+pub use cache::{Download, Downloaded, RemoteCache, RemoteError, UnreadableObject};
+pub use collector::{ClusterName, Collector, CollectorContext, CollectorStep};
+pub use commit_queue::CommitQueue;
+pub use health::{RequestKind, StoreHealth};
+pub use leader::{LeaderContext, LeaderStep, LeaderTask};
+pub use reader::{Expiry, RemoteBatches, RemoteRead, RemoteReader};
+pub use replica::{LocalLog, may_lead, remote_tier};
+pub use settings::{RemoteSettings, TopicPolicy};
+pub use step::{Outcome, StoreRequest};

@@ -1,0 +1,209 @@
+//! Lookups in one remote log. Each returns [`RemoteError::Pending`] until the cache has what it needs.
+
+mod records;
+mod retention;
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ids::{Moment, Offset, PartitionId};
+use metadata::image::Image;
+use metadata::remote::{ObjectRef, RemoteLog};
+use partition_log::RestartPoint;
+
+pub use self::records::{RemoteBatches, RemoteRead};
+pub use self::retention::Expiry;
+use crate::cache::{Download, Part, PartKey, PartKind, RemoteCache, RemoteError};
+use crate::format::{FormatError, Manifest, Page, PageEntry, SegmentEntry, SegmentIndex, Summary};
+use crate::keys::{ObjectKind, ObjectName};
+
+/// A remote log as one metadata image shows it.
+#[derive(Debug)]
+#[doc(alias = "RemoteLogReader")]
+pub struct RemoteReader<'a> {
+    cache: &'a mut RemoteCache,
+    partition: PartitionId,
+    log: RemoteLog,
+    is_stale: bool,
+    now: Moment,
+}
+
+impl<'a> RemoteReader<'a> {
+    /// Creates a reader. Use the newest image for every attempt, because the objects of older pointers get deleted.
+    pub fn new(cache: &'a mut RemoteCache, image: &Image, partition: PartitionId, now: Moment) -> Self {
+        Self {
+            cache,
+            partition,
+            log: image.remote.log(partition),
+            is_stale: image.is_remote_log_stale(partition),
+            now,
+        }
+    }
+
+    /// Returns the offset after the last remote record.
+    pub fn end(&self) -> Offset {
+        self.log.end
+    }
+
+    /// Returns the first point at or after `lowest` at which a replica can restart.
+    ///
+    /// # Errors
+    /// A [`RemoteError`].
+    pub fn restart_point(&mut self, lowest: Offset) -> Result<RestartPoint, RemoteError> {
+        let (log_start, epochs) = (self.log.start, self.manifest()?.epochs.clone());
+        if self.log.manifest.is_none() && lowest <= log_start {
+            return Ok(RestartPoint {
+                log_start,
+                offset: log_start,
+                epochs,
+                producer_snapshot: Bytes::new(),
+            });
+        }
+        let found = self.find_segment(
+            |it| lowest <= it.end && log_start < it.end,
+            SegmentEntry::has_snapshot,
+        )?;
+        let segment = found.ok_or(RemoteError::Pending)?;
+        match self.get(
+            ObjectKind::Segment.named(segment.id),
+            segment.snapshot_range(),
+            PartKind::Snapshot,
+        )? {
+            Part::Snapshot(producer_snapshot) => Ok(RestartPoint {
+                log_start,
+                offset: segment.summary.end,
+                epochs,
+                producer_snapshot,
+            }),
+            _ => Err(self.damaged(&segment)),
+        }
+    }
+
+    /// Returns the first segment that has the highest timestamp of the remote log, unless that is below `at_least`.
+    ///
+    /// # Errors
+    /// A [`RemoteError`].
+    pub fn max_timestamp(&mut self, at_least: i64) -> Result<Option<Summary>, RemoteError> {
+        if !self.may_have_timestamp(at_least) {
+            return Ok(None);
+        }
+        let max = self
+            .manifest()?
+            .summary()
+            .map_or(at_least, |it| it.max_timestamp.max(at_least));
+        Ok(self
+            .find_segment(|it| it.max_timestamp == max, |_| true)?
+            .map(|it| it.summary))
+    }
+
+    /// A lookup of a recent timestamp does not need the store.
+    fn may_have_timestamp(&self, timestamp: i64) -> bool {
+        self.is_stale || timestamp <= self.log.largest_timestamp
+    }
+
+    /// Returns the first segment that both conditions accept. `in_range` must accept the summary of its page too.
+    pub(crate) fn find_segment(
+        &mut self,
+        in_range: impl Fn(&Summary) -> bool,
+        is_wanted: impl Fn(&SegmentEntry) -> bool,
+    ) -> Result<Option<SegmentEntry>, RemoteError> {
+        let manifest = self.manifest()?;
+        let find = |segments: &[SegmentEntry]| {
+            segments
+                .iter()
+                .find(|it| in_range(&it.summary) && is_wanted(it))
+                .copied()
+        };
+        for entry in manifest.pages.iter().filter(|entry| in_range(&entry.summary)) {
+            if let Some(found) = find(self.page(entry)?.live_segments(entry)) {
+                return Ok(Some(found));
+            }
+        }
+        Ok(find(&manifest.segments))
+    }
+
+    pub(crate) fn manifest(&mut self) -> Result<Arc<Manifest>, RemoteError> {
+        if self.is_stale {
+            return Err(RemoteError::Pending);
+        }
+        let Some(object) = self.log.manifest else {
+            return Ok(Arc::default());
+        };
+        match self.get(
+            ObjectKind::Manifest.named(object.id),
+            0..object.size_bytes.into(),
+            PartKind::Manifest,
+        )? {
+            Part::Manifest(manifest) => Ok(manifest),
+            _ => unreachable!("a manifest object has no other part"),
+        }
+    }
+
+    pub(crate) fn cache_manifest(&mut self, object: ObjectRef, manifest: Manifest) {
+        let key = self.key(ObjectKind::Manifest.named(object.id), 0);
+        self.cache.insert(
+            key,
+            object.size_bytes.into(),
+            Part::Manifest(manifest.into()),
+            self.now,
+        );
+    }
+
+    pub(crate) fn page(&mut self, entry: &PageEntry) -> Result<Arc<Page>, RemoteError> {
+        match self.get(
+            ObjectKind::Page.named(entry.object.id),
+            0..entry.object.size_bytes.into(),
+            PartKind::Page,
+        )? {
+            Part::Page(page) => Ok(page),
+            _ => unreachable!("a page object has no other part"),
+        }
+    }
+
+    fn index(&mut self, segment: &SegmentEntry) -> Result<Arc<SegmentIndex>, RemoteError> {
+        let Summary {
+            start,
+            end,
+            size_bytes,
+            ..
+        } = segment.summary;
+        let fits = |index: &SegmentIndex| match index.chunks.last() {
+            Some(last) => last.positions.end == size_bytes && start < last.end && last.end <= end,
+            None => size_bytes == 0,
+        };
+        match self.get(
+            ObjectKind::Segment.named(segment.id),
+            segment.index_range(),
+            PartKind::Index,
+        )? {
+            Part::Index(index) if fits(&index) => Ok(index),
+            // The object was replaced by another segment.
+            _ => Err(self.damaged(segment)),
+        }
+    }
+
+    fn damaged(&self, segment: &SegmentEntry) -> RemoteError {
+        RemoteError::Unreadable(
+            self.key(ObjectKind::Segment.named(segment.id), 0)
+                .unreadable(FormatError::Damaged),
+        )
+    }
+
+    fn get(&mut self, object: ObjectName, range: Range<u64>, kind: PartKind) -> Result<Part, RemoteError> {
+        let wanted = Download {
+            key: self.key(object, range.start),
+            size_bytes: range.end - range.start,
+            kind,
+        };
+        self.cache.get(wanted, self.now)
+    }
+
+    fn key(&self, object: ObjectName, position: u64) -> PartKey {
+        PartKey {
+            partition: self.partition,
+            object,
+            position,
+        }
+    }
+}

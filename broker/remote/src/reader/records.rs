@@ -1,0 +1,237 @@
+//! Finds remote record batches by offset and by timestamp, and downloads ahead of sequential readers.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ids::Offset;
+use partition_log::{AbortedTransaction, BatchBuffer};
+
+use super::RemoteReader;
+use crate::cache::{Block, Part, PartKey, PartKind, RemoteError};
+use crate::format::{Chunk, SegmentEntry, SegmentIndex};
+use crate::keys::ObjectKind;
+use crate::mutants::{self, Mutant};
+
+/// The number of blocks that may be ahead of one reader. It limits the requests when segments are small.
+const BLOCKS_AHEAD_MAX: usize = 4;
+
+/// One reader takes at most this fraction of the spare memory, so that downloads shrink when there are many readers.
+const SPARE_MEMORY_DIVISOR: u64 = 4;
+
+/// The result of a read by offset.
+#[derive(Clone, Debug)]
+pub enum RemoteRead {
+    Batches(RemoteBatches),
+    /// The offset is below the log start offset.
+    Deleted,
+    /// Earlier compaction left no remote batch at or after the offset. The local log continues at this one.
+    ContinuesLocally(Offset),
+}
+
+/// Batches of one remote segment, starting with the one that a reader asked for.
+#[derive(Clone, Debug)]
+pub struct RemoteBatches {
+    pub buffer: BatchBuffer,
+    pub index: Arc<SegmentIndex>,
+}
+
+impl RemoteBatches {
+    /// Returns the aborted transactions that overlap these offsets (F-8).
+    pub fn aborted_transactions(&self, offsets: Range<Offset>) -> Vec<AbortedTransaction> {
+        let aborted = self
+            .index
+            .aborted
+            .iter()
+            .filter(|_| !mutants::is_selected(Mutant::RemoteAbortsOmitted));
+        aborted
+            .filter(|it| offsets.start <= it.last_offset && it.first_offset < offsets.end)
+            .map(|it| AbortedTransaction {
+                producer: it.producer,
+                first_offset: it.first_offset,
+            })
+            .collect()
+    }
+}
+
+/// A chunk of a segment.
+struct Location {
+    segment: SegmentEntry,
+    index: Arc<SegmentIndex>,
+    chunk: usize,
+}
+
+impl Location {
+    fn chunk(&self) -> &Chunk {
+        &self.index.chunks[self.chunk]
+    }
+
+    /// Returns the offset after the chunks that end at or before a position.
+    fn offset_at(&self, position: u64) -> Offset {
+        let last = self.index.chunks.iter().rfind(|it| it.positions.end <= position);
+        last.map_or(self.segment.summary.start, |it| it.end)
+    }
+}
+
+impl RemoteReader<'_> {
+    /// Returns the batches from the one that contains `from`. `wanted_bytes` is how much of them the caller will use.
+    ///
+    /// # Errors
+    /// A [`RemoteError`].
+    pub fn read(&mut self, from: Offset, wanted_bytes: u32) -> Result<RemoteRead, RemoteError> {
+        if from < self.log.start {
+            return Ok(RemoteRead::Deleted);
+        }
+        if self.log.end <= from {
+            return Err(RemoteError::Pending);
+        }
+        let Some(location) = self.locate(from..self.log.end, i64::MIN)? else {
+            return Ok(RemoteRead::ContinuesLocally(self.log.end));
+        };
+        let first_window = self.cache.settings.download_bytes_min;
+        let block = self.block(&location, first_window)?;
+        let buffer = from_chunk(&block, location.chunk());
+        let first = buffer
+            .headers()
+            .find(|(_, header)| from.0 <= header.last_offset());
+        let (skipped, header) = first.ok_or_else(|| self.damaged(&location.segment))?;
+        let buffer = BatchBuffer(buffer.0.slice(skipped..));
+        let unread = buffer
+            .0
+            .len()
+            .saturating_sub(header.size().max(wanted_bytes as usize));
+        if unread == 0 {
+            let key = PartKey {
+                position: block.position,
+                ..self.chunk_key(&location)
+            };
+            self.cache.mark_consumed(key, self.now);
+        }
+        if first_window < block.window_bytes || 2 * unread < block.bytes.len() {
+            let window_bytes = block
+                .window_bytes
+                .saturating_mul(2)
+                .min(self.cache.settings.download_bytes_max);
+            // The reader gets any error when it arrives there.
+            let _ = self.read_ahead(
+                location.offset_at(block.position + block.bytes.len() as u64),
+                window_bytes,
+            );
+        }
+        Ok(RemoteRead::Batches(RemoteBatches {
+            buffer,
+            index: location.index,
+        }))
+    }
+
+    /// Returns the first chunk in `offsets` that has a timestamp of at least `timestamp`, and the offset after it. The
+    /// caller searches it, and continues at that offset if the matching records are before `offsets`.
+    ///
+    /// # Errors
+    /// A [`RemoteError`].
+    pub fn chunk_for_timestamp(
+        &mut self,
+        offsets: Range<Offset>,
+        timestamp: i64,
+    ) -> Result<Option<(BatchBuffer, Offset)>, RemoteError> {
+        if self.log.end.max(self.log.start) < offsets.end {
+            return Err(RemoteError::Pending);
+        }
+        if !self.may_have_timestamp(timestamp) {
+            return Ok(None);
+        }
+        let Some(location) = self.locate(offsets, timestamp)? else {
+            return Ok(None);
+        };
+        let mut buffer = from_chunk(
+            &self.block(&location, self.cache.settings.chunk_bytes)?,
+            location.chunk(),
+        );
+        buffer.0.truncate(location.chunk().size_bytes() as usize);
+        Ok(Some((buffer, location.chunk().end)))
+    }
+
+    fn locate(
+        &mut self,
+        mut offsets: Range<Offset>,
+        timestamp: i64,
+    ) -> Result<Option<Location>, RemoteError> {
+        while let Some(segment) = self.find_segment(
+            |it| offsets.start < it.end && it.start < offsets.end && timestamp <= it.max_timestamp,
+            |it| 0 < it.summary.size_bytes,
+        )? {
+            let index = self.index(&segment)?;
+            let is_wanted = |it: &Chunk| offsets.start < it.end && timestamp <= it.max_timestamp;
+            if let Some(chunk) = index.chunks.iter().position(is_wanted) {
+                return Ok(Some(Location {
+                    segment,
+                    index,
+                    chunk,
+                }));
+            }
+            offsets.start = segment.summary.end;
+        }
+        Ok(None)
+    }
+
+    /// Returns the block that contains a chunk. A new download starts at the chunk and covers `window_bytes`.
+    fn block(&mut self, location: &Location, window_bytes: u32) -> Result<Block, RemoteError> {
+        let (start, later) = (
+            location.chunk().positions.start,
+            &location.index.chunks[location.chunk..],
+        );
+        let count = later
+            .partition_point(|it| it.positions.start - start < window_bytes.into())
+            .max(1);
+        let kind = PartKind::Batches {
+            chunks: later[..count].to_vec(),
+            window_bytes,
+        };
+        match self.get(
+            self.chunk_key(location).object,
+            start..later[count - 1].positions.end,
+            kind,
+        )? {
+            Part::Batches(block) => Ok(block),
+            _ => Err(self.damaged(&location.segment)),
+        }
+    }
+
+    /// Requests `window_bytes` from `from` on, and the index that the download after those needs.
+    fn read_ahead(&mut self, mut from: Offset, window_bytes: u32) -> Result<(), RemoteError> {
+        let mut bytes_ahead = 0;
+        for _ in 0..BLOCKS_AHEAD_MAX {
+            let Some(location) = self.locate(from..self.log.end, i64::MIN)? else {
+                break;
+            };
+            if u64::from(window_bytes) <= bytes_ahead {
+                break;
+            }
+            let key = self.chunk_key(&location);
+            if self.cache.block_end(key, self.now).is_none() {
+                let size_bytes =
+                    (self.cache.spare_record_bytes(self.now) / SPARE_MEMORY_DIVISOR).min(window_bytes.into());
+                if u64::from(self.cache.settings.download_bytes_min) <= size_bytes {
+                    let _ = self.block(&location, size_bytes as u32);
+                }
+            }
+            let Some(end) = self.cache.block_end(key, self.now) else {
+                break;
+            };
+            bytes_ahead += end - key.position;
+            from = location.offset_at(end);
+        }
+        Ok(())
+    }
+
+    fn chunk_key(&self, location: &Location) -> PartKey {
+        self.key(
+            ObjectKind::Segment.named(location.segment.id),
+            location.chunk().positions.start,
+        )
+    }
+}
+
+fn from_chunk(block: &Block, chunk: &Chunk) -> BatchBuffer {
+    BatchBuffer(Bytes::from_owner(block.clone()).slice((chunk.positions.start - block.position) as usize..))
+}

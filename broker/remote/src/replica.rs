@@ -1,0 +1,79 @@
+//! Compares a replica's local log with the partition's remote log.
+
+use std::sync::Arc;
+
+use ids::{LeaderEpoch, Offset, PartitionId};
+use metadata::image::Image;
+use partition_log::{LeaderEpochCache, ReadView, RemoteTier};
+
+use crate::mutants::{self, Mutant};
+
+/// The offsets and leader epochs of a local log.
+#[derive(Clone, Debug)]
+pub struct LocalLog {
+    pub log_start: Offset,
+    pub local_start: Offset,
+    pub log_end: Offset,
+    pub epochs: Arc<LeaderEpochCache>,
+}
+
+impl From<&ReadView> for LocalLog {
+    fn from(view: &ReadView) -> Self {
+        // The local start is read first. If both move meanwhile, deleted records then do not look remote.
+        let (local_start, epochs, bounds) = (view.local_start(), view.epochs(), view.bounds());
+        Self {
+            log_start: bounds.log_start,
+            local_start,
+            log_end: bounds.log_end,
+            epochs,
+        }
+    }
+}
+
+impl LocalLog {
+    /// Returns true if the replica depends on the object store for some of its records.
+    pub fn has_remote_records(&self) -> bool {
+        self.log_start < self.local_start
+    }
+
+    /// Returns true if this log reaches `end`, and its last record before `end` is from `last_epoch` or is not local.
+    pub(crate) fn continues(&self, end: Offset, last_epoch: Option<LeaderEpoch>) -> bool {
+        end <= self.local_start
+            || (end <= self.log_end && self.epochs.epoch_for_offset(Offset(end.0 - 1)) == last_epoch)
+    }
+}
+
+/// Adds a partition's pointer to the local retention of its topic. Returns `None` if the topic is not tiered.
+pub fn remote_tier(image: &Image, partition: PartitionId, retention: RemoteTier) -> Option<RemoteTier> {
+    let log = image.remote.log(partition);
+    image.is_tiered(partition.topic).then(|| RemoteTier {
+        start: log.start,
+        end: log.end,
+        largest_timestamp: log.largest_timestamp,
+        is_stale: image.is_remote_log_stale(partition),
+        ..retention
+    })
+}
+
+/// Returns true if an elected replica may start to serve. Otherwise it lacks committed remote records, which win an
+/// unclean election: its [`crate::LeaderTask`] first restarts its log at the remote end.
+pub fn may_lead(image: &Image, partition: PartitionId, local: &LocalLog) -> bool {
+    if !image.is_tiered(partition.topic) || mutants::is_selected(Mutant::LeaderIgnoresRemoteLog) {
+        return true;
+    }
+    let log = image.remote.log(partition);
+    // An empty disk cannot show that the store has no newer manifest.
+    let may_lack_records = image.is_remote_log_stale(partition) && local.log_end == Offset::ZERO;
+    // Earlier compaction can leave equal logs with different epoch entries, so these count only if logs can diverge.
+    let is_after_unclean_election = image
+        .partition(partition)
+        .is_some_and(|it| log.last_epoch < it.last_unclean_epoch);
+    let is_after_rollback = image
+        .rollback
+        .last
+        .is_some_and(|it| log.last_epoch < Some(it.floor.leader_epoch));
+    let has_diverged = log.manifest.is_some()
+        && (is_after_unclean_election || is_after_rollback)
+        && !local.continues(log.end, log.last_epoch);
+    log.start.max(log.end) <= local.log_end && !may_lack_records && !has_diverged
+}

@@ -1,0 +1,46 @@
+//! The requests that the state machines send to the object store, and the outcomes of their steps.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use partition_log::LogTail;
+
+use crate::format::CopiedSegment;
+
+/// A request to the object store. Repeating it is harmless.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StoreRequest {
+    /// Writes the concatenated parts. The outcome is [`Outcome::Done`].
+    Put { key: String, parts: Vec<Bytes> },
+    /// Writes the object unless it exists. The outcome is [`Outcome::Done`] in both cases.
+    Create { key: String, bytes: Bytes },
+    /// Reads as much of the range as the object has. The outcome is [`Outcome::Read`].
+    Get { key: String, range: Range<u64> },
+    /// Lists the first keys under a prefix, in order. The outcome is [`Outcome::Listed`].
+    List {
+        prefix: String,
+        after: Option<String>,
+        limit: usize,
+    },
+    /// Lists the names of the folders directly under a prefix. The outcome is [`Outcome::Listed`].
+    ListFolders { prefix: String },
+    /// The outcome is [`Outcome::Done`], even if an object is missing.
+    Delete { keys: Vec<String> },
+}
+
+/// The outcome of a step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    Done,
+    /// `None` if the object does not exist.
+    Read(Option<Bytes>),
+    Listed(Vec<String>),
+    Inspected(LogTail),
+    Copied(CopiedSegment),
+    /// The copy quota does not allow the upload yet. The caller has waited a little.
+    Throttled,
+    /// The controller rejected the commit, or the local log did not allow the step.
+    Rejected,
+    /// The request failed or timed out. It may have taken effect, or may still do so.
+    Failed,
+}
