@@ -13,11 +13,14 @@ use tracing::error;
 
 /// Spawns a task that aborts the process if it panics.
 pub fn spawn(name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-    tokio::spawn(async move {
-        if AssertUnwindSafe(task).catch_unwind().await.is_err() {
-            abort_process(name);
-        }
-    });
+    tokio::spawn(guard(name, task));
+}
+
+/// Runs a task, and aborts the process if it panics.
+pub async fn guard(name: &'static str, task: impl Future<Output = ()>) {
+    if AssertUnwindSafe(task).catch_unwind().await.is_err() {
+        abort_process(name);
+    }
 }
 
 /// Spawns a thread that aborts the process if it panics.

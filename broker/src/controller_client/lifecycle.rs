@@ -356,7 +356,7 @@ impl LifecycleManager {
             features: millrace_proto::convert::supported_features(),
             rack: self.node.settings.rack.clone(),
             min_insync_replicas: Some(self.node.config.min_isr()),
-            has_object_store: false,
+            has_object_store: self.node.remote.is_some(),
             directories: self.node.dirs.ids().iter().map(ToString::to_string).collect(),
             previous_epoch: clean_shutdown.as_ref().map(|stop| stop.epoch.0),
             unserved: clean_shutdown

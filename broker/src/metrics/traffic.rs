@@ -12,8 +12,10 @@ use ids::TopicId;
 use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 
+use super::remote::{RemoteCounts, RemoteTraffic};
+
 /// The number of topics with labeled series, chosen by bytes transferred.
-const LABELED_TOPICS_MAX: usize = 100;
+pub(super) const LABELED_TOPICS_MAX: usize = 100;
 
 /// Metric names and help texts, in the order of [`TrafficCounter`].
 const COUNTERS: [(&str, &str); COUNTER_COUNT] = [
@@ -58,6 +60,7 @@ enum TrafficCounter {
 
 /// All traffic of this broker.
 pub struct BrokerTopicStats {
+    pub(super) remote: Arc<RemoteCounts>,
     all: Arc<[AtomicU64; COUNTER_COUNT]>,
     topics: Mutex<BTreeMap<TopicId, Weak<TopicMetrics>>>,
 }
@@ -65,6 +68,7 @@ pub struct BrokerTopicStats {
 /// The traffic of one topic; shared by its partitions.
 #[doc(alias = "BrokerTopicMetrics")]
 pub struct TopicMetrics {
+    pub remote: RemoteTraffic,
     name: String,
     all: Arc<[AtomicU64; COUNTER_COUNT]>,
     per_topic: [AtomicU64; PER_TOPIC_COUNTERS],
@@ -87,6 +91,7 @@ impl std::fmt::Debug for TopicMetrics {
 impl BrokerTopicStats {
     pub(super) fn new(metrics: &Metrics) -> Arc<BrokerTopicStats> {
         let traffic = Arc::new(BrokerTopicStats {
+            remote: Arc::default(),
             all: Arc::new(std::array::from_fn(|_| AtomicU64::new(0))),
             topics: Mutex::default(),
         });
@@ -106,6 +111,7 @@ impl BrokerTopicStats {
             return current;
         }
         let created = Arc::new(TopicMetrics {
+            remote: RemoteTraffic::new(Arc::clone(&self.remote)),
             name: name.to_owned(),
             all: Arc::clone(&self.all),
             per_topic: std::array::from_fn(|_| AtomicU64::new(0)),

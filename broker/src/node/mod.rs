@@ -39,6 +39,7 @@ use crate::net::connection_limits::ConnectionCounts;
 use crate::net::memory_pool::MemoryPool;
 use crate::peers::Connector;
 use crate::quotas::QuotaManager;
+use crate::remote::RemoteStorage;
 use crate::share::registry::ShareRegistry;
 use crate::storage::cleaning::UncleanableLogs;
 use crate::storage::dirs::{LogDirs, LogLoading};
@@ -72,6 +73,8 @@ pub struct Node {
     pub entropy: Arc<dyn Entropy>,
     pub controllers: Arc<ControllerClient>,
     pub dirs: Arc<LogDirs>,
+    /// `None` unless tiered storage is enabled.
+    pub remote: Option<Arc<RemoteStorage>>,
     /// The partitions with a local replica.
     pub partitions: Arc<PartitionRegistry>,
     /// The logs that cannot be compacted.
@@ -121,6 +124,8 @@ pub struct NodeParts {
     pub entropy: Arc<dyn Entropy>,
     pub controllers: Arc<ControllerClient>,
     pub dirs: Arc<LogDirs>,
+    /// `None` unless tiered storage is enabled.
+    pub remote: Option<Arc<RemoteStorage>>,
     pub coordinators: Coordinators,
     /// The cluster ID of the log directories.
     pub cluster_id: String,
@@ -168,6 +173,7 @@ impl Node {
             entropy: parts.entropy,
             controllers: parts.controllers,
             dirs: parts.dirs,
+            remote: parts.remote,
             partitions: Arc::default(),
             uncleanable: UncleanableLogs::default(),
             moves: LogMoves::default(),

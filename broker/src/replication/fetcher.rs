@@ -38,6 +38,7 @@ use crate::sleep;
 use crate::small_future_set::SmallFutureSet;
 use crate::storage::event::Event;
 use crate::storage::fetched_data::{FetchedData, FollowerOp};
+use crate::tiering::restart::restart_follower;
 
 /// The interval at which throttled partitions are checked again.
 const THROTTLE_BACKOFF: Duration = Duration::from_millis(50);
@@ -54,6 +55,7 @@ enum Completion {
     Applied(LogOpKind, Option<LogWriteOutcome>),
     LeaderEndOffset(Result<Offset, PartitionError>),
     LeaderStartOffset(Result<Offset, PartitionError>),
+    LeaderLocalStart(Result<Offset, PartitionError>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -284,6 +286,9 @@ impl FetcherTask {
                 fetcher.on_truncated(partition, leader_epoch, outcome, now);
                 Vec::new()
             }
+            Completion::LeaderLocalStart(start) => {
+                return self.restart_from_remote(partition, leader_epoch, start);
+            }
             Completion::LeaderEndOffset(end) => {
                 fetcher.on_latest_offset(partition, leader_epoch, end.map(LogEnd), now)
             }
@@ -396,25 +401,15 @@ impl FetcherTask {
                 Effect::FetchLatestOffset {
                     partition,
                     leader_epoch,
-                } => {
-                    self.query_leader_offset(
-                        partition,
-                        leader_epoch,
-                        request::LATEST,
-                        Completion::LeaderEndOffset,
-                    );
-                }
+                } => self.query_leader_offset(partition, leader_epoch, request::LATEST),
                 Effect::FetchEarliestOffset {
                     partition,
                     leader_epoch,
-                } => {
-                    self.query_leader_offset(
-                        partition,
-                        leader_epoch,
-                        request::EARLIEST,
-                        Completion::LeaderStartOffset,
-                    );
-                }
+                } => self.query_leader_offset(partition, leader_epoch, request::EARLIEST),
+                Effect::RestartFromRemote {
+                    partition,
+                    leader_epoch,
+                } => self.query_leader_offset(partition, leader_epoch, request::EARLIEST_LOCAL),
             }
         }
     }
@@ -450,13 +445,32 @@ impl FetcherTask {
         }));
     }
 
-    fn query_leader_offset(
+    fn restart_from_remote(
         &mut self,
         partition: PartitionId,
         leader_epoch: LeaderEpoch,
-        timestamp: i64,
-        completion: fn(Result<Offset, PartitionError>) -> Completion,
+        local_start: Result<Offset, PartitionError>,
     ) {
+        let node = Arc::clone(&self.node);
+        self.in_flight.push(Box::pin(async move {
+            let outcome = match (node.partitions.get(partition), local_start) {
+                (Some(handle), Ok(start)) => restart_follower(&node, &handle, leader_epoch, start).await,
+                _ => Some(LogWriteOutcome::RemoteUnavailable),
+            };
+            (
+                partition,
+                leader_epoch,
+                Completion::Applied(LogOpKind::Truncate, outcome),
+            )
+        }));
+    }
+
+    fn query_leader_offset(&mut self, partition: PartitionId, leader_epoch: LeaderEpoch, timestamp: i64) {
+        let completion = match timestamp {
+            request::LATEST => Completion::LeaderEndOffset,
+            request::EARLIEST => Completion::LeaderStartOffset,
+            _ => Completion::LeaderLocalStart,
+        };
         let Some(name) = self.followed.get(&partition) else {
             return;
         };
@@ -496,6 +510,7 @@ async fn reuse_or_connect(
 fn classify_error(error: ErrorCode) -> PartitionError {
     match error {
         ErrorCode::OFFSET_OUT_OF_RANGE => PartitionError::OutOfRange,
+        ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE => PartitionError::MovedToTieredStorage,
         ErrorCode::FENCED_LEADER_EPOCH => PartitionError::FencedLeaderEpoch,
         _ => PartitionError::Retriable,
     }

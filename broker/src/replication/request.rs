@@ -27,6 +27,9 @@ pub const LATEST: i64 = -1;
 /// The ListOffsets timestamp for the log start offset.
 pub const EARLIEST: i64 = -2;
 
+/// The ListOffsets timestamp for the first offset that the leader has on its disk.
+pub const EARLIEST_LOCAL: i64 = -4;
+
 /// Builds the Fetch request that a fetcher has planned.
 pub fn fetch(node: &Node, plan: &FetchPlan) -> FetchRequest {
     let settings = &node.settings.replica_fetch;

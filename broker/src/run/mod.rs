@@ -31,6 +31,7 @@ use crate::controller_client::{ControllerClient, cluster_id};
 use crate::coordinator::Coordinators;
 use crate::metrics::{BrokerMonitor, register_gauges};
 use crate::node::{Node, NodeParts};
+use crate::remote::RemoteStorage;
 use crate::storage::dirs::{self, LogDirs, LogDirsError};
 
 /// Runs a broker until it is asked to stop.
@@ -131,6 +132,11 @@ async fn run_broker(
         Ok(found) => found,
         Err(error) => return log_dirs_error(&error),
     };
+    let open_store = |store| RemoteStorage::open(store, &config, &clock, &entropy);
+    let remote = match settings.object_store.as_ref().map(open_store).transpose() {
+        Ok(remote) => remote,
+        Err(problem) => return ExitReason::StartupFailed(vec![problem]),
+    };
     serve_metrics(endpoint, &monitor);
     security.start_reloading(&monitor.metrics.metrics);
     let hostname = local_hostname(&settings);
@@ -161,6 +167,7 @@ async fn run_broker(
         Err(error) => return ExitReason::Failed(format!("cannot start threads: {error}")),
     };
     let node = Node::new(NodeParts {
+        remote,
         coordinators,
         config,
         settings,

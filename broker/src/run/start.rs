@@ -27,7 +27,7 @@ use crate::storage::lane;
 use crate::storage::shared::{LaneContext, PendingDeletion};
 use crate::storage::stall_watchdog::StallWatchdog;
 use crate::storage::sync::SyncThreads;
-use crate::{cleaner, critical_task, log_mover};
+use crate::{cleaner, critical_task, log_mover, tiering};
 
 /// The maximum number of lanes. More threads would only contend for the disk.
 const LANES_MAX: usize = 8;
@@ -153,6 +153,10 @@ pub fn housekeeping(
     vec![
         tokio::spawn(high_watermarks),
         tokio::spawn(recovery),
+        tokio::spawn(critical_task::guard(
+            "tiered storage",
+            tiering::supervisor::run(Arc::clone(node)),
+        )),
         tokio::spawn(cleaner::run(Arc::clone(node), lanes.clone())),
         tokio::spawn(log_mover::run(Arc::clone(node))),
         tokio::spawn(log_mover::directory_assignment::run(Arc::clone(node))),

@@ -6,7 +6,7 @@ use broker_core::group::GroupId;
 use broker_core::share::{DeadLetterCause, DeadLetters};
 use bytes::Bytes;
 use ids::Offset;
-use partition_log::{FirstBatch, ListLimits, ListedBatch, ReadView, TopicPartition};
+use partition_log::{BatchList, FirstBatch, ListLimits, ListedBatch, TopicPartition};
 use wire::batch::{Batch, BatchBuilder};
 use wire::codec::Codec;
 use wire::messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
@@ -19,6 +19,11 @@ const COPIED_BYTES_MAX: usize = 512 << 10;
 /// Stored batches already passed a size limit on append. This limit only bounds the time spent on corrupt data.
 const DECODED_BYTES_MAX: usize = 1 << 30;
 const REPLICATION_TIMEOUT_MS: i32 = 5_000;
+const ONE_BATCH: ListLimits = ListLimits {
+    offsets_max: 1,
+    bytes_max: 0,
+    first: FirstBatch::Always,
+};
 
 /// One record for the dead-letter topic.
 pub struct Letter {
@@ -48,10 +53,13 @@ pub fn split(due: &[DeadLetters]) -> Vec<Letter> {
 ///
 /// # Errors
 /// The log cannot be read.
-pub fn copy_records(log: &ReadView, letters: &mut Vec<Letter>) -> Result<(), String> {
+pub fn copy_records(
+    list_from: impl Fn(Offset, ListLimits) -> Result<BatchList, String>,
+    letters: &mut Vec<Letter>,
+) -> Result<(), String> {
     let (mut done, mut copied_bytes) = (0, 0);
     while done < letters.len() && copied_bytes < COPIED_BYTES_MAX {
-        let (batch, mut end) = read_batch(log, letters[done].source.offsets.start)?;
+        let (batch, mut end) = read_batch(&list_from(letters[done].source.offsets.start, ONE_BATCH)?)?;
         if let Some(batch) = &batch
             && let Ok(mut records) = batch.stream(DECODED_BYTES_MAX)
         {
@@ -82,16 +90,8 @@ pub fn copy_records(log: &ReadView, letters: &mut Vec<Letter>) -> Result<(), Str
     Ok(())
 }
 
-/// Returns the first batch that ends at or after an offset, and the offset after it.
-fn read_batch(log: &ReadView, offset: Offset) -> Result<(Option<Batch>, Offset), String> {
-    let limits = ListLimits {
-        offsets_max: 1,
-        bytes_max: 0,
-        first: FirstBatch::Always,
-    };
-    let list = log
-        .list_batches(offset..log.bounds().log_end, limits)
-        .map_err(|fault| fault.to_string())?;
+/// Returns the batch of a list, and the offset after it.
+fn read_batch(list: &BatchList) -> Result<(Option<Batch>, Offset), String> {
     let bytes = list
         .slice(ListedBatch::has_user_records)
         .map(|slice| slice.read())

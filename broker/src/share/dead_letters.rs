@@ -17,6 +17,7 @@ use super::handle::SharePartitionHandle;
 use crate::auto_create;
 use crate::node::Node;
 use crate::replication::broker_client::BrokerAddress;
+use crate::tiering::reads::TieredLog;
 
 /// The topic configuration that lets share groups write their dead letters to a topic.
 const ENABLE_KEY: &str = "errors.deadletterqueue.group.enable";
@@ -81,8 +82,19 @@ async fn attempt(
     let (address, destination) = find_destination(node, &image, &config.topic, handle.key.partition.index)?;
     let mut letters = dead_letter_batch::split(due);
     if config.copies_records {
-        let log = handle.replica.log.clone();
-        let copy = move || dead_letter_batch::copy_records(&log, &mut letters).map(|()| letters);
+        let (node, replica) = (Arc::clone(node), Arc::clone(&handle.replica));
+        let list_from = move |offset, limits| {
+            let log = TieredLog {
+                node: &node,
+                handle: &replica,
+            };
+            match log.list_batches(offset..replica.log.bounds().log_end, limits) {
+                Ok(Some(listed)) => Ok(listed.list),
+                Ok(None) => Err("waiting for the object store".to_owned()),
+                Err(code) => Err(format!("reading the records fails with {code}")),
+            }
+        };
+        let copy = move || dead_letter_batch::copy_records(list_from, &mut letters).map(|()| letters);
         let copied = tokio::task::spawn_blocking(copy)
             .await
             .unwrap_or_else(|error| Err(error.to_string()));

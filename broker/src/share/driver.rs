@@ -22,6 +22,7 @@ use crate::errors;
 use crate::node::Node;
 use crate::storage::delayed_fetch::FetchWatcher;
 use crate::storage::partition_handle::PartitionHandle;
+use crate::tiering::reads::TieredLog;
 
 /// The delay before a failed load is reported, because clients retry without a backoff.
 const LOAD_ERROR_BACKOFF: Duration = Duration::from_millis(100);
@@ -159,6 +160,7 @@ async fn load(node: &Arc<Node>, handle: &SharePartitionHandle) -> Result<SharePa
     );
     let loaded = match reply {
         Ok(Some(stored)) => start_offset(node, handle, &stored, config.offset_reset)
+            .await
             .map(|start| SharePartition::new(config, &stored, handle.leader_epoch, start, node.now())),
         Err(Refusal::FencedLeaderEpoch) => Err(ErrorCode::NOT_LEADER_OR_FOLLOWER),
         // The group coordinator has not assigned this partition to any member yet.
@@ -170,7 +172,7 @@ async fn load(node: &Arc<Node>, handle: &SharePartitionHandle) -> Result<SharePa
     loaded
 }
 
-fn start_offset(
+async fn start_offset(
     node: &Node,
     handle: &SharePartitionHandle,
     stored: &StoredState,
@@ -199,7 +201,15 @@ fn start_offset(
                 .saturating_sub(age.as_millis().try_into().unwrap_or(i64::MAX));
             let found = log.offset_for_timestamp(since_ms.max(0), bounds.high_watermark);
             let found = found.map_err(|fault| errors::code_for_fault(&fault))?;
-            Ok(found.map_or(bounds.high_watermark, |record| record.offset))
+            let remote = TieredLog {
+                node,
+                handle: &handle.replica,
+            }
+            .remote_offset_for_timestamp(since_ms.max(0));
+            Ok(remote
+                .await?
+                .or(found)
+                .map_or(bounds.high_watermark, |record| record.offset))
         }
     }
 }

@@ -11,7 +11,7 @@ use broker_core::share::{
     SharePartition,
 };
 use ids::{Moment, Offset, PartitionId};
-use partition_log::{BatchList, FileSlice, FirstBatch, ListLimits, ListedBatch, LogFault};
+use partition_log::{FileSlice, FirstBatch, ListLimits, ListedBatch};
 use tokio::sync::Notify;
 use wire::ErrorCode;
 
@@ -19,8 +19,9 @@ use super::driver;
 use super::handle::{Inactive, Session, SharePartitionHandle};
 use crate::errors;
 use crate::node::Node;
+use crate::tiering::reads::{TieredList, TieredLog};
 
-/// How long a fetch waits for a share partition's load or lease, even if its own wait is shorter. A client that polls
+/// How long a fetch waits for a share partition's load, lease or download, even if its own wait is shorter. A client that polls
 /// without waiting would otherwise never get a record from a slow cluster.
 const PREPARATION_WAIT: Duration = Duration::from_secs(1);
 
@@ -115,8 +116,7 @@ impl ShareFetch<'_> {
                     wait = wait.max(PREPARATION_WAIT);
                     queued.waker.notify_one();
                 }
-                Ok(Err(fault)) => results.push((id, Err(errors::code_for_fault(&fault)))),
-                Err(Inactive::Failed(code)) => results.push((id, Err(code))),
+                Ok(Err(code)) | Err(Inactive::Failed(code)) => results.push((id, Err(code))),
                 Err(Inactive::Unloaded) => match driver::open(self.node, session, id) {
                     Ok(reopened) => {
                         *handle = reopened;
@@ -145,7 +145,7 @@ impl ShareFetch<'_> {
                 continue;
             };
             match self.list(handle, from, &bounds) {
-                Ok(list) if list.end == bounds.readable.end => {
+                Ok(Some(TieredList { list, .. })) if list.end == bounds.readable.end => {
                     bytes += list
                         .batches
                         .iter()
@@ -164,7 +164,7 @@ impl ShareFetch<'_> {
         &mut self,
         handle: &SharePartitionHandle,
         partition: &mut SharePartition,
-    ) -> Result<Attempt, LogFault> {
+    ) -> Result<Attempt, ErrorCode> {
         partition.config.clone_from(self.config);
         let bounds = handle.bounds(self.config.isolation);
         let from = match partition.availability(&bounds, self.arrived_at) {
@@ -172,8 +172,12 @@ impl ShareFetch<'_> {
             Availability::AwaitingLease => return Ok(Attempt::Preparing),
             Availability::Nothing => return Ok(Attempt::Nothing),
         };
-        let list = self.list(handle, from, &bounds)?;
-        let log = self.classify(handle, from, &list)?;
+        let Some(listed) = self.list(handle, from, &bounds)? else {
+            return Ok(Attempt::Preparing);
+        };
+        let Some(log) = self.classify(handle, from, &listed)? else {
+            return Ok(Attempt::Skipped);
+        };
         let member = &self.session.key.member;
         let acquired = partition.acquire(member, &log, bounds.memory, &mut self.budget, self.node.now());
         let has_acquired = |batch: &ListedBatch| {
@@ -183,8 +187,11 @@ impl ShareFetch<'_> {
                 .get(next)
                 .is_some_and(|it| it.offsets.start < offsets.end)
         };
-        Ok(match list.slice(has_acquired) {
+        Ok(match listed.list.slice(has_acquired) {
             Some(slice) => {
+                if listed.remote.is_some() {
+                    self.log(handle).record_remote_bytes(slice.size_bytes);
+                }
                 self.bytes_left = self.bytes_left.saturating_sub(slice.size_bytes);
                 handle.replica.traffic.consumed(slice.size_bytes.into());
                 Attempt::Acquired(Delivery { acquired, slice })
@@ -199,7 +206,7 @@ impl ShareFetch<'_> {
         handle: &SharePartitionHandle,
         from: Offset,
         bounds: &FetchBounds,
-    ) -> Result<BatchList, LogFault> {
+    ) -> Result<Option<TieredList>, ErrorCode> {
         let limits = ListLimits {
             offsets_max: self
                 .budget
@@ -212,26 +219,48 @@ impl ShareFetch<'_> {
                 FirstBatch::WithinLimit
             },
         };
-        handle.replica.log.list_batches(from..bounds.readable.end, limits)
+        self.log(handle).list_batches(from..bounds.readable.end, limits)
     }
 
+    fn log<'a>(&'a self, handle: &'a SharePartitionHandle) -> TieredLog<'a> {
+        TieredLog {
+            node: self.node,
+            handle: &handle.replica,
+        }
+    }
+
+    /// Returns `None` if local retention has meanwhile deleted the segment, and with it the aborted transactions.
     fn classify(
         &self,
         handle: &SharePartitionHandle,
         from: Offset,
-        list: &BatchList,
-    ) -> Result<LogBatches, LogFault> {
-        let aborted = match self.config.isolation {
-            IsolationLevel::ReadCommitted => handle.replica.log.aborted_batches(list)?,
-            IsolationLevel::ReadUncommitted => Vec::new(),
+        TieredList { list, remote }: &TieredList,
+    ) -> Result<Option<LogBatches>, ErrorCode> {
+        let log = &handle.replica.log;
+        let aborted = match (self.config.isolation, remote) {
+            (IsolationLevel::ReadUncommitted, _) => Vec::new(),
+            (IsolationLevel::ReadCommitted, Some(remote)) => list.aborted_by(&remote.index.aborted),
+            (IsolationLevel::ReadCommitted, None) => {
+                let aborted = log
+                    .aborted_batches(list)
+                    .map_err(|fault| errors::code_for_fault(&fault))?;
+                if list
+                    .batches
+                    .first()
+                    .is_some_and(|first| first.offsets().end <= log.local_start())
+                {
+                    return Ok(None);
+                }
+                aborted
+            }
         };
         let batches = list.batches.iter().enumerate().map(|(index, batch)| LogBatch {
             offsets: batch.offsets(),
             is_deliverable: batch.has_user_records() && aborted.get(index) != Some(&true),
         });
-        Ok(LogBatches {
+        Ok(Some(LogBatches {
             offsets: from..list.end,
             batches: batches.collect(),
-        })
+        }))
     }
 }

@@ -13,7 +13,8 @@ use broker_core::replica_changes::ReplicaChange;
 use ids::{BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
 use partition_log::{
-    ActiveProducer, AppendOrigin, LogFault, SyncReceipt, TxnAppend, TxnProducer, VerificationStatus,
+    ActiveProducer, AppendOrigin, LeaderEpochCache, LogFault, SyncReceipt, TxnAppend, TxnProducer,
+    VerificationStatus,
 };
 use tokio::sync::oneshot;
 use wire::batch::Batch;
@@ -89,6 +90,8 @@ pub enum Event {
     Clean(PartitionId, CleaningStep),
     /// The partition's future log has caught up.
     Move(PartitionId, Box<FinishMove>),
+    /// Adds the leader epochs of the remote log to the local ones.
+    RestoreEpochs(PartitionId, LeaderEpochCache),
     /// Closes every log and stops the lane.
     Close(oneshot::Sender<Vec<CheckpointOffsets>>),
     /// Wakes the worker for the events that waited for an inline write.
@@ -111,6 +114,7 @@ impl Event {
             | Self::LowWatermark(partition, _)
             | Self::Synced(partition, _)
             | Self::Clean(partition, _)
+            | Self::RestoreEpochs(partition, _)
             | Self::Move(partition, _) => Some(*partition),
             Self::Metadata { .. }
             | Self::CollectCheckpoints(_)

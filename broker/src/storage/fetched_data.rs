@@ -6,6 +6,7 @@ use broker_core::offsets::{HighWatermark, LogStart};
 use broker_core::replica_fetcher::LogWriteOutcome;
 use bytes::Bytes;
 use ids::{LeaderEpoch, Offset, PartitionId};
+use partition_log::RestartPoint;
 use tokio::sync::oneshot;
 
 /// An operation on a follower's log.
@@ -28,6 +29,8 @@ pub enum FollowerOp {
     Truncate(Offset),
     /// Truncates the whole log and restarts it at this offset (F-24).
     Restart(LogStart),
+    /// Replaces the local log by the state of the remote log at this point.
+    RestartFromRemote(Box<RestartPoint>),
 }
 
 impl FollowerOp {

@@ -29,6 +29,7 @@ pub mod moves;
 mod partition;
 pub mod partition_handle;
 pub mod recovery;
+pub mod remote_status;
 mod settings;
 pub mod shared;
 pub mod stall_watchdog;

@@ -19,6 +19,7 @@ use super::delayed_fetch::DelayedFetches;
 use super::delayed_produce::DelayedProduce;
 use super::dirs::DirIndex;
 use super::event::{Event, LaneHandle};
+use super::remote_status::RemoteStatus;
 use crate::metrics::TopicMetrics;
 
 /// A handle to a partition with a local replica.
@@ -44,12 +45,18 @@ pub struct PartitionHandle {
     /// The Unix time in ms since which one open transaction has blocked the last stable offset, or `i64::MAX` if none
     /// does.
     pub lso_blocked_since_ms: AtomicI64,
+    pub remote: RemoteStatus,
 }
 
 impl PartitionHandle {
     /// Returns the log's directory.
     pub fn dir(&self) -> DirIndex {
         DirIndex(self.dir.load(Ordering::Acquire))
+    }
+
+    /// Returns true if this replica serves as the leader.
+    pub fn is_leader(&self) -> bool {
+        matches!(self.snapshot.load().view.serving, ServingState::Leader { .. })
     }
 
     /// Returns the log state that an unclean leader election needs.
@@ -178,10 +185,7 @@ impl PartitionRegistry {
     /// Returns the number of partitions that this broker leads.
     pub fn leader_count(&self) -> usize {
         let mut led = 0;
-        self.for_each(|handle| {
-            let is_leader = matches!(handle.snapshot.load().view.serving, ServingState::Leader { .. });
-            led += usize::from(is_leader);
-        });
+        self.for_each(|handle| led += usize::from(handle.is_leader()));
         led
     }
 

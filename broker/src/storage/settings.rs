@@ -4,9 +4,11 @@
 
 use std::time::Duration;
 
+use ids::PartitionId;
 use metadata::config::{CleanupPolicy, Compression, TimestampType, TopicSettings};
+use metadata::image::Image;
 use partition_log::{
-    CleanupPolicy as LogCleanup, CompactionConfig, LogConfig, StoredCompression, TimestampKind,
+    CleanupPolicy as LogCleanup, CompactionConfig, LogConfig, RemoteTier, StoredCompression, TimestampKind,
 };
 
 /// Returns the config of a topic's logs. Idle producers expire after `producer_expiration`.
@@ -39,10 +41,32 @@ pub fn log_config(topic: &TopicSettings, producer_expiration: Duration) -> LogCo
         flush_interval: topic.flush_interval,
         retention_ms: topic.retention.map(millis),
         retention_bytes: topic.retention_bytes,
-        remote: None,
+        remote: topic.tiering.map(|tiering| match tiering.is_copy_disabled {
+            true => RemoteTier::default(),
+            false => RemoteTier {
+                local_retention_ms: tiering.local_retention.map(millis),
+                local_retention_bytes: tiering.local_retention_bytes,
+                ..RemoteTier::default()
+            },
+        }),
         producer_id_expiration_ms: millis(producer_expiration),
         max_decompressed_bytes: topic.decompressed_bytes_max,
     }
+}
+
+/// Adds the state of a partition's remote log to the config of its topic.
+pub fn with_remote_log(mut config: LogConfig, image: &Image, partition: PartitionId) -> LogConfig {
+    config.remote = config
+        .remote
+        .and_then(|retention| remote_log::remote_tier(image, partition, retention));
+    if config.remote.is_some() {
+        // A broker's default policy may compact, which the controller cannot reject for the topic.
+        config.cleanup = cleanup(CleanupPolicy {
+            delete: config.cleanup.deletes(),
+            compact: false,
+        });
+    }
+    config
 }
 
 fn millis(duration: Duration) -> u64 {

@@ -81,24 +81,6 @@ impl LaneContext {
         let _ = self.pending_deletions.send((delay, deletion));
     }
 
-    /// Returns a topic's effective settings on this broker.
-    pub fn topic_settings(&self, image: &Image, partition: PartitionId) -> TopicSettings {
-        let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
-        let name = image.topics.get(&partition.topic).map(|topic| topic.name.clone());
-        let topic = name.and_then(|name| overrides(ConfigResource::Topic(name)));
-        let (broker_config, cluster) = (
-            overrides(ConfigResource::Broker(self.broker_id)),
-            overrides(ConfigResource::ClusterDefault),
-        );
-        let layers = ConfigLayers {
-            topic: &topic as &dyn ConfigLayer,
-            node_dynamic: &broker_config,
-            cluster: &cluster,
-            node: &self.config,
-        };
-        TopicSettings::effective(&layers)
-    }
-
     /// Returns a topic's effective log config on this broker.
     fn log_config(&self, image: &Image, partition: PartitionId) -> LogConfig {
         let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
@@ -117,8 +99,21 @@ impl LaneContext {
         let expiration = Duration::from_millis(
             expiration.expect("config validation keeps producer.id.expiration.ms positive"),
         );
-        settings::log_config(&self.topic_settings(image, partition), expiration)
+        settings::log_config(&topic_settings(&self.config, image, partition.topic), expiration)
     }
+}
+
+/// Returns a topic's effective settings on the broker with this static config.
+pub fn topic_settings(config: &NodeConfig, image: &Image, topic: TopicId) -> TopicSettings {
+    let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
+    let name = image.topics.get(&topic).map(|topic| topic.name.clone());
+    let topic = name.and_then(|name| overrides(ConfigResource::Topic(name)));
+    TopicSettings::effective(&ConfigLayers {
+        topic: &topic as &dyn ConfigLayer,
+        node_dynamic: &overrides(ConfigResource::Broker(BrokerId(config.node_id().0))),
+        cluster: &overrides(ConfigResource::ClusterDefault),
+        node: config,
+    })
 }
 
 /// The log configs for one image, cached per topic because a change may affect thousands of its partitions.
@@ -137,9 +132,8 @@ impl<'a> LogConfigs<'a> {
     /// Returns the config of a partition's log.
     pub fn get(&mut self, shared: &LaneContext, partition: PartitionId) -> LogConfig {
         let cache = self.cache.entry(partition.topic);
-        cache
-            .or_insert_with(|| shared.log_config(self.image, partition))
-            .clone()
+        let of_topic = cache.or_insert_with(|| shared.log_config(self.image, partition));
+        settings::with_remote_log(of_topic.clone(), self.image, partition)
     }
 }
 

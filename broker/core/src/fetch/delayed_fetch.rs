@@ -6,6 +6,8 @@ use super::FetchIsolation;
 /// A log event that may wake delayed fetches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WakeReason {
+    /// A download from the object store ended.
+    Downloaded,
     Appended,
     /// The high watermark moved, on the leader or on a follower that learned it from the leader.
     HighWatermarkMoved,
@@ -21,11 +23,12 @@ pub fn should_wake(wake: WakeReason, bound: FetchIsolation) -> bool {
     match (wake, bound) {
         (WakeReason::RoleChanged, _)
         | (WakeReason::Appended, FetchIsolation::LogEnd)
-        | (WakeReason::HighWatermarkMoved, FetchIsolation::HighWatermark | FetchIsolation::LastStable) => {
-            true
-        }
+        | (
+            WakeReason::HighWatermarkMoved | WakeReason::Downloaded,
+            FetchIsolation::HighWatermark | FetchIsolation::LastStable,
+        ) => true,
         (WakeReason::StateChanged, _)
         | (WakeReason::Appended, FetchIsolation::HighWatermark | FetchIsolation::LastStable)
-        | (WakeReason::HighWatermarkMoved, FetchIsolation::LogEnd) => false,
+        | (WakeReason::HighWatermarkMoved | WakeReason::Downloaded, FetchIsolation::LogEnd) => false,
     }
 }

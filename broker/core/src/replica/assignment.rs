@@ -78,6 +78,19 @@ impl ReplicaAssignment {
         })
     }
 
+    /// Returns this assignment without its leader, for an elected replica that cannot serve yet.
+    #[must_use]
+    pub fn without_leader(&self) -> Self {
+        let state = Arc::new(Partition {
+            leader: None,
+            ..Partition::clone(&self.state)
+        });
+        Self {
+            state,
+            ..self.clone()
+        }
+    }
+
     /// Returns true if `me` is the leader.
     #[must_use]
     pub fn is_local_leader(&self) -> bool {

@@ -248,6 +248,15 @@ impl Replica {
 
     /// Records that a follower deleted its whole log and restarts at the leader's log start offset (F-24).
     pub fn on_truncated_fully(&mut self, start: LogStart) {
+        self.on_log_replaced(LogOffsets {
+            start,
+            end: LogEnd(start.0),
+            high_watermark: HighWatermark(start.0),
+        });
+    }
+
+    /// Records that a follower deleted its local log and continues with these offsets.
+    pub fn on_log_replaced(&mut self, log: LogOffsets) {
         let Role::Follower(follower_state) = &mut self.role else {
             assert!(
                 !matches!(self.role, Role::Leader(_)),
@@ -255,11 +264,7 @@ impl Replica {
             );
             return;
         };
-        follower_state.log = LogOffsets {
-            start,
-            end: LogEnd(start.0),
-            high_watermark: HighWatermark(start.0),
-        };
+        follower_state.log = log;
     }
 
     /// Records that retention or DeleteRecords raised the log start offset. It never passes the high watermark.

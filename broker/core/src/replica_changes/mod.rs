@@ -30,7 +30,7 @@ pub enum ReplicaChange {
     MakeFollower(ReplicaAssignment),
     /// The leader epoch is unchanged, but the ISR, the peers or the minimum ISR size changed.
     Update(ReplicaAssignment),
-    /// The assignment is unchanged, but the log configuration may have changed.
+    /// The assignment is unchanged, but the log configuration or the remote log may have changed.
     Reconfigure(PartitionId),
 }
 
@@ -71,7 +71,13 @@ pub fn replica_changes(
     configured: MinIsr,
 ) -> Vec<ReplicaChange> {
     let delta = Delta::between(before, after);
-    let reconfigured = reconfigured_partitions(&delta, after, me);
+    let mut reconfigured = reconfigured_partitions(&delta, after, me);
+    let is_local = |id: &&PartitionId| {
+        after
+            .partition(**id)
+            .is_some_and(|state| state.replicas.contains(&me))
+    };
+    reconfigured.extend(delta.remote_logs.keys().filter(is_local));
     let mut touched = changed_partitions(&delta, after, me);
     touched.extend(&reconfigured);
     let mut actions: Vec<ReplicaChange> = touched

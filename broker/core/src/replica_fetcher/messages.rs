@@ -73,6 +73,8 @@ pub enum PartitionResponse {
 pub enum PartitionError {
     /// The fetch offset is outside the leader's log (F-24).
     OutOfRange,
+    /// The leader has the fetch offset only in the object store.
+    MovedToTieredStorage,
     /// The follower's leader epoch is stale, and newer metadata will arrive (F-26).
     FencedLeaderEpoch,
     /// A transient error, such as a leader that has not yet learned of its election.
@@ -88,6 +90,8 @@ pub enum LogWriteOutcome {
     OffsetMismatch(LocalLog),
     /// The records are corrupt. They are fetched again after a backoff (F-26).
     CorruptRecords,
+    /// The remote log could not be read. The fetcher retries after a backoff.
+    RemoteUnavailable,
     /// The disk is full. The fetcher retries after the maximum backoff, because space may be freed.
     DiskFull,
     /// The log cannot be written. The partition is marked failed until it is added again (F-26, L-55).
@@ -127,6 +131,12 @@ pub enum Effect {
     },
     /// Request the leader's log start offset (F-24), then call [`super::ReplicaFetcher::on_earliest_offset`].
     FetchEarliestOffset {
+        partition: PartitionId,
+        leader_epoch: LeaderEpoch,
+    },
+    /// Restart the log from the remote log, at or after the leader's local start. Then call
+    /// [`super::ReplicaFetcher::on_truncated`].
+    RestartFromRemote {
         partition: PartitionId,
         leader_epoch: LeaderEpoch,
     },

@@ -104,12 +104,13 @@ impl PartitionFetchState {
         backoff_max: Duration,
         now: Moment,
     ) -> Option<Effect> {
+        let leader_epoch = self.leader_epoch;
         match response {
             PartitionResponse::Records { log_start, .. } if self.cannot_be_verified(log_start) => {
                 self.stage = FetchStage::Truncating;
                 Some(Effect::TruncateFullyAndStartAt {
                     partition,
-                    leader_epoch: self.leader_epoch,
+                    leader_epoch,
                     start: log_start,
                 })
             }
@@ -123,7 +124,7 @@ impl PartitionFetchState {
                 self.stage = FetchStage::Appending;
                 Some(Effect::Append {
                     partition,
-                    leader_epoch: self.leader_epoch,
+                    leader_epoch,
                     at: self.log.end,
                     high_watermark,
                     last_stable,
@@ -139,7 +140,7 @@ impl PartitionFetchState {
                 let to = truncation_offset(leader_end, local_end, self.log.end);
                 Some(Effect::TruncateTo {
                     partition,
-                    leader_epoch: self.leader_epoch,
+                    leader_epoch,
                     to,
                 })
             }
@@ -147,7 +148,16 @@ impl PartitionFetchState {
                 self.stage = FetchStage::FetchingLatestOffset;
                 Some(Effect::FetchLatestOffset {
                     partition,
-                    leader_epoch: self.leader_epoch,
+                    leader_epoch,
+                })
+            }
+            PartitionResponse::Error(PartitionError::MovedToTieredStorage) => {
+                // A leader that is restoring its leader epochs repeats this error.
+                self.back_off(backoff_max, now);
+                self.stage = FetchStage::Truncating;
+                Some(Effect::RestartFromRemote {
+                    partition,
+                    leader_epoch,
                 })
             }
             PartitionResponse::Error(PartitionError::FencedLeaderEpoch) => {

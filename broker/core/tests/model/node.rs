@@ -293,6 +293,7 @@ impl World {
                 self.resolve_leader_offsets(node, leader_epoch)
             }
             replica_fetcher::Effect::FetchEarliestOffset { .. }
+            | replica_fetcher::Effect::RestartFromRemote { .. }
             | replica_fetcher::Effect::TruncateFullyAndStartAt { .. } => {
                 unreachable!("no log here starts above zero")
             }

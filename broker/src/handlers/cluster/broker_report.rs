@@ -7,6 +7,10 @@ use server::{AdminContext as _, Authorize as _};
 use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
 
 use crate::handlers::context::RequestContext;
+use crate::tiering::problems::{partition_problem, store_problem};
+
+/// A lost bucket affects every partition, and a few examples show that.
+const TIERING_PROBLEMS_MAX: usize = 100;
 
 /// Handles DescribeQuorum, with the report in place of the quorum if the client requests it.
 pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> DescribeQuorumResponse {
@@ -28,11 +32,21 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
         release: millrace_proto::RELEASE.to_owned(),
         not_serving: ctx.node.health.not_serving_reason(ctx.node.now()),
         security_problem: ctx.node.health.security_problem(),
-        tiering_problems: Vec::new(),
+        tiering_problems: tiering_problems(ctx),
         controller_addresses: controllers.known_addresses(),
         controllers: match request.include_controller_statuses {
             true => controllers.relay_statuses(ctx.cluster_id()).await,
             false => Vec::new(),
         },
     }
+}
+
+fn tiering_problems(ctx: &RequestContext) -> Vec<v1::TieringProblem> {
+    let mut problems = Vec::from_iter(store_problem(&ctx.node, &ctx.image));
+    ctx.node
+        .partitions
+        .for_each(|handle| problems.extend(partition_problem(&ctx.node, &ctx.image, handle)));
+    problems.sort_by(|one, other| one.partition.cmp(&other.partition));
+    problems.truncate(TIERING_PROBLEMS_MAX);
+    problems
 }

@@ -3,9 +3,13 @@
 //! This module must not access the disk on a network thread.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
 
+use ids::Moment;
 use metadata::security::Operation;
 use partition_log::RetentionLimits;
+use remote_log::TopicPolicy;
 use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::describe_log_dirs::{
@@ -19,6 +23,10 @@ use crate::storage::cleaning::UncleanableLogs;
 use crate::storage::dirs::{DirIndex, LogDirStatus};
 use crate::storage::moves::LogMove;
 use crate::storage::partition_handle::PartitionHandle;
+use crate::tiering::reads::TieredLog;
+
+/// How long a dry run of retention waits for the object store.
+const MANIFEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The requested partitions; `None` means all.
 type RequestedPartitions = Option<BTreeMap<String, BTreeSet<i32>>>;
@@ -41,6 +49,7 @@ fn describe(ctx: &RequestContext, request: &DescribeLogDirsRequest) -> DescribeL
     );
     let mut by_dir: BTreeMap<DirIndex, BTreeMap<String, Vec<DescribeLogDirsPartition>>> = BTreeMap::new();
     let moves = ctx.node.moves.all();
+    let deadline = ctx.node.now().after(MANIFEST_TIMEOUT);
     for handle in ctx.node.partitions.all() {
         let (topic, partition) = (&handle.name.topic, handle.name.partition);
         let is_requested = |requested: &BTreeMap<String, BTreeSet<i32>>| {
@@ -52,7 +61,14 @@ fn describe(ctx: &RequestContext, request: &DescribeLogDirsRequest) -> DescribeL
             let dir = handle.dir();
             let log_move = moves.get(&handle.id).filter(|log_move| log_move.to != dir);
             let mut log = describe_entry(&handle, &ctx.node.uncleanable);
-            let expiring = tried.and_then(|limits| handle.log.expiring_bytes(limits, now).ok());
+            let mut expiring = tried.and_then(|limits| handle.log.expiring_bytes(limits, now).ok());
+            if ctx.image.is_tiered(handle.id.topic) {
+                describe_remote_log(ctx, &handle, &mut log);
+                if let Some(limits) = tried.filter(|_| handle.is_leader()) {
+                    let remote = expiring_remote_bytes(ctx, &handle, limits, log.uncopied_size, deadline);
+                    expiring = expiring.zip(remote).map(|(local, remote)| local + remote);
+                }
+            }
             log.expiring_bytes = expiring.and_then(|bytes| bytes.try_into().ok()).unwrap_or(-1);
             let logs = [(dir, log)].into_iter();
             for (dir, log) in
@@ -109,6 +125,44 @@ fn describe_entry(handle: &PartitionHandle, uncleanable: &UncleanableLogs) -> De
             .map(|log| log.reason.to_string()),
         ..Default::default()
     }
+}
+
+fn describe_remote_log(ctx: &RequestContext, handle: &PartitionHandle, log: &mut DescribeLogDirsPartition) {
+    let remote = ctx.image.remote.log(handle.id);
+    log.remote_size = remote.size_bytes.cast_signed();
+    log.uncopied_size = handle
+        .log
+        .tail(remote.end)
+        .map_or(-1, |tail| tail.size_bytes.cast_signed());
+    log.local_start_offset = handle.log.local_start().0;
+    log.remote_end_offset = remote.end.0;
+}
+
+/// Returns the bytes that these limits would delete from the object store now. Only the leader reports them.
+fn expiring_remote_bytes(
+    ctx: &RequestContext,
+    handle: &Arc<PartitionHandle>,
+    limits: RetentionLimits,
+    uncopied_size: i64,
+    deadline: Moment,
+) -> Option<u64> {
+    let (node, uncopied_bytes) = (&*ctx.node, uncopied_size.try_into().ok()?);
+    let policy = TopicPolicy {
+        retention: limits.ms.map(Duration::from_millis),
+        retention_bytes: limits.bytes,
+        copy_lag: None,
+    };
+    let lookup = TieredLog { node, handle }.wait_for(|reader| {
+        reader.expiry(
+            policy,
+            handle.log.bounds().log_start,
+            uncopied_bytes,
+            node.clock.wall().0,
+        )
+    });
+    let expiry =
+        tokio::runtime::Handle::current().block_on(tokio::time::timeout(deadline.since(node.now()), lookup));
+    Some(expiry.ok()?.ok()?.expired_bytes)
 }
 
 fn describe_future_log(handle: &PartitionHandle, log_move: &LogMove) -> DescribeLogDirsPartition {

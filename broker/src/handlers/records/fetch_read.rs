@@ -7,8 +7,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use broker_core::fetch::{
-    self, ClientMetadata, ExpectedPartition, FetchBudget, FetchClient, FetchIsolation, FetchLimits,
-    FetchRefusal, IsolationLevel, LeaderHint, PartitionLimit,
+    self, ExpectedPartition, FetchBudget, FetchClient, FetchIsolation, FetchLimits, FetchRefusal,
+    IsolationLevel, LeaderHint, PartitionLimit,
 };
 use broker_core::fetch_session::{PartitionFetchParams, PartitionKey, SessionId, TopicKey};
 use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
@@ -16,15 +16,17 @@ use broker_core::replica::FollowerFetch;
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId};
 use metadata::image::Topic;
 use metadata::security::Operation;
-use partition_log::{AbortedTransaction, EmptyTail, FileSlice, FirstBatch};
+use partition_log::{AbortedTransaction, FileSlice, LogBounds};
 use wire::ErrorCode;
 
 use super::fetch_from_follower::RackRole;
+use super::fetch_slice::{self, SliceRead};
 use crate::errors;
 use crate::handlers::context::RequestContext;
 use crate::storage::delayed_fetch::FetchWatcher;
 use crate::storage::event::Event;
 use crate::storage::partition_handle::{PartitionHandle, PartitionUnavailable};
+use crate::tiering::reads::TieredLog;
 
 /// The parameters that apply to all partitions of a fetch.
 pub(super) struct FetchParams {
@@ -97,6 +99,8 @@ pub struct PartitionRead {
     pub preferred_read_replica: Option<BrokerId>,
     /// The aborted transactions that a `read_committed` consumer must skip.
     pub aborted: Option<Vec<AbortedTransaction>>,
+    /// The records are remote and not available yet.
+    pub awaits_store: bool,
 }
 
 impl PartitionRead {
@@ -115,6 +119,8 @@ pub struct PartitionFetchError {
     pub resolved: Resolved,
     /// The partition, if reading its log failed.
     pub failed_log: Option<Arc<PartitionHandle>>,
+    /// The log's offsets, which a follower gets if its fetch offset is remote.
+    pub bounds: Option<LogBounds>,
 }
 
 /// States whether the partition exists in the metadata.
@@ -133,6 +139,7 @@ impl PartitionFetchError {
             hint: None,
             resolved: Resolved::Yes,
             failed_log: None,
+            bounds: None,
         }
     }
 
@@ -245,22 +252,10 @@ pub fn read(
         FetchIsolation::HighWatermark => read.high_watermark.0,
         FetchIsolation::LastStable => read.last_stable,
     };
-    if requested.offset < upto {
-        read.slice = read_slice(&handle, params.reader, requested.offset..upto, size_max)?;
-    }
+    let records = read_records(ctx, &handle, params.reader, requested.offset..upto, size_max)?;
+    (read.slice, read.awaits_store) = (records.slice, records.awaits_store);
+    read.aborted = (bound == FetchIsolation::LastStable).then_some(records.aborted);
     read.is_caught_up = upto <= requested.offset && !is_outside_isr(&handle, params.reader);
-    if let FetchClient::Consumer {
-        isolation: IsolationLevel::ReadCommitted,
-        ..
-    } = params.reader
-    {
-        read.aborted = Some(aborted_transactions(
-            &handle,
-            requested.offset,
-            upto,
-            read.slice.as_ref(),
-        )?);
-    }
     Ok(read)
 }
 
@@ -282,33 +277,37 @@ pub(super) fn unsubscribe(ctx: &RequestContext, watcher: &FetchWatcher, forgotte
     }
 }
 
-fn read_slice(
+fn read_records(
+    ctx: &RequestContext,
     handle: &Arc<PartitionHandle>,
     reader: FetchClient,
     offsets: Range<Offset>,
     size_max: PartitionLimit,
-) -> Result<Option<FileSlice>, PartitionFetchError> {
-    let (limit, first) = match size_max {
-        PartitionLimit::OneBatchOrUpTo(limit) => (limit, FirstBatch::Always),
-        PartitionLimit::UpTo(limit) => (limit, FirstBatch::WithinLimit),
-    };
-    let limit = u32::try_from(limit).unwrap_or(u32::MAX);
-    let slice = match reader {
-        FetchClient::Follower { .. } => handle.log.read(offsets.start, offsets.end, limit, first),
-        FetchClient::Consumer { client_metadata, .. } => {
-            // The clients that fail on a response without a record use Fetch versions from before client metadata.
-            let tail = match client_metadata {
-                ClientMetadata::Present => EmptyTail::LastBatch,
-                ClientMetadata::Absent => EmptyTail::Hidden,
-            };
-            handle
-                .log
-                .read_for_consumer(offsets.start, offsets.end, limit, first, tail)
+) -> Result<SliceRead, PartitionFetchError> {
+    let read = match reader {
+        FetchClient::Follower { .. } if handle.log.is_moved_for_follower(offsets.start) => {
+            Err(ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE)
         }
+        _ if offsets.is_empty() => Ok(SliceRead::default()),
+        _ => fetch_slice::read(
+            TieredLog {
+                node: &ctx.node,
+                handle,
+            },
+            reader,
+            offsets,
+            size_max,
+        ),
     };
-    slice.map_err(|error| PartitionFetchError {
-        failed_log: Some(Arc::clone(handle)),
-        ..PartitionFetchError::new(errors::code_for_read(&error))
+    read.map_err(|code| match code {
+        ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE => PartitionFetchError {
+            bounds: Some(handle.log.bounds()),
+            ..PartitionFetchError::new(code)
+        },
+        _ => PartitionFetchError {
+            failed_log: Some(Arc::clone(handle)),
+            ..PartitionFetchError::new(code)
+        },
     })
 }
 
@@ -379,20 +378,8 @@ fn empty_read(handle: &Arc<PartitionHandle>, leader_epoch: LeaderEpoch) -> Parti
         diverging: None,
         preferred_read_replica: None,
         aborted: None,
+        awaits_store: false,
     }
-}
-
-fn aborted_transactions(
-    handle: &PartitionHandle,
-    from: Offset,
-    upto: Offset,
-    slice: Option<&FileSlice>,
-) -> Result<Vec<AbortedTransaction>, PartitionFetchError> {
-    let Some(slice) = slice else {
-        return Ok(Vec::new());
-    };
-    let found = handle.log.aborted_in_slice(slice, from, upto);
-    found.map_err(|fault| PartitionFetchError::new(errors::code_for_fault(&fault)))
 }
 
 /// Returns the end offset of a leader epoch in this log (L-51).

@@ -154,7 +154,8 @@ fn error_result(
     PartitionData {
         partition_index: index,
         error_code: failure.code,
-        high_watermark: -1,
+        high_watermark: failure.bounds.map_or(-1, |it| it.high_watermark.0),
+        log_start_offset: failure.bounds.map_or(-1, |it| it.log_start.0),
         current_leader: hint.map_or_else(LeaderIdAndEpoch::default, |hint| LeaderIdAndEpoch {
             leader_id: hint.leader.map_or(-1, |leader| leader.0),
             leader_epoch: hint.epoch.0,

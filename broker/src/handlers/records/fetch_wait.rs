@@ -138,8 +138,30 @@ fn read_all(
         }
         reads.push(read);
     }
+    let max_wait = match pass {
+        ReadPass::First => wait_limit(ctx, &reads, max_wait),
+        ReadPass::Retry => max_wait,
+    };
     let is_complete = fetch_ctx.is_empty() || budget.should_respond_now(max_wait, outcome);
     (reads, is_complete)
+}
+
+/// As in Kafka, `remote.fetch.max.wait.ms` replaces the client's limit for a remote read. Local records never wait longer
+/// for the store than the client allows.
+fn wait_limit(ctx: &RequestContext, reads: &Reads, max_wait: Duration) -> Duration {
+    let Some(remote) = ctx
+        .node
+        .remote
+        .as_ref()
+        .filter(|_| reads.iter().flatten().any(|read| read.awaits_store))
+    else {
+        return max_wait;
+    };
+    let remote_wait = remote.limits.current().fetch_wait;
+    match reads.iter().flatten().any(|read| read.slice.is_some()) {
+        true => remote_wait.min(max_wait),
+        false => remote_wait,
+    }
 }
 
 /// Reads until there is enough data, a result needs an immediate response, or `max_wait` expires (F-13).
@@ -154,6 +176,7 @@ async fn read_or_wait(
     if is_complete {
         return reads;
     }
+    let max_wait = wait_limit(ctx, &reads, max_wait);
     drop(reads);
     let _gauge = ctx.node.metrics.purgatory.fetch();
     let deadline = tokio::time::sleep(max_wait);

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use broker_core::fetch::{self, LeaderHint};
 use broker_core::replica::ServingState;
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
+use metadata::image::Image;
 use metadata::security::{Operation, ResourceType};
 use partition_log::TimestampedOffset;
 use server::{Authorize as _, ErrorResponse};
@@ -16,6 +17,7 @@ use wire::messages::list_offsets::{
     ListOffsetsTopic, ListOffsetsTopicResponse,
 };
 
+use super::list_remote_offsets::{self, MAX_TIMESTAMP, is_search};
 use crate::errors;
 use crate::handlers::context::RequestContext;
 use crate::handlers::partitions;
@@ -27,7 +29,6 @@ const DEBUGGING_REPLICA_ID: i32 = -2;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
-const MAX_TIMESTAMP: i64 = -3;
 const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
@@ -52,20 +53,21 @@ enum IsReadCommitted {
 
 /// Handles the request.
 pub async fn handle(ctx: RequestContext, request: ListOffsetsRequest) -> ListOffsetsResponse {
-    let needs_lookup =
-        |partition: &ListOffsetsPartition| 0 <= partition.timestamp || partition.timestamp == MAX_TIMESTAMP;
     if !request
         .topics
         .iter()
         .flat_map(|topic| &topic.partitions)
-        .any(needs_lookup)
+        .any(|partition| is_search(partition.timestamp))
     {
         return list_offsets(&ctx, &request);
     }
     let saved = ctx.clone();
     let request_copy = request.clone();
     let found = tokio::task::spawn_blocking(move || list_offsets(&ctx, &request)).await;
-    found.unwrap_or_else(|_| error_response(&saved, &request_copy, errors::HANDLER_PANICKED))
+    let mut response =
+        found.unwrap_or_else(|_| error_response(&saved, &request_copy, errors::HANDLER_PANICKED));
+    list_remote_offsets::search(&saved, &request_copy, &mut response).await;
+    response
 }
 
 fn list_offsets(ctx: &RequestContext, request: &ListOffsetsRequest) -> ListOffsetsResponse {
@@ -166,7 +168,7 @@ fn find(
         .map_err(errors::code_for_unavailable)?;
     let snapshot = handle.snapshot.load_full();
     check_leader(&snapshot, partition.current_leader_epoch, query)?;
-    lookup_offset(&handle, &snapshot, query)
+    lookup_offset(&ctx.image, &handle, &snapshot, query)
 }
 
 /// Checks the leader epoch, then whether this replica may respond (F-3, L-50). Epoch −1 skips the check; any other
@@ -189,6 +191,7 @@ fn check_leader(snapshot: &ReplicaSnapshot, provided: i32, query: OffsetQuery) -
 }
 
 fn lookup_offset(
+    image: &Image,
     handle: &PartitionHandle,
     snapshot: &ReplicaSnapshot,
     query: OffsetQuery,
@@ -211,7 +214,17 @@ fn lookup_offset(
     } else {
         ErrorCode::OFFSET_NOT_AVAILABLE
     };
-    let start = || offset_result(bounds.log_start, -1, epoch_at_start(handle, bounds.log_start));
+    let remote_end = || {
+        image
+            .is_tiered(handle.id.topic)
+            .then(|| image.remote.log(handle.id).end)
+    };
+    let if_visible = |offset: Option<Offset>| {
+        let visible = offset.filter(|offset| (Offset::ZERO..last_fetchable).contains(offset));
+        Ok(visible
+            .map(|offset| with_epoch(handle, offset))
+            .unwrap_or_default())
+    };
     match query.timestamp {
         LATEST if hwm_lagging => Err(not_available),
         LATEST => Ok(offset_result(
@@ -219,10 +232,12 @@ fn lookup_offset(
             -1,
             Some(snapshot.view.leader_epoch.0),
         )),
-        EARLIEST => Ok(start()),
-        EARLIEST_LOCAL if 8 <= query.version => Ok(start()),
-        LATEST_TIERED if 9 <= query.version => Ok(ListOffsetsPartitionResponse::default()),
-        EARLIEST_PENDING_UPLOAD if 11 <= query.version => Ok(ListOffsetsPartitionResponse::default()),
+        EARLIEST => Ok(with_epoch(handle, bounds.log_start)),
+        EARLIEST_LOCAL if 8 <= query.version => Ok(with_epoch(handle, handle.log.local_start())),
+        LATEST_TIERED if 9 <= query.version => if_visible(remote_end().map(|end| Offset(end.0 - 1))),
+        EARLIEST_PENDING_UPLOAD if 11 <= query.version => {
+            if_visible(remote_end().map(|end| end.max(bounds.log_start)))
+        }
         MAX_TIMESTAMP if 7 <= query.version => {
             let found = handle
                 .log
@@ -258,13 +273,10 @@ fn timestamp_result(
     }
 }
 
-/// Returns the epoch of the first record, if the leader epoch cache covers it.
-fn epoch_at_start(handle: &PartitionHandle, log_start: Offset) -> Option<i32> {
-    handle
-        .log
-        .epochs()
-        .epoch_for_offset(log_start)
-        .map(|epoch| epoch.0)
+/// Returns an offset with its epoch, if the leader epoch cache covers it.
+fn with_epoch(handle: &PartitionHandle, offset: Offset) -> ListOffsetsPartitionResponse {
+    let epoch = handle.log.epochs().epoch_for_offset(offset);
+    offset_result(offset, -1, epoch.map(|epoch| epoch.0))
 }
 
 fn offset_result(offset: Offset, timestamp: i64, epoch: Option<i32>) -> ListOffsetsPartitionResponse {

@@ -61,7 +61,9 @@ impl LocalPartition {
             }
             FollowerOp::Append { batches, .. } if batches.is_empty() => AppendCost::InMemory,
             FollowerOp::Append { batches, .. } => self.write_cost(batches.len()),
-            FollowerOp::Truncate(_) | FollowerOp::Restart(_) => AppendCost::Blocking,
+            FollowerOp::Truncate(_) | FollowerOp::Restart(_) | FollowerOp::RestartFromRemote(_) => {
+                AppendCost::Blocking
+            }
         }
     }
 

@@ -28,6 +28,7 @@ impl LocalPartition {
                 let _ = reply.send(self.low_watermark());
             }
             Event::Synced(_, result) => self.on_synced(shared, result),
+            Event::RestoreEpochs(_, epochs) => self.restore_epochs(shared, &epochs),
             Event::Clean(_, step) => self.clean(shared, step),
             Event::Move(_, step) => self.finish_move(shared, *step),
             _ => unreachable!("the event belongs to the whole lane"),

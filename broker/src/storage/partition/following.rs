@@ -100,6 +100,7 @@ impl LocalPartition {
             }
             FollowerOp::Truncate(end) => self.truncate(shared, end)?,
             FollowerOp::Restart(start) => self.restart(shared, start)?,
+            FollowerOp::RestartFromRemote(point) => return self.restart_from_remote(shared, &point),
         }
         Ok(LogWriteOutcome::Done(self.local_log()))
     }
@@ -174,7 +175,7 @@ impl LocalPartition {
         self.log.append_as_follower(batches, epoch, shared.wall())
     }
 
-    fn sync_as_needed(&mut self, need: SyncAction, shared: &LaneContext) -> Result<(), LogFault> {
+    pub(super) fn sync_as_needed(&mut self, need: SyncAction, shared: &LaneContext) -> Result<(), LogFault> {
         match need {
             SyncAction::None => Ok(()),
             SyncAction::Background => {

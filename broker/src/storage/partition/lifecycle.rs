@@ -15,11 +15,12 @@ use tracing::{info, warn};
 
 use super::super::delayed_fetch::DelayedFetches;
 use super::super::deleted_logs::RemovedLog;
-use super::super::dirs::CheckpointOffsets;
+use super::super::dirs::{CheckpointOffsets, DirIndex};
 use super::super::event::LaneHandle;
 use super::super::partition_handle::{PartitionHandle, ReplicaSnapshot};
 use super::super::shared::{LaneContext, LogConfigs};
 use super::LocalPartition;
+use super::tiering::defer_leadership;
 use crate::convert;
 
 /// The reason that a log could not be opened.
@@ -40,7 +41,7 @@ impl LocalPartition {
     pub fn open(
         shared: &LaneContext,
         lane: &LaneHandle,
-        assignment: ReplicaAssignment,
+        mut assignment: ReplicaAssignment,
         configs: &mut LogConfigs<'_>,
     ) -> Result<LocalPartition, OpenFailure> {
         let id = assignment.partition;
@@ -58,22 +59,9 @@ impl LocalPartition {
             opened.map_err(|fault| report_open_failure(shared, id, (&name, assigned), &fault))?;
         let now = shared.now();
         let offsets = convert::log_offsets(log.bounds());
+        let deferred_leadership = defer_leadership(&mut assignment, &log, configs.image);
         let (replica, effects) = Replica::open(assignment, offsets, shared.lag_max, now);
-        let traffic = shared.metrics.traffic.for_topic(id.topic, &name.topic);
-        let handle = Arc::new(PartitionHandle {
-            id,
-            name,
-            lane: lane.clone(),
-            log: log.view(),
-            dir: dir.0.into(),
-            snapshot: ArcSwap::from_pointee(ReplicaSnapshot::new(&replica, None)),
-            delayed_fetches: DelayedFetches::default(),
-            followers: Default::default(),
-            traffic,
-            lag: AtomicU64::new(0),
-            producers: 0.into(),
-            lso_blocked_since_ms: i64::MAX.into(),
-        });
+        let handle = new_handle(shared, lane, name, &replica, (&log, dir));
         if shared.partitions.insert(Arc::clone(&handle)) {
             info!(partition = %handle.name, "the log is now open; this broker serves the partition again");
         }
@@ -98,6 +86,7 @@ impl LocalPartition {
             idle_synced_to: ids::Offset::ZERO,
             first_unstable_offset: None,
             recovered_end: (!shared.dirs.was_clean(dir)).then_some(offsets.end.0),
+            deferred_leadership,
         };
         local.publish_high_watermark(offsets.high_watermark);
         local.apply_effects(shared, effects);
@@ -173,6 +162,31 @@ impl LocalPartition {
         // Also after a failed close: the recovery point says how much of the log is durable.
         self.checkpoint_offsets(shared)
     }
+}
+
+fn new_handle(
+    shared: &LaneContext,
+    lane: &LaneHandle,
+    name: TopicPartition,
+    replica: &Replica,
+    (log, dir): (&Log, DirIndex),
+) -> Arc<PartitionHandle> {
+    let id = replica.partition();
+    Arc::new(PartitionHandle {
+        id,
+        traffic: shared.metrics.traffic.for_topic(id.topic, &name.topic),
+        name,
+        lane: lane.clone(),
+        log: log.view(),
+        dir: dir.0.into(),
+        snapshot: ArcSwap::from_pointee(ReplicaSnapshot::new(replica, None)),
+        delayed_fetches: DelayedFetches::default(),
+        followers: Default::default(),
+        lag: AtomicU64::new(0),
+        producers: 0.into(),
+        lso_blocked_since_ms: i64::MAX.into(),
+        remote: Default::default(),
+    })
 }
 
 /// Reports a log that cannot be opened. The operator gets the cause and the fix once; clients get a storage error.

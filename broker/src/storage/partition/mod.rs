@@ -15,6 +15,7 @@ mod moving;
 mod retention;
 mod role;
 mod syncing;
+mod tiering;
 mod transactions;
 
 use std::collections::VecDeque;
@@ -23,7 +24,7 @@ use std::sync::Arc;
 use broker_core::fetch::WakeReason;
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::produce::Acks;
-use broker_core::replica::{Effect, Replica, Role};
+use broker_core::replica::{Effect, Replica, ReplicaAssignment, Role};
 use broker_core::replica_fetcher::LocalLog;
 use ids::Moment;
 use partition_log::{AppendInfo, Log, LogFault, ReadError};
@@ -72,6 +73,8 @@ pub struct LocalPartition {
     first_unstable_offset: Option<ids::Offset>,
     /// The log end offset after a crash, until a leader has sent the high watermark. The checkpointed one may be old.
     recovered_end: Option<ids::Offset>,
+    /// The assignment that makes this replica the leader, while its log does not continue the remote log.
+    deferred_leadership: Option<Box<ReplicaAssignment>>,
 }
 
 impl LocalPartition {

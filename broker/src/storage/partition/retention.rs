@@ -47,7 +47,7 @@ impl LocalPartition {
         Ok(DelayedDeleteRecords { waiter, outcome })
     }
 
-    fn on_log_start_moved(&mut self, shared: &LaneContext, start: LogStart) {
+    pub(super) fn on_log_start_moved(&mut self, shared: &LaneContext, start: LogStart) {
         let effects = self.replica.on_log_start_moved(start);
         self.apply_effects(shared, effects);
         self.handle.delayed_fetches.wake(WakeReason::StateChanged);

@@ -5,12 +5,14 @@ use std::time::Duration;
 use broker_core::produce::WaiterId;
 use broker_core::replica::{AlterPartitionResult, FollowerFetch, ReplicaAssignment};
 use ids::{BrokerId, Moment};
+use metadata::image::Image;
 use partition_log::Log;
 
 use super::super::dirs::DirIndex;
 use super::super::shared::{LaneContext, LogConfigs};
 use super::LocalPartition;
 use super::lifecycle::assigned_directory;
+use super::tiering::defer_leadership;
 
 /// A log closes its files after being idle for this long.
 const IDLE_RELEASE_AFTER: Duration = Duration::from_secs(30);
@@ -31,19 +33,30 @@ impl LocalPartition {
             self.sync_and_respond(shared);
             self.fail_unsynced_appends(shared);
         }
-        self.log.update_config(configs.get(shared, assignment.partition));
+        self.update_config(shared, configs);
         // The controller may apply the report of an earlier move late.
         shared
             .dirs
             .is_in_assigned_dir(self.handle.id, self.dir, assigned_directory(&assignment));
+        self.assume_role(shared, assignment, configs.image);
+    }
+
+    fn assume_role(&mut self, shared: &LaneContext, mut assignment: ReplicaAssignment, image: &Image) {
+        // A leader must never truncate within its epoch, because its followers would not notice.
+        if !self.handle.is_leader() || self.replica.view().leader_epoch != assignment.state.leader_epoch {
+            self.deferred_leadership = defer_leadership(&mut assignment, &self.log, image);
+        }
         let effects = self.replica.apply_assignment(assignment, shared.now());
         self.apply_effects(shared, effects);
         self.publish_role();
     }
 
-    /// Applies a changed log config.
+    /// Applies a changed log config or remote log.
     pub fn configure(&mut self, shared: &LaneContext, configs: &mut LogConfigs<'_>) {
-        self.log.update_config(configs.get(shared, self.handle.id));
+        self.update_config(shared, configs);
+        if let Some(assignment) = self.deferred_leadership.take() {
+            self.assume_role(shared, *assignment, configs.image);
+        }
     }
 
     /// Handles a follower's fetch.

@@ -82,7 +82,9 @@ impl Broker {
                     leader_epoch,
                     start,
                 } => (partition, leader_epoch, FollowerWriteKind::TruncateFully(start)),
-                Effect::FetchLatestOffset { .. } | Effect::FetchEarliestOffset { .. } => continue,
+                Effect::FetchLatestOffset { .. }
+                | Effect::FetchEarliestOffset { .. }
+                | Effect::RestartFromRemote { .. } => continue,
             };
             let due = self.next_write_at(at);
             self.tasks.schedule(

@@ -265,6 +265,7 @@ impl Broker {
         let to = NodeId::Broker(leader.0);
         for effect in effects {
             match effect {
+                Effect::RestartFromRemote { .. } => unreachable!("no simulated topic is tiered"),
                 Effect::FetchLatestOffset {
                     partition,
                     leader_epoch,

@@ -1,0 +1,163 @@
+//! Sends requests to the object store, with limited concurrency and with backoff. `remote_log::StoreHealth` has the rules.
+
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use futures::FutureExt;
+use host::{Clock, Entropy};
+use parking_lot::Mutex;
+use remote_log::{Outcome, RequestKind, StoreHealth, StoreRequest};
+use store::{Store, StoreError, StoreErrorKind};
+use tokio::sync::Notify;
+use tracing::{debug, info, warn};
+
+use super::limits::Limits;
+
+/// After this many attempts the caller decides whether it still needs the request.
+const ATTEMPTS_MAX: usize = 4;
+
+/// A client for one store.
+pub struct StoreClient {
+    store: Store,
+    limits: Arc<Limits>,
+    clock: Arc<dyn Clock>,
+    entropy: Arc<dyn Entropy>,
+    pools: [RequestPool; 3],
+}
+
+/// The requests of one kind.
+#[derive(Default)]
+pub struct RequestPool {
+    health: Mutex<StoreHealth>,
+    /// Keeps the waiting requests in order.
+    queue: tokio::sync::Mutex<()>,
+    finished: Notify,
+    has_warned: AtomicBool,
+    pub requests: AtomicU64,
+    pub errors: AtomicU64,
+}
+
+/// A request's place in its pool.
+struct Slot<'a> {
+    pool: &'a RequestPool,
+    number: u64,
+}
+
+impl Drop for Slot<'_> {
+    fn drop(&mut self) {
+        self.pool.health.lock().finish(self.number);
+        self.pool.finished.notify_one();
+    }
+}
+
+impl StoreClient {
+    pub fn new(store: Store, limits: Arc<Limits>, clock: Arc<dyn Clock>, entropy: Arc<dyn Entropy>) -> Self {
+        Self {
+            store,
+            limits,
+            clock,
+            entropy,
+            pools: Default::default(),
+        }
+    }
+
+    pub fn pool(&self, kind: RequestKind) -> &RequestPool {
+        &self.pools[kind as usize]
+    }
+
+    /// Describes a lasting failure or a request that hangs.
+    pub fn problem(&self) -> Option<String> {
+        self.pools
+            .iter()
+            .find_map(|pool| pool.health.lock().problem(self.clock.now()))
+    }
+
+    /// Sends a request. [`Outcome::Failed`] is returned after a backoff, so the caller may retry at once.
+    pub async fn send(&self, request: &StoreRequest) -> Outcome {
+        let pool = self.pool(request.kind());
+        for _ in 0..ATTEMPTS_MAX {
+            let _slot = self.acquire(request.kind()).await;
+            pool.requests.fetch_add(1, Ordering::Relaxed);
+            match self.attempt(request).await {
+                Ok(outcome) => {
+                    pool.health.lock().on_success();
+                    if pool.has_warned.swap(false, Ordering::Relaxed) {
+                        info!(kind = ?request.kind(), "requests to the object store succeed again");
+                    }
+                    return outcome;
+                }
+                Err(error) => self.back_off(request.kind(), error).await,
+            }
+            if pool.has_warned.load(Ordering::Relaxed) {
+                break;
+            }
+        }
+        Outcome::Failed
+    }
+
+    async fn acquire(&self, kind: RequestKind) -> Slot<'_> {
+        let pool = self.pool(kind);
+        let _first_in_line = pool.queue.lock().await;
+        loop {
+            if let Some(number) = pool
+                .health
+                .lock()
+                .try_start(self.limits.pool_size(kind), self.clock.now())
+            {
+                return Slot { pool, number };
+            }
+            pool.finished.notified().await;
+        }
+    }
+
+    async fn back_off(&self, kind: RequestKind, error: StoreError) {
+        let (pool, now) = (self.pool(kind), self.clock.now());
+        pool.errors.fetch_add(1, Ordering::Relaxed);
+        debug!(?kind, %error, "a request to the object store failed");
+        if error.kind == StoreErrorKind::Throttled {
+            pool.health.lock().on_throttled();
+        }
+        let backoff = pool
+            .health
+            .lock()
+            .on_failure(error.to_string(), now, self.entropy.next_u64());
+        if pool.health.lock().problem(now).is_some() && !pool.has_warned.swap(true, Ordering::Relaxed) {
+            warn!(?kind, %error, "requests to the object store fail, and are retried; run `millrace store check`");
+        }
+        tokio::time::sleep(backoff).await;
+    }
+
+    /// No response of a store may end the process.
+    async fn attempt(&self, request: &StoreRequest) -> Result<Outcome, StoreError> {
+        AssertUnwindSafe(execute(&self.store, request))
+            .catch_unwind()
+            .await
+            .unwrap_or_else(|_| {
+                Err(StoreError {
+                    kind: StoreErrorKind::Unavailable,
+                    message: "the client library panicked".to_owned(),
+                })
+            })
+    }
+}
+
+async fn execute(store: &Store, request: &StoreRequest) -> Result<Outcome, StoreError> {
+    match request {
+        StoreRequest::Put { key, parts } => store.put(key, parts.clone()).await.map(|()| Outcome::Done),
+        StoreRequest::Create { key, bytes } => match store.create(key, bytes.clone()).await {
+            Err(error) if error.kind != StoreErrorKind::AlreadyExists => Err(error),
+            _ => Ok(Outcome::Done),
+        },
+        StoreRequest::Get { key, range } => match store.get(key, range.clone()).await {
+            Err(error) if error.kind != StoreErrorKind::NotFound => Err(error),
+            read => Ok(Outcome::Read(read.ok())),
+        },
+        StoreRequest::List { prefix, after, limit } => store
+            .list(prefix, after.as_deref(), *limit)
+            .await
+            .map(Outcome::Listed),
+        StoreRequest::ListFolders { prefix } => store.list_folders(prefix).await.map(Outcome::Listed),
+        StoreRequest::Delete { keys } => store.delete(keys).await.map(|()| Outcome::Done),
+    }
+}

@@ -1,0 +1,206 @@
+//! Executes the steps of one [`remote_log::LeaderTask`].
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use broker_core::replica::ServingState;
+use broker_core::replica_fetcher::LogWriteOutcome;
+use ids::{LeaderEpoch, PartitionId};
+use partition_log::{LogFault, ReadView};
+use remote_log::format::CopyJob;
+use remote_log::{LeaderContext, LeaderStep, LeaderTask, LocalLog, Outcome, StoreRequest, TopicPolicy};
+use tracing::warn;
+
+use super::commits::Committer;
+use super::restart;
+use crate::metrics::RemoteCounter;
+use crate::node::Node;
+use crate::remote::RemoteStorage;
+use crate::storage::event::Event;
+use crate::storage::partition_handle::PartitionHandle;
+use crate::storage::remote_status::LeaderStatus;
+use crate::storage::shared::topic_settings;
+
+/// The interval at which a task checks whether its replica is ready, or whether the copy quota was raised.
+const RECHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+struct Leader {
+    node: Arc<Node>,
+    remote: Arc<RemoteStorage>,
+    committer: Arc<Committer>,
+    handle: Arc<PartitionHandle>,
+    leader_epoch: LeaderEpoch,
+}
+
+impl Drop for Leader {
+    fn drop(&mut self) {
+        *self.handle.remote.leader.lock() = LeaderStatus::default();
+    }
+}
+
+/// Runs until it is cancelled.
+pub(super) async fn run(
+    node: Arc<Node>,
+    remote: Arc<RemoteStorage>,
+    committer: Arc<Committer>,
+    (partition, leader_epoch): (PartitionId, LeaderEpoch),
+) {
+    let handle = loop {
+        match node
+            .partitions
+            .get(partition)
+            .filter(|it| it.snapshot.load().view.leader_epoch == leader_epoch)
+        {
+            Some(handle) => break handle,
+            None => tokio::time::sleep(RECHECK_INTERVAL).await,
+        }
+    };
+    let mut task = LeaderTask::new(leader_epoch, remote.settings, node.now());
+    let leader = Leader {
+        node,
+        remote,
+        committer,
+        handle,
+        leader_epoch,
+    };
+    loop {
+        let changed = leader.handle.remote.changed.notified();
+        let outcome = match leader.next_step(&mut task) {
+            LeaderStep::Wait(until) => {
+                let _ = tokio::time::timeout(until.since(leader.node.now()), changed).await;
+                continue;
+            }
+            LeaderStep::Inspect(from) => leader
+                .read_log(move |log| log.tail(from))
+                .await
+                .map_or(Outcome::Rejected, Outcome::Inspected),
+            LeaderStep::Copy(job) => leader.copy(job).await,
+            LeaderStep::Store(request) => leader.send(&request).await,
+            LeaderStep::Commit(change) => leader.committer.commit(change).await,
+            LeaderStep::Restart(point) => match restart::apply(&leader.handle, leader_epoch, point).await {
+                Some(LogWriteOutcome::Done(_)) => Outcome::Done,
+                _ => Outcome::Rejected,
+            },
+            LeaderStep::RestoreEpochs(epochs) => {
+                leader.handle.lane.send(Event::RestoreEpochs(partition, epochs));
+                Outcome::Done
+            }
+        };
+        task.complete(outcome, leader.node.now());
+    }
+}
+
+impl Leader {
+    fn next_step(&self, task: &mut LeaderTask) -> LeaderStep {
+        let (node, handle) = (&self.node, &self.handle);
+        // The role is read before the log, which a restart replaces just before the replica serves.
+        let (is_serving, local) = (handle.is_leader(), LocalLog::from(&handle.log));
+        let (view, image) = (&handle.snapshot.load().view, &node.published.load().image);
+        let epochs = [
+            Some(view.leader_epoch),
+            image.partition(handle.id).map(|it| it.leader_epoch),
+        ];
+        if view.serving == ServingState::Offline || epochs != [Some(self.leader_epoch); 2] {
+            return LeaderStep::Wait(node.now().after(RECHECK_INTERVAL));
+        }
+        let policy = TopicPolicy::from(&topic_settings(&node.config, image, handle.id.topic));
+        let step = self.remote.with_cache(handle, |cache| {
+            task.next_step(&mut LeaderContext {
+                partition: handle.id,
+                image,
+                policy,
+                local,
+                is_serving,
+                is_store_verified: self.remote.is_verified.load(Ordering::Relaxed),
+                cache,
+                now: node.now(),
+                wall_ms: node.clock.wall().0,
+                random: node.entropy.next_u64(),
+            })
+        });
+        let mut status = handle.remote.leader.lock();
+        status.is_copying = policy.copy_lag.is_some();
+        (status.blocked_by, status.delete_lag_segments) =
+            (task.problem().cloned(), task.delete_lag_segments());
+        step
+    }
+
+    async fn send(&self, request: &StoreRequest) -> Outcome {
+        let outcome = self.remote.client.send(request).await;
+        if let StoreRequest::Delete { .. } = request {
+            self.handle
+                .traffic
+                .remote
+                .request(RemoteCounter::DeleteRequests, outcome == Outcome::Failed);
+        }
+        outcome
+    }
+
+    async fn copy(&self, job: CopyJob) -> Outcome {
+        let Ok(mut memory) = self.remote.upload_memory.acquire_many(job.max_bytes).await else {
+            return Outcome::Rejected;
+        };
+        // The quota is checked after the queue for memory, so that few uploads can find it free at once.
+        let throttle_time = self.remote.limits.copy_quota.throttle_time(self.node.now());
+        if !throttle_time.is_zero() {
+            tokio::time::sleep(throttle_time.min(RECHECK_INTERVAL)).await;
+            return Outcome::Throttled;
+        }
+        let encode = move |log: &ReadView| {
+            Ok(log
+                .excerpt(job.from, job.max_bytes)?
+                .map(|excerpt| job.encode(excerpt)))
+        };
+        let Some((parts, segment)) = self.read_log(encode).await.flatten() else {
+            return Outcome::Rejected;
+        };
+        self.handle.remote.leader.lock().log_fault = None;
+        let size_bytes = segment.entry.summary.size_bytes;
+        drop(memory.split(memory.num_permits().saturating_sub(size_bytes as usize)));
+        self.remote.limits.copy_quota.record(size_bytes, self.node.now());
+        let has_failed = self
+            .send(&StoreRequest::Put {
+                key: job.key(),
+                parts,
+            })
+            .await
+            == Outcome::Failed;
+        self.handle
+            .traffic
+            .remote
+            .request(RemoteCounter::CopyRequests, has_failed);
+        if has_failed {
+            return Outcome::Failed;
+        }
+        self.handle
+            .traffic
+            .remote
+            .add(RemoteCounter::CopyBytes, size_bytes);
+        Outcome::Copied(segment)
+    }
+
+    async fn read_log<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&ReadView) -> Result<T, LogFault> + Send + 'static,
+    ) -> Option<T> {
+        let log = self.handle.log.clone();
+        let result = tokio::task::spawn_blocking(move || read(&log)).await.ok()?;
+        let report = |fault: &LogFault| {
+            // The files of a deleted topic disappear before its task is cancelled.
+            if self.node.partitions.get(self.handle.id).is_some()
+                && self
+                    .handle
+                    .remote
+                    .leader
+                    .lock()
+                    .log_fault
+                    .replace(fault.to_string())
+                    .is_none()
+            {
+                warn!(partition = %self.handle.name, %fault, "cannot copy a segment to the object store");
+            }
+        };
+        result.inspect_err(report).ok()
+    }
+}

@@ -1,0 +1,9 @@
+//! Tiered storage: executes the steps of the `remote-log` crate, and reads across both tiers.
+
+mod collector;
+mod commits;
+mod leader;
+pub mod problems;
+pub mod reads;
+pub mod restart;
+pub mod supervisor;

@@ -1,0 +1,80 @@
+//! The problems of tiered storage on this broker, for `millrace status`, `millrace explain` and the alerts.
+
+use broker_core::replica::ServingState;
+use metadata::feature::RequiredLevel;
+use metadata::image::Image;
+use millrace_proto::v1::TieringProblem;
+
+use crate::node::Node;
+use crate::storage::partition_handle::PartitionHandle;
+
+const CHECK_STORE: &str = "run `millrace store check` with the broker's configuration";
+
+/// Returns the problem that affects all tiered partitions of this broker.
+pub fn store_problem(node: &Node, image: &Image) -> Option<TieringProblem> {
+    let problem = |cause: String, next_step: &str| TieringProblem {
+        partition: None,
+        cause,
+        next_step: next_step.to_owned(),
+    };
+    let Some(remote) = &node.remote else {
+        let topic = image.tiered_topics().next()?;
+        let next_step = "restart the broker with remote.log.storage.system.enable=true and object.store.url";
+        return Some(problem(
+            format!("it has no object store, but topic {} is tiered", topic.name),
+            next_step,
+        ));
+    };
+    if !RequiredLevel::FOR_TIERING.is_met(image) && image.tiered_topics().next().is_some() {
+        return Some(problem(
+            "the restored feature levels do not allow the object store".to_owned(),
+            "run `millrace features upgrade`",
+        ));
+    }
+    if let Some(why) = &*remote.identity_problem.lock() {
+        let next_step =
+            "give all brokers the same object.store.url, with a prefix that no other cluster uses";
+        return Some(problem(
+            format!("it does not write to the object store {}: {why}", remote.url),
+            next_step,
+        ));
+    }
+    let cause = format!(
+        "the object store {} is failing, so segments stay on disk and remote reads wait: {}",
+        remote.url,
+        remote.client.problem()?
+    );
+    Some(problem(cause, CHECK_STORE))
+}
+
+/// Returns the problem of one replica.
+pub fn partition_problem(node: &Node, image: &Image, handle: &PartitionHandle) -> Option<TieringProblem> {
+    let problem = |cause: String, next_step: &str| TieringProblem {
+        partition: Some(handle.name.to_string()),
+        cause,
+        next_step: next_step.to_owned(),
+    };
+    if let Some(object) = handle.remote.unreadable(node.now()) {
+        return Some(problem(
+            object.to_string(),
+            "restore the object, or discard its records with kafka-delete-records",
+        ));
+    }
+    if let Some(fault) = &handle.remote.leader.lock().log_fault {
+        return Some(problem(
+            format!("a segment cannot be copied to the object store: {fault}"),
+            "move the partition's leadership to another replica",
+        ));
+    }
+    if handle.is_leader() && image.is_remote_log_stale(handle.id) && image.is_tiered(handle.id.topic) {
+        let cause = "remote reads wait until the leader has found its newest manifest in the object store after the metadata rollback";
+        return Some(problem(cause.to_owned(), CHECK_STORE));
+    }
+    let (view, state) = (&handle.snapshot.load().view, image.partition(handle.id)?);
+    let is_deferred = matches!(view.serving, ServingState::Follower { .. })
+        && (state.leader, state.leader_epoch) == (Some(node.id), view.leader_epoch);
+    is_deferred.then(|| {
+        let cause = "the leader lacks records that are in the object store, and serves once it has restarted its log there";
+        problem(cause.to_owned(), CHECK_STORE)
+    })
+}
