@@ -52,6 +52,28 @@ pub struct BrokerView {
     pub not_following: Option<String>,
     /// The reason, if it was probed and reports that clients cannot authenticate or other brokers cannot connect.
     pub security_problem: Option<String>,
+    /// What it reports about tiered storage, if it was probed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tiering_problems: Vec<TieringProblem>,
+}
+
+/// A reason why tiered storage does not work on a broker.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct TieringProblem {
+    /// As TOPIC-NUMBER. `None` if all tiered partitions of the broker are affected.
+    pub partition: Option<String>,
+    pub cause: String,
+    pub next: String,
+}
+
+impl TieringProblem {
+    /// Returns the cause, with the broker and the partition that it affects.
+    pub fn describe(&self, broker: i32) -> String {
+        match &self.partition {
+            Some(partition) => format!("broker {broker}: {partition}: {}", self.cause),
+            None => format!("broker {broker}: {}", self.cause),
+        }
+    }
 }
 
 /// One topic and its partitions.

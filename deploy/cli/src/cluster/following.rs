@@ -10,7 +10,7 @@ use wire::messages::ApiVersionsRequest;
 use super::broker_report::{self, ReportScope};
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
-use super::describe::{self, BrokerView};
+use super::describe::{self, BrokerView, TieringProblem};
 use super::retry::{RETRY_BACKOFF, Retry};
 
 /// Timeout for each step. A broker that does not respond is skipped, because it is fenced when its session expires.
@@ -49,6 +49,14 @@ async fn probe(
         broker.release = Some(report.release);
         broker.not_following = report.not_serving;
         broker.security_problem = report.security_problem;
+        let problems = report.tiering_problems.into_iter();
+        broker.tiering_problems = problems
+            .map(|it| TieringProblem {
+                partition: it.partition,
+                cause: it.cause,
+                next: it.next_step,
+            })
+            .collect();
     }
     let committed_end = committed_end.filter(|_| broker.not_following.is_none())?;
     let is_behind = |end: &Option<i64>| end.is_some_and(|end| end < committed_end);

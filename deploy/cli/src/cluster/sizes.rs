@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures::future::join_all;
+use serde::Serialize;
 use wire::messages::DescribeLogDirsRequest;
 use wire::messages::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsPartition};
 
@@ -19,6 +20,45 @@ pub struct TopicSizes {
     pub by_topic: BTreeMap<String, u64>,
     /// Brokers with replicas that are not counted.
     pub unreported_brokers: Vec<i32>,
+    /// The partitions of tiered topics, as their leaders report them, or else another replica.
+    pub tiers: BTreeMap<String, BTreeMap<i32, TierSizes>>,
+}
+
+/// The two tiers of one partition.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct TierSizes {
+    pub partition: i32,
+    pub local_bytes: u64,
+    pub remote_bytes: u64,
+    /// The local bytes that the object store does not have.
+    pub uncopied_bytes: u64,
+    pub local_start_offset: i64,
+    pub remote_end_offset: i64,
+}
+
+impl TierSizes {
+    fn from_log(log: &DescribeLogDirsPartition) -> Option<Self> {
+        Some(Self {
+            partition: log.partition_index,
+            local_bytes: log.partition_size.try_into().ok()?,
+            remote_bytes: log.remote_size.try_into().ok()?,
+            uncopied_bytes: log.uncopied_size.try_into().ok()?,
+            local_start_offset: log.local_start_offset,
+            remote_end_offset: log.remote_end_offset,
+        })
+    }
+}
+
+impl TopicSizes {
+    /// Returns the size of a topic's records in the object store.
+    pub fn remote_bytes(&self, topic: &str) -> u64 {
+        self.tiers
+            .get(topic)
+            .into_iter()
+            .flat_map(BTreeMap::values)
+            .map(|it| it.remote_bytes)
+            .sum()
+    }
 }
 
 /// Returns the log sizes or, given `retention` (`retention.ms`, `retention.bytes`), the bytes that these limits would
@@ -49,6 +89,15 @@ pub async fn query(
         .filter(|id| only_broker.is_none_or(|only_broker| only_broker == *id))
         .collect();
     let mut sizes = TopicSizes::default();
+    let leaders: BTreeMap<_, _> = topics
+        .iter()
+        .flat_map(|topic| {
+            topic
+                .partitions
+                .iter()
+                .map(|it| ((topic.name.as_str(), it.partition), it.leader))
+        })
+        .collect();
     let queries = brokers
         .iter()
         .map(|broker| describe_log_dirs(cluster.checkout(*broker), &request));
@@ -56,6 +105,17 @@ pub async fn query(
     for (broker, logs) in brokers.into_iter().zip(responses) {
         let mut is_complete = logs.is_ok();
         for (topic, log) in logs.unwrap_or_default() {
+            if let Some(tiers) = TierSizes::from_log(&log) {
+                let known = sizes
+                    .tiers
+                    .entry(topic.clone())
+                    .or_default()
+                    .entry(tiers.partition)
+                    .or_insert(tiers);
+                if leaders.get(&(topic.as_str(), tiers.partition)) == Some(&Some(broker)) {
+                    *known = tiers;
+                }
+            }
             match u64::try_from(if retention.is_some() {
                 log.expiring_bytes
             } else {

@@ -28,7 +28,7 @@ pub struct ConfigImpact {
     under_min_in_sync: Vec<String>,
     /// Leaderless partitions that would get an unclean election.
     elected_uncleanly: Vec<String>,
-    /// Additional bytes that retention would delete, per topic and summed over all replicas.
+    /// Additional bytes that retention would delete, per topic and summed over all replicas and the object store.
     deleted_bytes: BTreeMap<String, u64>,
     /// Brokers whose replicas are missing from `deleted_bytes`.
     uncounted_brokers: BTreeSet<i32>,
@@ -101,6 +101,9 @@ impl ConfigImpact {
             }
             let new = after.effective(&overrides);
             impact.record_partitions(topic, &old, &new, broker);
+            if old.tiering.is_some() && new.tiering.is_none() {
+                impact.record_remote_deletion(cluster, topic).await;
+            }
             by_limits
                 .entry([&old, &new].map(retention_limits))
                 .or_default()
@@ -115,13 +118,21 @@ impl ConfigImpact {
                     topic,
                 )
             });
-            impact.deleted_bytes.extend(
-                more.filter(|(bytes, _)| 0 < *bytes)
-                    .map(|(bytes, topic)| (topic, bytes)),
-            );
+            for (bytes, topic) in more.filter(|(bytes, _)| 0 < *bytes) {
+                *impact.deleted_bytes.entry(topic).or_default() += bytes;
+            }
             impact.uncounted_brokers.extend(projected.unreported_brokers);
         }
         Ok(impact)
+    }
+
+    /// Turning tiered storage off deletes the topic's remote records.
+    async fn record_remote_deletion(&mut self, cluster: &mut Cluster, topic: &TopicView) {
+        let sizes = sizes::query(cluster, &[topic], None, None).await;
+        if let bytes @ 1.. = sizes.remote_bytes(&topic.name) {
+            self.deleted_bytes.insert(topic.name.clone(), bytes);
+        }
+        self.uncounted_brokers.extend(sizes.unreported_brokers);
     }
 
     fn record_partitions(

@@ -2,6 +2,7 @@
 
 mod controllers;
 mod group;
+mod tiering;
 
 use clap::{Args, ValueEnum};
 use ids::{BrokerId, PartitionIndex};
@@ -23,6 +24,7 @@ use crate::error::CliError;
 use crate::terminal::origin::OriginView;
 use crate::terminal::{Style, eprint, print, print_json};
 use group::GroupReport;
+use tiering::Subject;
 
 /// The kinds that need a name.
 const NAMED_KINDS: [&str; 5] = ["topic", "partition", "broker", "group", "feature"];
@@ -141,6 +143,7 @@ pub async fn explain_cluster(
     let (image, trail) = load_history(&quorum).await?;
     let mut explanation = explain::cluster(&image, &trail);
     let probed = probe_brokers(bootstrap, &view).await;
+    tiering::add_problems(&mut explanation, &probed, &image, &Subject::Cluster);
     controllers::add_broker_problems(&mut explanation, &view, &probed, &image, None);
     controllers::add_missing_leader(&mut explanation, &view);
     controllers::add_controller_problems(&mut explanation, &view);
@@ -267,12 +270,26 @@ async fn explain_kind(
         }
     };
     let probed = probe_brokers(bootstrap, &view).await;
+    if let Some(subject) = tiering_subject(kind, name) {
+        tiering::add_problems(&mut explanation, &probed, &image, &subject);
+    }
     controllers::add_broker_problems(&mut explanation, &view, &probed, &image, broker);
     controllers::add_missing_leader(&mut explanation, &view);
     Ok(ExplanationView {
         group: report,
         ..ExplanationView::new(explanation)
     })
+}
+
+fn tiering_subject(kind: ExplainKind, name: &str) -> Option<Subject> {
+    match kind {
+        ExplainKind::Broker => name.trim().parse().ok().map(Subject::Broker),
+        ExplainKind::Topic => Some(Subject::Topic(name.to_owned(), None)),
+        ExplainKind::Partition => parse_partition(name)
+            .ok()
+            .map(|(topic, index)| Subject::Topic(topic, Some(index))),
+        ExplainKind::Group | ExplainKind::Feature | ExplainKind::Controller => None,
+    }
 }
 
 fn explain_partition(image: &Image, trail: &EventIndex, name: &str) -> Result<Explanation, CliError> {

@@ -127,7 +127,17 @@ impl StatusView {
         let brokers = self.brokers.iter().flatten();
         let security =
             brokers.filter_map(|it| Some(format!("broker {}: {}", it.id, it.security_problem.as_ref()?)));
-        rejected.chain(not_following).chain(security).collect()
+        let tiering = self.brokers.iter().flatten().flat_map(|broker| {
+            broker
+                .tiering_problems
+                .iter()
+                .map(|it| format!("{}; {}", it.describe(broker.id), it.next))
+        });
+        rejected
+            .chain(not_following)
+            .chain(security)
+            .chain(tiering)
+            .collect()
     }
 
     /// Returns the JSON output: all fields, and the problems that `--check` reports.

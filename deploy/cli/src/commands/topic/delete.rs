@@ -104,18 +104,28 @@ pub async fn dry_run(
             format_ids(&sizes.unreported_brokers)
         ));
     }
-    let each = topics.iter().map(|it| {
-        (
-            &it.name,
-            it.partitions.len(),
-            sizes.by_topic.get(&it.name).copied().unwrap_or(0),
-        )
-    });
-    match style {
-        Style::Json => print_json(&each.map(|(topic, partitions, bytes)| serde_json::json!({ "topic": topic, "deleted": false, "partitions": partitions, "bytes": bytes })).collect::<Vec<_>>()),
-        Style::Text => each.for_each(|(topic, partitions, bytes)| {
-            print(&format!("would delete {topic}: {}, {} across all replicas", pluralize(partitions, "partition"), format_bytes(bytes)));
-        }),
+    let mut json = Vec::new();
+    for topic in topics {
+        let (name, partitions) = (&topic.name, topic.partitions.len());
+        let bytes = sizes.by_topic.get(name).copied().unwrap_or(0);
+        let mut entry =
+            serde_json::json!({ "topic": name, "deleted": false, "partitions": partitions, "bytes": bytes });
+        let mut line = format!(
+            "would delete {name}: {}, {} across all replicas",
+            pluralize(partitions, "partition"),
+            format_bytes(bytes)
+        );
+        if let remote_bytes @ 1.. = sizes.remote_bytes(name) {
+            entry["remote_bytes"] = remote_bytes.into();
+            line += &format!(" and {} in the object store", format_bytes(remote_bytes));
+        }
+        match style {
+            Style::Json => json.push(entry),
+            Style::Text => print(&line),
+        }
+    }
+    if style == Style::Json {
+        print_json(&json);
     }
     Ok(())
 }

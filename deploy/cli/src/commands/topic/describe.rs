@@ -2,13 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use metadata::remote::REMOTE_STORAGE_ENABLE;
+use metadata::tiering::is_enabled;
 use serde::Serialize;
 
-use crate::cluster::client::Client;
+use crate::cluster::Cluster;
 use crate::cluster::describe::{self, TopicView};
+use crate::cluster::sizes::{self, TierSizes};
 use crate::error::{CliError, ClientError};
-use crate::terminal::table::{format_ids, table};
-use crate::terminal::{Style, print, print_json};
+use crate::terminal::table::{format_bytes, format_ids, table};
+use crate::terminal::{Style, eprint, print, print_json};
 
 #[derive(Debug, Serialize)]
 struct TopicDescription<'a> {
@@ -16,13 +19,17 @@ struct TopicDescription<'a> {
     topic: &'a TopicView,
     /// The topic's configuration overrides. `None` if the broker does not support DescribeConfigs.
     overrides: Option<BTreeMap<String, String>>,
+    /// The sizes of a tiered topic's partitions.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    tiers: Vec<TierSizes>,
 }
 
 /// Describes the given topics, or all topics if `names` is empty.
 ///
 /// # Errors
 /// Fails if the cluster is unreachable or rejects the request.
-pub async fn run(client: &mut Client, names: &[String], style: Style) -> Result<(), CliError> {
+pub async fn run(cluster: &mut Cluster, names: &[String], style: Style) -> Result<(), CliError> {
+    let client = cluster.any();
     let names = if names.is_empty() {
         describe::describe_all_topics(client)
             .await?
@@ -54,13 +61,15 @@ pub async fn run(client: &mut Client, names: &[String], style: Style) -> Result<
                 .collect(),
         )
     };
-    let described: Vec<_> = topics
+    let mut described: Vec<_> = topics
         .iter()
         .map(|topic| TopicDescription {
             topic,
             overrides: overrides(&topic.name),
+            tiers: Vec::new(),
         })
         .collect();
+    add_tiers(cluster, &mut described).await?;
     if style == Style::Json {
         print_json(&described);
         return Ok(());
@@ -73,6 +82,56 @@ pub async fn run(client: &mut Client, names: &[String], style: Style) -> Result<
         .flat_map(description_lines)
         .for_each(|line| print(&line));
     Ok(())
+}
+
+async fn add_tiers(cluster: &mut Cluster, described: &mut [TopicDescription<'_>]) -> Result<(), CliError> {
+    let is_tiered = |it: &&TopicDescription<'_>| {
+        it.overrides
+            .as_ref()
+            .is_some_and(|it| is_enabled(it, REMOTE_STORAGE_ENABLE))
+    };
+    let tiered: Vec<_> = described.iter().filter(is_tiered).map(|it| it.topic).collect();
+    if tiered.is_empty() {
+        return Ok(());
+    }
+    cluster.metadata(&[]).await?;
+    let mut sizes = sizes::query(cluster, &tiered, None, None).await;
+    if sizes.tiers.is_empty() {
+        eprint(
+            "no broker reported the sizes of the tiers; that needs the Describe permission on the cluster",
+        );
+    }
+    for description in described {
+        description.tiers = sizes
+            .tiers
+            .remove(&description.topic.name)
+            .unwrap_or_default()
+            .into_values()
+            .collect();
+    }
+    Ok(())
+}
+
+fn tier_lines(tiers: &[TierSizes]) -> Vec<String> {
+    let row = |it: &TierSizes| {
+        vec![
+            it.partition.to_string(),
+            format_bytes(it.local_bytes),
+            format_bytes(it.remote_bytes),
+            format_bytes(it.uncopied_bytes),
+            it.local_start_offset.to_string(),
+            it.remote_end_offset.to_string(),
+        ]
+    };
+    let heading = [
+        "partition",
+        "local",
+        "remote",
+        "not copied",
+        "local start",
+        "remote end",
+    ];
+    table(&heading, &tiers.iter().map(row).collect::<Vec<_>>())
 }
 
 fn description_lines(described: &TopicDescription<'_>) -> Vec<String> {
@@ -103,7 +162,11 @@ fn description_lines(described: &TopicDescription<'_>) -> Vec<String> {
         })
         .collect();
     let heading = ["partition", "leader", "epoch", "replicas", "in sync", "offline"];
-    lines.extend(table(&heading, &rows).iter().map(|line| format!("  {line}")));
+    let mut tables = table(&heading, &rows);
+    if !described.tiers.is_empty() {
+        tables.extend(tier_lines(&described.tiers));
+    }
+    lines.extend(tables.iter().map(|line| format!("  {line}")));
     lines
 }
 
@@ -132,6 +195,7 @@ mod tests {
         };
         let overrides = Some(BTreeMap::from([("segment.ms".to_owned(), "5".to_owned())]));
         let lines = description_lines(&TopicDescription {
+            tiers: Vec::new(),
             topic: &topic,
             overrides,
         });

@@ -69,8 +69,7 @@ pub async fn run(command: &TopicCommand, style: Style) -> Result<(), CliError> {
             list::run(&mut client, style).await
         }
         TopicCommand::Describe { at, names } => {
-            let mut client = Client::connect(&at.conn_config()?).await?;
-            describe::run(&mut client, names, style).await
+            describe::run(&mut Cluster::connect(&at.conn_config()?).await?, names, style).await
         }
         TopicCommand::Delete {
             at,
