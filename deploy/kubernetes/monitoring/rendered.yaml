@@ -172,6 +172,20 @@ spec:
           annotations:
             summary: "A log on {{ $labels.pod }} cannot be compacted and keeps growing."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+        - alert: MillraceObjectStoreFailing
+          expr: 'max by (pod) (millrace_broker_object_store_failing{namespace="millrace",millrace_cluster="millrace"}) > 0'
+          for: 5m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "{{ $labels.pod }} cannot use the object store, so its disk fills up and old records cannot be read."
+            description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace store check"
+        - alert: MillraceRemoteLogUnusable
+          expr: 'sum by (pod) (millrace_broker_remote_log_problems{namespace="millrace",millrace_cluster="millrace"}) > 0'
+          for: 5m
+          labels: {severity: critical, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "A remote log on {{ $labels.pod }} cannot be read or extended."
+            description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
         - alert: MillraceTransactionLate
           expr: 'sum by (pod) (kafka_server_replicamanager_partitionswithlatetransactionscount{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 1m

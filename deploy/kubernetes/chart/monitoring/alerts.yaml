@@ -98,6 +98,18 @@ alerts:
     severity: warning
     summary: A log on POD cannot be compacted and keeps growing.
     command: exec POD -- millrace status --check
+  - name: ObjectStoreFailing
+    when: max by (pod) (millrace_broker_object_store_failing{OURS}) > 0
+    for: 5m
+    severity: warning
+    summary: POD cannot use the object store, so its disk fills up and old records cannot be read.
+    command: exec POD -- millrace store check
+  - name: RemoteLogUnusable
+    when: sum by (pod) (millrace_broker_remote_log_problems{OURS}) > 0
+    for: 5m
+    severity: critical
+    summary: A remote log on POD cannot be read or extended.
+    command: exec POD -- millrace status --check
   - name: TransactionLate
     when: sum by (pod) (kafka_server_replicamanager_partitionswithlatetransactionscount{OURS}) > 0
     for: 1m
