@@ -87,7 +87,7 @@ pub use reference_page::render_reference_page;
 pub use sasl::{
     JwtSettings, SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, TokenEndpoint,
 };
-pub use tiering::{CopyLag, TieringSettings};
+pub use tiering::{CopyLag, TieringSettings, validate_tiering_defaults};
 pub use tls::{ClientAuth, Secret, Store, StoreType, TlsSettings, TlsVersion};
 pub use topic::{TopicConfigRefusal, validate_topic};
 pub use topic_settings::{CleanupPolicy, Compression, TimestampType, TopicSettings};

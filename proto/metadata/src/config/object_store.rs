@@ -12,8 +12,8 @@ use super::store_url::{StoreUrl, is_plain_name, parse_endpoint, parse_store_url}
 use super::tiering::check_local_retention_defaults;
 use super::tls::Secret;
 
-const SYSTEM_ENABLE: &str = "remote.log.storage.system.enable";
-const URL: &str = "object.store.url";
+pub(super) const SYSTEM_ENABLE: &str = "remote.log.storage.system.enable";
+pub(super) const URL: &str = "object.store.url";
 const ENDPOINT: &str = "object.store.endpoint";
 const REGION: &str = "object.store.region";
 const CREDENTIALS: &str = "object.store.credentials";

@@ -75,6 +75,24 @@ impl TieringSettings {
     }
 }
 
+/// Validates a change to a broker's dynamic defaults for retention and copy lag. Limits that do not change are not
+/// checked, so that an existing conflict cannot block an unrelated change.
+///
+/// # Errors
+/// The local retention would exceed the total retention, or the copy lag would exceed the local retention.
+pub fn validate_tiering_defaults(
+    before: &ConfigLayers<'_>,
+    after: &ConfigLayers<'_>,
+) -> Result<(), ConfigError> {
+    let before = Limits::read(&TopicConfigReader { layers: before });
+    let after = Limits::read(&TopicConfigReader { layers: after });
+    for limits in after.iter().filter(|limits| !before.contains(limits)) {
+        limits.check_local_retention("log.")?;
+        limits.check_copy_lag("log.")?;
+    }
+    Ok(())
+}
+
 /// Checks the keys of a tiered topic against each other. As in Kafka, other topics may have any combination.
 pub(super) fn check_tiered_topic(layers: &ConfigLayers<'_>) -> Result<(), ConfigError> {
     let reader = TopicConfigReader { layers };

@@ -5,3 +5,4 @@ pub mod describe_configs;
 pub mod incremental_alter_configs;
 pub mod resources;
 mod threads;
+mod tiering_defaults;

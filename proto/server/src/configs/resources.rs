@@ -14,7 +14,7 @@ use millrace_proto::v1::config_alteration::Wish;
 use observe::log_level;
 use wire::ErrorCode;
 
-use super::threads;
+use super::{threads, tiering_defaults};
 use crate::context::AdminContext;
 use crate::context::NodeRole;
 use crate::errors;
@@ -248,6 +248,10 @@ fn validate_resource(
     let change = requested.change?;
     for (key, value) in change.new_values() {
         validate_locally(ctx, &resource, key, value)?;
+    }
+    if requested.kind == BROKER && matches!(ctx.node().role, NodeRole::Broker { .. }) {
+        tiering_defaults::validate_change(ctx, &resource, &change)
+            .map_err(|reason| ResourceError::invalid(reason.to_string()))?;
     }
     Ok(Some(v1::ConfigAlteration {
         resource: Some((&resource).into()),

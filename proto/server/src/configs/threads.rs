@@ -5,12 +5,16 @@ use metadata::record::ConfigResource;
 
 use crate::context::AdminContext;
 
-const THREAD_COUNT_KEYS: [&str; 5] = [
+const THREAD_COUNT_KEYS: [&str; 9] = [
     "background.threads",
     "num.io.threads",
     "num.network.threads",
     "num.recovery.threads.per.data.dir",
     "num.replica.fetchers",
+    "remote.log.manager.copier.thread.pool.size",
+    "remote.log.manager.expiration.thread.pool.size",
+    "remote.log.manager.follower.thread.pool.size",
+    "remote.log.reader.threads",
 ];
 
 /// Checks that this node can change from its current thread count to `value`. The controller rejects non-numeric

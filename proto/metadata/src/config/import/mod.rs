@@ -49,6 +49,7 @@ pub fn import_kafka_config(
     images::insert_bitnami_users(&mut properties, env);
     status::replace_zookeeper_authorizer(&mut properties, &mut notes);
     keys.extend(properties.iter().map(|(key, text)| status::classify(key, text)));
+    status::require_store_url(&properties, &mut keys);
     keys.sort_by(|one, other| one.key.cmp(&other.key));
     // An unsupported key stays, so that no node starts without the protection that it stands for.
     let is_kept = |key: &ImportedKey| matches!(key.status, ImportStatus::Served | ImportStatus::Unsupported);

@@ -5,6 +5,7 @@ use crate::config::catalogue::{Scope, catalogue};
 use crate::config::error::ConfigErrorKind;
 use crate::config::listener_keys::find_node_key;
 use crate::config::node::{NodeConfig, NodeId, Role};
+use crate::config::object_store::{SYSTEM_ENABLE, URL};
 use crate::config::properties::{Properties, ValueOrigin};
 use crate::config::providers::{PROVIDER_PREFIX, ProviderKind, split_at_placeholder};
 use crate::config::sasl_parser::is_custom_class;
@@ -131,5 +132,19 @@ pub(super) fn replace_zookeeper_authorizer(properties: &mut Properties, notes: &
         notes.push(format!(
             "{AUTHORIZER} is now {STANDARD_AUTHORIZER}, the successor of AclAuthorizer"
         ));
+    }
+}
+
+/// Kafka's store is configured in the keys of a plugin, which cannot be translated.
+pub(super) fn require_store_url(properties: &Properties, keys: &mut [ImportedKey]) {
+    let is_enabled = properties
+        .get(SYSTEM_ENABLE)
+        .is_some_and(|text| text.trim().eq_ignore_ascii_case("true"));
+    let key = keys.iter_mut().find(|key| key.key == SYSTEM_ENABLE);
+    if let Some(key) = key.filter(|_| is_enabled && properties.get(URL).is_none()) {
+        key.status = ImportStatus::Unsupported;
+        key.note = format!(
+            "storage plugins and their objects are not supported; set {URL} to an empty bucket or prefix"
+        );
     }
 }

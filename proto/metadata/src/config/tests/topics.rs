@@ -301,7 +301,7 @@ fn cleaner_threads_share_memory_and_broker_overrides_win() {
         buffer_bytes: 128 << 10,
         bytes_per_second: None,
     };
-    assert_eq!(CleanerSettings::effective(&node, &()), by_default);
+    assert_eq!(CleanerSettings::effective(&node, &(), &()), by_default);
 
     let overrides = map(&[("log.cleaner.io.max.bytes.per.second", "1.5E6")]);
     let for_all = map(&[
