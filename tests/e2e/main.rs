@@ -13,6 +13,7 @@ mod clients;
 mod cluster_file;
 mod compaction;
 mod config;
+mod conformance;
 mod consumer_lag;
 mod consumer_protocol;
 mod cordons;

@@ -8,6 +8,11 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::binaries::workspace;
 use crate::cluster::{Cluster, ClusterBuilder};
+use crate::kafka;
+
+/// Selects the cases for tiered storage. They mostly wait for background tasks, so many run at once.
+const TIERED_CASES: [&str; 4] = ["--cases", "tiered", "--jobs", "6"];
+const TIERED_RECORDING: &str = "recorded/kafka-4.4.0-tiered.json";
 
 /// The number of cases with each result.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -67,38 +72,81 @@ pub fn python_with(package: &str, module: &str) -> Result<PathBuf> {
 
 /// A cluster with the settings that the recorded responses assume.
 pub fn cluster() -> Result<ClusterBuilder> {
-    let settings = std::fs::read_to_string(dir().join("probe/settings.properties"))?;
+    with_settings(
+        Cluster::builder().controllers(3).brokers(3),
+        "probe/settings.properties",
+    )
+}
+
+fn tiered_cluster() -> Result<ClusterBuilder> {
+    with_settings(Cluster::builder().brokers(2), "probe/tiered/settings.properties")
+}
+
+fn with_settings(nodes: ClusterBuilder, file: &str) -> Result<ClusterBuilder> {
+    let settings = std::fs::read_to_string(dir().join(file))?;
     let pairs = settings
         .lines()
         .filter(|line| !line.starts_with('#'))
         .filter_map(|line| line.split_once('='));
-    let nodes = Cluster::builder().controllers(3).brokers(3);
     Ok(pairs.fold(nodes, |builder, (key, value)| builder.set(key, value)))
 }
 
 fn script(name: &str, arguments: &[&str]) -> Result<Output> {
     let mut command = Command::new(python()?);
-    command.arg(dir().join("probe").join(name)).args(arguments);
+    command.current_dir(dir().join("probe")).arg(name).args(arguments);
     command.env("PYTHONDONTWRITEBYTECODE", "1");
     Ok(command.output()?)
 }
 
 /// Runs the cases whose names start with one of `only`, or all cases if it is empty.
 pub fn check(bootstrap: &str, only: &[&str]) -> Result<Counts> {
-    let accepted = dir().join("accepted.txt");
-    let accepted = accepted.to_str().context("a path in UTF-8")?;
-    let mut arguments = vec![
-        "check",
-        bootstrap,
-        "--show",
-        "--jobs",
-        "3",
-        "--accepted",
-        accepted,
-    ];
-    only.iter()
-        .for_each(|prefix| arguments.extend(["--only", prefix]));
-    let output = script("probe.py", &arguments)?;
+    let mut selection = vec!["--jobs", "3"];
+    selection.extend(only.iter().flat_map(|prefix| ["--only", prefix]));
+    compare(bootstrap, &selection)
+}
+
+/// Runs the cases for tiered storage on a new cluster whose store is a directory.
+pub fn check_tiered() -> Result<Counts> {
+    let store = tempfile::tempdir()?;
+    let url = format!("file://{}", store.path().display());
+    let cluster = tiered_cluster()?.set("object.store.url", url).start()?;
+    compare(
+        &cluster.bootstrap(),
+        &[&TIERED_CASES[..], &["--against", TIERED_RECORDING]].concat(),
+    )
+}
+
+/// Starts Apache Kafka with its `LocalTieredStorage` plugin, and records its responses to the cases for tiered storage.
+pub fn record_tiered() -> Result<()> {
+    let store = tempfile::tempdir()?;
+    let plugin = "org.apache.kafka.server.log.remote.storage.LocalTieredStorage";
+    let class_path = kafka::tiered_storage_jars()?.join("*");
+    let cluster = tiered_cluster()?
+        .apache_kafka()
+        .set("remote.log.storage.manager.class.name", plugin)
+        .set("remote.log.storage.manager.class.path", class_path.display())
+        .set("rsm.config.dir", store.path().display())
+        .set("remote.log.metadata.manager.listener.name", "PLAINTEXT")
+        .set("rlmm.config.remote.log.metadata.topic.replication.factor", 1)
+        .set("rlmm.config.remote.log.metadata.topic.min.isr", 1)
+        .set("rlmm.config.remote.log.metadata.topic.num.partitions", 1)
+        .start()?;
+    let arguments = ["record", &cluster.bootstrap(), "--out", TIERED_RECORDING];
+    let output = script("probe.py", &[arguments, TIERED_CASES].concat())?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    // The last line is the total.
+    let is_complete = text.lines().rev().skip(1).all(|line| line.starts_with("ok "));
+    ensure!(
+        output.status.success() && is_complete,
+        "the recording is incomplete:\n{text}{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    Ok(())
+}
+
+fn compare(bootstrap: &str, selection: &[&str]) -> Result<Counts> {
+    let arguments = ["check", bootstrap, "--show", "--accepted", "../accepted.txt"];
+    let output = script("probe.py", &[&arguments, selection].concat())?;
     let text = String::from_utf8_lossy(&output.stdout);
     let counts = parse_counts(&text)?;
     ensure!(

@@ -124,14 +124,20 @@ pub fn jars() -> Result<PathBuf> {
 /// Returns the directory of the extra jars for Kafka Streams. They are separate because they are large and no test
 /// needs them.
 pub fn streams_jars() -> Result<PathBuf> {
-    let dir = cache()?.join(format!("kafka-streams-{RELEASE}"));
+    profile_jars("streams", "-DincludeArtifactIds=kafka-streams,rocksdbjni")
+}
+
+/// Returns the directory of the jar with Kafka's `LocalTieredStorage` plugin.
+pub fn tiered_storage_jars() -> Result<PathBuf> {
+    profile_jars("tiered", "-DincludeClassifiers=test-fixtures")
+}
+
+fn profile_jars(profile: &str, filter: &str) -> Result<PathBuf> {
+    let dir = cache()?.join(format!("kafka-{profile}-{RELEASE}"));
     if !dir.exists() {
         fs::create_dir_all(cache()?)?;
         let unfinished = tempfile::tempdir_in(cache()?)?;
-        fetch(
-            unfinished.path(),
-            &["-Pstreams", "-DincludeArtifactIds=kafka-streams,rocksdbjni"],
-        )?;
+        fetch(unfinished.path(), &[&format!("-P{profile}"), filter])?;
         fs::rename(unfinished.path(), &dir)?;
     }
     Ok(dir)
