@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use clap::Parser;
 use sim::coverage::Mark;
 use sim::plan::{Constraints, Extension, FaultKind, Topology};
-use sim::run::{RunOutcome, replay_command, run, shrink};
+use sim::run::{RunOutcome, replay_command, run, run_with_trace, shrink};
 use sim::seed_search::{SearchConfig, SeedSearch, search_seeds_with};
 
 /// A search prints its progress after this many seeds.
@@ -49,6 +49,9 @@ struct Arguments {
     /// Run a minute of benign faults in which no host is lost and no running broker may be fenced.
     #[arg(long)]
     trouble: bool,
+    /// Give every run tiered topics.
+    #[arg(long)]
+    tiered: bool,
     /// Enable this mutant. Needs a build with the feature `mutants`.
     #[arg(long)]
     mutant: Option<String>,
@@ -61,6 +64,9 @@ struct Arguments {
     /// Print the trace of a passing run too.
     #[arg(long)]
     story: bool,
+    /// Print the whole trace of a single seed first.
+    #[arg(long)]
+    full_trace: bool,
 }
 
 fn parse_limits(arguments: &Arguments) -> Result<Constraints, String> {
@@ -94,6 +100,7 @@ fn parse_limits(arguments: &Arguments) -> Result<Constraints, String> {
                 .map_err(|_| "faults are numbers".to_owned())?,
         );
     }
+    limits.tiered = arguments.tiered;
     limits.benign_faults = arguments.trouble;
     limits.safety_max = arguments.safety_ms.map(Duration::from_millis);
     let extras = arguments.without.iter().map(|name| {
@@ -184,6 +191,10 @@ fn search(config: &SearchConfig, fail_fast: bool) -> SeedSearch {
 }
 
 fn run_single(config: &SearchConfig, arguments: &Arguments) -> ExitCode {
+    if arguments.full_trace {
+        let trace = run_with_trace(config.first, &config.limits, usize::MAX).trace;
+        trace.iter().for_each(|line| println!("{line}"));
+    }
     let outcome = run(config.first, &config.limits);
     if outcome.violation.is_some() {
         report_failure(config.first, &config.limits, &outcome, arguments);

@@ -51,6 +51,24 @@ pub const SHARE_GROUP_MARKS: &[Mark] = &[
     Mark::ShareStatePruned,
 ];
 
+/// Marks for tiered topics, which dedicated runs must reach.
+pub const TIERING_MARKS: &[Mark] = &[
+    Mark::RemoteRead,
+    Mark::RemoteAbortRead,
+    Mark::ObjectUnreadable,
+    Mark::StoreChangedLate,
+    Mark::RemoteCommitRejected,
+    Mark::RemoteLogTrimmed,
+    Mark::RemoteLogExpired,
+    Mark::PageDeleted,
+    Mark::TieringDisabled,
+    Mark::TieredTopicDeleted,
+    Mark::FollowerRestartedFromRemote,
+    Mark::LeaderRestartedFromRemote,
+    Mark::RemoteEpochsRestored,
+    Mark::RemoteLogRecovered,
+];
+
 /// Marks too rare for the corpus, listed so that they are not mistaken for covered.
 pub const NOT_REQUIRED: &[Mark] = &[
     Mark::TwoQuorumLeaders,
@@ -71,6 +89,7 @@ pub fn missing(coverage: &Coverage) -> Vec<&'static str> {
             ROLLBACK_MARKS,
             CONSUMER_GROUP_MARKS,
             SHARE_GROUP_MARKS,
+            TIERING_MARKS,
         ]
         .concat()
         .contains(mark)

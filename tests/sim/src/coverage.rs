@@ -180,6 +180,34 @@ marks! {
     ShareLeaderFenced = "share_leader_fenced",
     /// A share coordinator deleted the start of its log.
     ShareStatePruned = "share_state_pruned",
+    /// A consumer got batches from the object store.
+    RemoteRead = "remote_read",
+    /// A consumer got remote batches that overlap an aborted transaction.
+    RemoteAbortRead = "remote_abort_read",
+    /// A download found its object damaged or missing.
+    ObjectUnreadable = "object_unreadable",
+    /// A write or a deletion took effect after its timeout.
+    StoreChangedLate = "store_changed_late",
+    /// The controller rejected a pointer.
+    RemoteCommitRejected = "remote_commit_rejected",
+    /// Retention raised the start of a remote log.
+    RemoteLogTrimmed = "remote_log_trimmed",
+    /// Retention emptied a remote log.
+    RemoteLogExpired = "remote_log_expired",
+    /// A page of a manifest was deleted.
+    PageDeleted = "page_deleted",
+    /// Tiering was turned off for a partition with remote records.
+    TieringDisabled = "tiering_disabled",
+    /// A topic with remote records was deleted.
+    TieredTopicDeleted = "tiered_topic_deleted",
+    /// A follower continued the remote log without copying its records.
+    FollowerRestartedFromRemote = "follower_restarted_from_remote",
+    /// An elected replica lacked remote records, and restarted at the remote end.
+    LeaderRestartedFromRemote = "leader_restarted_from_remote",
+    /// A leader restored its leader epochs from the manifest.
+    RemoteEpochsRestored = "remote_epochs_restored",
+    /// A leader found its remote log again after a metadata rollback.
+    RemoteLogRecovered = "remote_log_recovered",
 }
 
 /// Hit counts per mark.

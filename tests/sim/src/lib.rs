@@ -27,5 +27,6 @@ pub mod run;
 pub mod seed_search;
 pub mod setup;
 pub mod share_event;
+pub mod store;
 pub mod streams;
 pub mod world;

@@ -26,6 +26,8 @@ use metadata::batch::MetadataBatch;
 use metadata::rollback::{BrokerLineage, TermStart};
 use partition_log::AbortedTransaction;
 
+use crate::store::StoreError;
+
 /// The topic that transactions write to.
 pub const LEDGER: &str = "ledger";
 /// The group whose members use the consumer rebalance protocol, at least some of the time.
@@ -289,6 +291,8 @@ pub enum NodeRequest {
     LogEnd(PartitionId, LeaderEpoch),
     /// A follower requests the leader's log start offset.
     LogStart(PartitionId, LeaderEpoch),
+    /// A follower requests the first offset that the leader has on its disk.
+    LocalStart(PartitionId, LeaderEpoch),
     /// A leader verifies or adds a partition in a transaction.
     Verify(TransactionalId, AddPartitions),
     /// A coordinator requests a marker.
@@ -305,6 +309,9 @@ pub enum NodeResponse {
     Fetch(BTreeMap<PartitionId, FollowerResponse>),
     LogEnd(Option<LogEnd>),
     LogStart(Option<LogStart>),
+    LocalStart(Option<Offset>),
+    /// From the object store.
+    Store(Box<Result<remote_log::Outcome, StoreError>>),
     /// The transaction coordinator's reply, or `None` if it is unavailable.
     Verify(Option<transaction::Reply>),
     WriteMarker(Result<(), WriteError>),

@@ -11,6 +11,7 @@ use ids::{ControllerId, MetadataOffset, Term};
 use crate::coverage::Mark;
 use crate::message::{CallKey, NodeId, NodeRequest, NodeResponse, StreamKey, StreamMessage, StreamPurpose};
 use crate::observation::Observation;
+use crate::store::StoreCall;
 
 /// The time of an input, as a process sees it.
 #[derive(Clone, Copy, Debug)]
@@ -105,6 +106,8 @@ pub enum Output {
     Close(StreamKey),
     /// Send a request, with a timeout.
     Request(CallKey, NodeId, NodeRequest, Duration),
+    /// Send a request to the object store.
+    Store(CallKey, StoreCall),
     /// Respond to a request.
     Response(CallKey, NodeResponse),
     /// Append to the replicated log.

@@ -17,6 +17,7 @@ use metadata::image::{Image, LogEndPosition};
 
 use crate::digest::Digest;
 use crate::share_event::ShareEvent;
+use crate::store::TieringEvent;
 
 /// One run of a broker process.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -446,6 +447,7 @@ pub enum Observation {
         partitions: Partitions,
     },
     Share(ShareEvent),
+    Tiering(TieringEvent),
     /// A process raised an alarm.
     Alarm {
         by: String,
@@ -491,7 +493,10 @@ impl Observation {
                 let records = batches.iter().flat_map(|batch| &batch.records);
                 records.for_each(|record| number(digest, record.offset.0));
             }
-            Self::Converged { image, .. } | Self::RolledBack(image) => number(digest, image.next_offset.0),
+            Self::Tiering(event) => digest.update(event.trace_line().unwrap_or_default().as_bytes()),
+            Self::Converged { image, .. } | Self::BatchApplied { image, .. } | Self::RolledBack(image) => {
+                number(digest, image.next_offset.0)
+            }
             small => digest.update(format!("{small:?}").as_bytes()),
         }
     }
@@ -524,6 +529,7 @@ impl Observation {
                 let names: Vec<String> = partitions.iter().map(ToString::to_string).collect();
                 format!("{} owns [{}]", member.as_str(), names.join(", "))
             }
+            Self::Tiering(event) => event.trace_line()?,
             Self::Share(event) => format!("{event:?}"),
             Self::UncleanElection(election) => election.to_string(),
             Self::Alarm { by, message: what } => format!("{by} calls for help: {what}"),

@@ -30,6 +30,12 @@ const TRACE_LINES: usize = 60;
 /// Runs a seed under the given constraints. A panic counts as a violation, because an assertion in the product failed.
 #[must_use]
 pub fn run(seed: u64, limits: &Constraints) -> RunOutcome {
+    run_with_trace(seed, limits, TRACE_LINES)
+}
+
+/// Like [`run`], but keeps this many lines of the trace.
+#[must_use]
+pub fn run_with_trace(seed: u64, limits: &Constraints, trace_lines: usize) -> RunOutcome {
     let plan = Plan::generate(seed, limits);
     let mut world = World::new(plan);
     let panicked = catch_unwind(AssertUnwindSafe(|| world.run())).err();
@@ -53,7 +59,7 @@ pub fn run(seed: u64, limits: &Constraints) -> RunOutcome {
         stats: world.stats().clone(),
         violation,
         coverage: world.coverage.clone(),
-        trace: world.trace(TRACE_LINES),
+        trace: world.trace(trace_lines),
     }
 }
 
@@ -132,6 +138,9 @@ pub fn replay_command(seed: u64, limits: &Constraints) -> String {
     }
     if let Some(longest) = limits.safety_max {
         command += &format!(" --safety-ms {}", longest.as_millis());
+    }
+    if limits.tiered {
+        command += " --tiered";
     }
     if limits.benign_faults {
         command += " --trouble";

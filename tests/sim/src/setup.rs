@@ -8,17 +8,17 @@ use broker_core::lifecycle::LifecycleConfig;
 use broker_core::{group, share, transaction};
 use controller_core::command::{CreateTopics, NewTopic};
 use controller_core::settings;
-use ids::{BrokerId, ControllerId};
-use metadata::config::{NodeConfig, NodeId, Role, TopicDefaults};
+use ids::{BrokerId, ControllerId, PartitionId};
+use metadata::config::{ConfigLayers, NodeConfig, NodeId, Role, TopicDefaults, TopicSettings};
 use metadata::feature::{MILLRACE_VERSION, SupportedFeatures, TRANSACTION_VERSION};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
-use partition_log::{CleanupPolicy, LogConfig};
+use partition_log::{CleanupPolicy, LogConfig, RemoteTier};
 
 use crate::broker::{CLUSTER, Config, CoordinatorConfig, LineageFile};
 use crate::client::HEARTBEAT_INTERVAL;
 use crate::message::LEDGER;
-use crate::plan::{FaultKind, Plan};
+use crate::plan::{FaultKind, Plan, TieringMode};
 use crate::quorum::{ELECTION_TIMEOUT_MAX, ELECTION_TIMEOUT_MIN};
 
 /// `metadata.max.idle.interval.ms`.
@@ -47,7 +47,7 @@ const SHARE_STATE_SEGMENT_BYTES_MIN: u32 = 8 * 1024;
 
 /// Returns a topic's log configuration: the run's broker defaults with the topic's overrides.
 #[must_use]
-pub fn log_config(config: &Config, image: &Image, topic: &str) -> LogConfig {
+pub fn log_config(config: &Config, image: &Image, partition: PartitionId, topic: &str) -> LogConfig {
     let compacted = config.compacted_log.as_ref().filter(|_| may_be_compacted(topic));
     let broker = compacted.unwrap_or(&config.log);
     let altered = image.configs.get(&ConfigResource::Topic(topic.to_owned()));
@@ -63,10 +63,42 @@ pub fn log_config(config: &Config, image: &Image, topic: &str) -> LogConfig {
             log.cleanup = CleanupPolicy::CompactAndDelete;
         }
     }
+    if let Some((plan, settings)) = config.tiering.zip(tiered_topic_settings(config, image, topic)) {
+        let millis = |limit: Duration| limit.as_millis() as u64;
+        (log.segment_bytes, log.retention_bytes) = (plan.segment_bytes, settings.retention_bytes);
+        log.retention_ms = settings.retention.map(millis);
+        log.remote = settings.tiering.and_then(|tiering| {
+            let retention = RemoteTier {
+                local_retention_ms: tiering.local_retention.map(millis),
+                local_retention_bytes: tiering.local_retention_bytes,
+                ..RemoteTier::default()
+            };
+            remote_log::remote_tier(image, partition, retention)
+        });
+    }
     if topic == SHARE_STATE_TOPIC {
         log.segment_bytes = log.segment_bytes.max(SHARE_STATE_SEGMENT_BYTES_MIN);
     }
     log
+}
+
+/// Returns the effective settings of a topic that the run tiers, even while its tiering is off.
+#[must_use]
+pub fn tiered_topic_settings(config: &Config, image: &Image, topic: &str) -> Option<TopicSettings> {
+    (config.tiering.is_some() && may_be_tiered(topic)).then(|| {
+        TopicSettings::effective(&ConfigLayers {
+            topic: &image.configs.get(&ConfigResource::Topic(topic.to_owned())),
+            node_dynamic: &(),
+            cluster: &(),
+            node: &config.node,
+        })
+    })
+}
+
+/// Returns true for topics that are tiered when the run enables tiering.
+#[must_use]
+pub fn may_be_tiered(topic: &str) -> bool {
+    is_plain(topic) || topic == LEDGER
 }
 
 /// Returns true for topics that plain producers and consumers use, and that may be deleted.
@@ -228,6 +260,8 @@ pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures, lineage: L
         }),
         cleaner: plan.compaction.map(|compaction| compaction.limits),
         retention: plan.retention,
+        tiering: plan.tiering,
+        node: Arc::new(NodeConfig::with_defaults(Role::Broker, NodeId(id))),
         moves_logs: plan.faults.iter().any(|fault| fault.kind == FaultKind::MoveLogs),
         log,
         checkpoint_interval: plan.checkpoint_interval,
@@ -291,12 +325,20 @@ pub fn create_topic_request(plan: &Plan, index: usize, entropy: u128) -> CreateT
             Some("true".to_owned()),
         )
     });
+    let tiering = plan.tiering.filter(|_| may_be_tiered(&name));
+    let tiering = tiering
+        .iter()
+        .flat_map(|plan| plan.topic_configs(index, TieringMode::Enabled));
     CreateTopics {
         topics: vec![NewTopic {
             name,
             partitions: number(partitions),
             replication_factor: number(plan.replication),
-            configs: minimum.into_iter().chain(unclean).collect(),
+            configs: minimum
+                .into_iter()
+                .chain(unclean)
+                .chain(tiering.map(|(key, value)| (key, Some(value))))
+                .collect(),
             ..NewTopic::default()
         }],
         validate_only: false,

@@ -46,6 +46,11 @@ fn assert_passes_with_leases(seed: u64, limits: &Constraints) -> sim::run::RunOu
 }
 
 fn assert_passes_as_given(seed: u64, limits: &Constraints) -> sim::run::RunOutcome {
+    // A seed that is kept for another reason must not become tiered by chance.
+    let limits = &mut limits.clone();
+    limits
+        .without
+        .extend((!limits.tiered).then_some(Extension::Tiering));
     let outcome = run(seed, limits);
     if let Some(violation) = &outcome.violation {
         outcome.trace.iter().for_each(|line| println!("{line}"));

@@ -107,6 +107,9 @@ impl Process for Broker {
             Input::Message(key, message) => self.on_message(at, key, message, &mut out),
             Input::StreamClosed(key, _) => self.on_stream_closed(at, key, &mut out),
             Input::Request(call, request) => self.on_node_request(at, call, request, &mut out),
+            Input::Response(call, response) if self.tiering.has_call(call) => {
+                self.on_tiering_response(at, call, response, &mut out)
+            }
             Input::Response(call, response) => self.on_response(at, call, response, &mut out),
             Input::Tick => self.tick(at, &mut out),
             Input::Stop => self.step_lifecycle(at, lifecycle::Event::ShutdownRequested, &mut out),
@@ -117,6 +120,7 @@ impl Process for Broker {
         }
         if !self.stopped {
             self.drive_share_partitions(at, &mut out);
+            self.drive_tiering(at, &mut out);
             self.send_due(at, &mut out);
         }
         // Drop any output after the process has exited.
@@ -140,6 +144,7 @@ impl Process for Broker {
                 .min(),
             self.next_send_at(),
             self.share.next_tick(),
+            self.tiering.next_tick(),
             self.coordinators.as_ref().and_then(Coordinators::next_tick),
             self.held_produces.iter().map(|existing| existing.until).min(),
             self.delayed_produces

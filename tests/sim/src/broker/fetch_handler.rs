@@ -68,7 +68,7 @@ impl Broker {
         let is_due = deadline <= at.elapsed;
         match waiter {
             FetchWaiter::Consumer(handle, params) => {
-                let read = self.read_as_consumer(params);
+                let read = self.read_as_consumer(at, params, out);
                 if is_due || read.as_ref().map_or(true, |fetched| !fetched.batches.is_empty()) {
                     return self.respond(at, handle, ResponseBody::Fetch(read), out);
                 }
@@ -135,6 +135,12 @@ impl Broker {
                 let start = self.leader_offsets(partition, epoch).map(|log| log.start);
                 out.push(Output::Response(call, NodeResponse::LogStart(start)));
             }
+            NodeRequest::LocalStart(partition, epoch) => {
+                let start = self
+                    .leader_offsets(partition, epoch)
+                    .map(|_| self.partitions[&partition].log.view().local_start());
+                out.push(Output::Response(call, NodeResponse::LocalStart(start)));
+            }
             NodeRequest::Verify(id, add) => {
                 self.on_txn_request(at, Caller::Leader(call), Request::Add(id, add), out)
             }
@@ -165,8 +171,10 @@ impl Broker {
     }
 
     fn read_as_consumer(
-        &self,
+        &mut self,
+        at: SimTime,
         (partition, offset, leader_epoch, isolation): ConsumerFetch,
+        out: &mut Vec<Output>,
     ) -> Result<FetchedData, ClientError> {
         let local = self.partitions.get(&partition).ok_or(ClientError::NotLeader)?;
         let reader = FetchClient::Consumer {
@@ -201,6 +209,9 @@ impl Broker {
             FetchIsolation::LastStable => bounds.last_stable,
         };
         let view = local.log.view();
+        if offset < view.local_start() {
+            return self.fetch_remote(at, partition, offset..up_to, out);
+        }
         let slice = view.read_for_consumer(
             offset,
             up_to,
@@ -274,6 +285,9 @@ impl Broker {
             }
         }
         fetch::check_offset_range(fetch.offset, start, end).map_err(|refusal| partition_error(&refusal))?;
+        if local.log.view().is_moved_for_follower(fetch.offset) {
+            return Err(PartitionError::MovedToTieredStorage);
+        }
         let batches = read(slice(&local.log.view(), fetch.offset, end.0));
         let fetched = FollowerFetch {
             leader_epoch: view.leader_epoch,

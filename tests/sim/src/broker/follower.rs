@@ -135,6 +135,14 @@ impl Broker {
                     )
                 }
             }
+            FollowerWriteKind::RestartFromRemote(point)
+                if local.log.can_restart_at(&point) && local.log.log_end() <= point.offset =>
+            {
+                out.push(Output::Mark(Mark::FollowerRestartedFromRemote));
+                self.restart_from_remote(at, partition, &point, out)
+                    .map(|()| self.done_outcome(partition))
+            }
+            FollowerWriteKind::RestartFromRemote(_) => Ok(LogWriteOutcome::RemoteUnavailable),
             FollowerWriteKind::Truncate(to) => self.truncate(at, partition, to, out),
             FollowerWriteKind::TruncateFully(start) => self.truncate_fully(at, partition, start, out),
         };
@@ -199,7 +207,11 @@ impl Broker {
     }
 
     /// Lowers the checkpoints before a truncation, so that they do not claim that later appends are durable.
-    fn lower_checkpoints(&mut self, partition: PartitionId, to: ids::Offset) -> Result<(), LogFault> {
+    pub(super) fn lower_checkpoints(
+        &mut self,
+        partition: PartitionId,
+        to: ids::Offset,
+    ) -> Result<(), LogFault> {
         if !self.owns_log_dir(partition) {
             return Ok(());
         }

@@ -152,7 +152,7 @@ impl Broker {
             previous_epoch: found.as_ref().map(|shutdown| shutdown.epoch),
             unserved_incarnations: found.map(|shutdown| shutdown.unserved).unwrap_or_default(),
             static_min_isr: Some(1),
-            has_object_store: false,
+            has_object_store: self.config.tiering.is_some(),
         }
     }
 

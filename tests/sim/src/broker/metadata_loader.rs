@@ -151,7 +151,10 @@ impl Broker {
             | ReplicaChange::Update(assignment) => self.apply_assignment(at, assignment, image, out),
             ReplicaChange::Reconfigure(_) => match self.unopened.get_mut(&partition) {
                 Some((_, pending_image)) => *pending_image = Arc::clone(image),
-                None => self.configure(partition, image, out),
+                None => {
+                    self.configure(at, partition, image, out);
+                    self.retry_deferred_leadership(at, partition, image, out);
+                }
             },
         }
     }

@@ -30,12 +30,13 @@ mod share_delivery;
 mod share_partitions;
 mod share_state;
 mod stored_members;
+mod tiering;
 mod transactions;
 mod witness_probe;
 
 pub use self::lineage_file::LineageFile;
 pub use self::partition::log_end_position;
-pub use self::share_state::list_batches;
+pub use self::share_state::{list_batches, list_remote_batches};
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroUsize;
@@ -70,11 +71,12 @@ use self::dirs::LogDirs;
 use self::partition::LocalPartition;
 use self::pending::{Connection, DelayedFetch, FollowerWrite, HeldProduce, InFlight, LogMoves, RequestKey};
 use self::share_state::{ShareState, ShareTask};
+use self::tiering::Tiering;
 use crate::event_queue::EventQueue;
 use crate::message::{CallKey, NodeId, StreamKey};
 use crate::node::{Exit, Output, SimTime};
 use crate::observation::{Incarnation, Observation};
-use crate::plan::RetentionPlan;
+use crate::plan::{RetentionPlan, TieringPlan};
 use crate::rng::Rng;
 
 /// The cluster ID of every run.
@@ -104,6 +106,9 @@ pub struct Config {
     pub compacted_log: Option<LogConfig>,
     pub cleaner: Option<CleanerLimits>,
     pub retention: Option<RetentionPlan>,
+    pub tiering: Option<TieringPlan>,
+    /// The static configuration, which has the defaults of tiered topics.
+    pub node: Arc<metadata::config::NodeConfig>,
     /// If set, logs move between log directories during the run.
     pub moves_logs: bool,
     pub checkpoint_interval: Duration,
@@ -207,6 +212,7 @@ pub struct Broker {
     delayed_fetches: VecDeque<DelayedFetch>,
     coordinators: Option<Coordinators>,
     share: ShareState,
+    tiering: Tiering,
     moves: LogMoves,
     cleaner_run: Option<CleanerRun>,
     /// If set, the cleaner starts no new pass.
@@ -288,6 +294,7 @@ impl Broker {
             held_produces: Vec::new(),
             delayed_fetches: VecDeque::new(),
             share: ShareState::default(),
+            tiering: Tiering::new(config.me, config.tiering),
             moves: LogMoves::default(),
             cleaner_run: None,
             cleaner_paused: false,
@@ -399,7 +406,7 @@ fn periodic_tasks(config: &Config, now: Duration) -> EventQueue<Task> {
     if config.cleaner.is_some() {
         tasks.schedule(now, Task::Clean);
     }
-    if config.retention.is_some() {
+    if config.retention.is_some() || config.tiering.is_some() {
         tasks.schedule(now, Task::Retention);
     }
     if config.moves_logs {

@@ -265,7 +265,6 @@ impl Broker {
         let to = NodeId::Broker(leader.0);
         for effect in effects {
             match effect {
-                Effect::RestartFromRemote { .. } => unreachable!("no simulated topic is tiered"),
                 Effect::FetchLatestOffset {
                     partition,
                     leader_epoch,
@@ -290,6 +289,10 @@ impl Broker {
                         out,
                     );
                 }
+                Effect::RestartFromRemote {
+                    partition,
+                    leader_epoch,
+                } => self.begin_remote_restart(at, leader, (partition, leader_epoch), out),
                 Effect::Append { partition, .. } => {
                     let batches = records.get(&partition).cloned().unwrap_or_default();
                     self.schedule_log_writes(at, leader, vec![effect], batches);

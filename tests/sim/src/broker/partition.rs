@@ -1,11 +1,12 @@
 //! One partition of this broker: its log and its replica.
 
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
-use broker_core::replica::{Replica, Role};
+use broker_core::replica::{Replica, ReplicaAssignment, Role};
 use broker_core::replica_fetcher::LocalLog;
 use ids::{LeaderEpoch, Offset, ProducerId};
-use metadata::image::{LogEndPosition, LogReport};
+use metadata::image::{Image, LogEndPosition, LogReport};
 use partition_log::{FirstBatch, Log, LogFault, ReadError, TopicPartition};
+use remote_log::{TopicPolicy, may_lead};
 use wire::batch::{Batch, Batches};
 
 use super::dirs::DirIndex;
@@ -25,6 +26,29 @@ pub(super) struct LocalPartition {
     pub observed_below: Offset,
     /// The ISR size at the last change.
     pub last_isr_size: usize,
+    pub tiering: PartitionTiering,
+}
+
+/// The tiered storage state of a replica.
+#[derive(Default)]
+pub(super) struct PartitionTiering {
+    /// Set if the run tiers the topic, even while its tiering is off.
+    pub policy: Option<TopicPolicy>,
+    /// The assignment of an elected replica that must first restart from the remote log.
+    pub deferred_leadership: Option<ReplicaAssignment>,
+    /// The log start offset and the local start that the checkers know.
+    pub reported_starts: Option<(Offset, Offset)>,
+}
+
+impl PartitionTiering {
+    /// Returns the assignment to apply to a replica that does not yet serve in its leader epoch.
+    pub fn admit(&mut self, assignment: ReplicaAssignment, image: &Image, log: &Log) -> ReplicaAssignment {
+        self.deferred_leadership = None;
+        match assignment.is_local_leader() && !may_lead(image, assignment.partition, &(&log.view()).into()) {
+            true => self.deferred_leadership.insert(assignment).without_leader(),
+            false => assignment,
+        }
+    }
 }
 
 /// Returns the last epoch and end offset of a log.
@@ -108,7 +132,7 @@ impl LocalPartition {
     pub fn newly_committed(&mut self, high_watermark: Offset) -> NewlyCommitted {
         let (view, mut committed) = (self.log.view(), NewlyCommitted::default());
         loop {
-            let from = self.observed_below.max(self.log.log_start());
+            let from = self.observed_below.max(view.local_start());
             let read = view.read(from, high_watermark, u32::MAX, FirstBatch::Always);
             let bytes = match read.map(|slice| slice.map(|slice| slice.read())) {
                 Ok(Some(Ok(bytes))) => bytes,
@@ -148,6 +172,7 @@ impl LocalPartition {
                         epoch: header.producer_epoch,
                         is_marker: header.attributes.is_control(),
                     }));
+                committed.tiered.extend(self.tiering.policy.map(|_| batch));
                 self.observed_below = Offset(header.last_offset() + 1);
             }
             if committed.batches.len() == before {
@@ -194,6 +219,8 @@ pub(super) struct NewlyCommitted {
     /// The decoded batches of a compacted log, without corrupt ones.
     pub keyed: Vec<KeyedBatch>,
     pub transactional: Vec<TxnBatch>,
+    /// The whole batches, if the run tiers the topic.
+    pub tiered: Vec<Batch>,
     /// Offsets of batches with a bad checksum.
     pub corrupt: Vec<Offset>,
     /// The offset at which reading failed.

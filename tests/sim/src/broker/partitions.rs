@@ -11,14 +11,16 @@ use broker_core::replica_changes;
 use ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
 use metadata::image::Image;
 use partition_log::{Log, LogConfig, LogDir, LogFault, SyncAction, SyncJob, TopicPartition};
+use remote_log::TopicPolicy;
 
 use super::dirs::DirIndex;
-use super::partition::{LocalPartition, NewlyCommitted};
-use super::{Broker, Task};
+use super::partition::{LocalPartition, NewlyCommitted, PartitionTiering};
+use super::{Broker, Config, Task};
 use crate::coverage::Mark;
 use crate::node::{Output, SimTime};
 use crate::observation::Observation;
 use crate::setup;
+use crate::store::TieringEvent;
 
 /// Backoff before retrying a log that failed to open on a full disk.
 const OPEN_RETRY_BACKOFF: Duration = Duration::from_secs(1);
@@ -42,9 +44,15 @@ impl Broker {
         {
             local.resigned_epoch = Some(local.replica.assignment().state.leader_epoch);
         }
-        self.configure(partition, image, out);
+        self.configure(at, partition, image, out);
         let Some(local) = self.partitions.get_mut(&partition) else {
             return;
+        };
+        let assignment = match local.replica.role() {
+            Role::Leader(_) if local.replica.view().leader_epoch == assignment.state.leader_epoch => {
+                assignment
+            }
+            _ => local.tiering.admit(assignment, image, &local.log),
         };
         let effects = local.replica.apply_assignment(assignment, now);
         if !matches!(local.replica.role(), Role::Leader(_)) {
@@ -54,12 +62,20 @@ impl Broker {
     }
 
     /// Updates a log's configuration from the image.
-    pub(super) fn configure(&mut self, partition: PartitionId, image: &Image, out: &mut Vec<Output>) {
+    pub(super) fn configure(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        image: &Image,
+        out: &mut Vec<Output>,
+    ) {
         if let Some(local) = self.partitions.get_mut(&partition) {
-            let config = setup::log_config(&self.config, image, &local.name.topic);
+            let config = setup::log_config(&self.config, image, partition, &local.name.topic);
+            local.tiering.policy = topic_policy(&self.config, image, &local.name);
             if local.log.config() != &config {
                 out.push(Output::Mark(Mark::LogConfigured));
                 local.log.update_config(config);
+                self.align_log_start(at, partition, out);
             }
         }
     }
@@ -71,7 +87,7 @@ impl Broker {
         image: &Arc<Image>,
         out: &mut Vec<Output>,
     ) {
-        let (partition, now) = (assignment.partition, self.now(at));
+        let partition = assignment.partition;
         self.undeleted.remove(&partition);
         let Some(topic) = image.topics.get(&partition.topic) else {
             return;
@@ -80,7 +96,7 @@ impl Broker {
             topic: topic.name.clone(),
             partition: partition.index.0,
         };
-        let config = setup::log_config(&self.config, image, &name.topic);
+        let config = setup::log_config(&self.config, image, partition, &name.topic);
         let assigned = assignment.state.directory_on(assignment.me);
         let assigned = assigned.unwrap_or(DirectoryId::UNASSIGNED);
         let existing = self.dirs.dir_of(&name);
@@ -102,6 +118,23 @@ impl Broker {
         {
             self.on_disk_fault(dir, &fault, out);
         }
+        self.add_replica(at, assignment, image, (name, log, dir), out);
+    }
+
+    fn add_replica(
+        &mut self,
+        at: SimTime,
+        assignment: ReplicaAssignment,
+        image: &Image,
+        (name, log, dir): (TopicPartition, Log, DirIndex),
+        out: &mut Vec<Output>,
+    ) {
+        let (partition, now) = (assignment.partition, self.now(at));
+        let mut tiering = PartitionTiering {
+            policy: topic_policy(&self.config, image, &name),
+            ..PartitionTiering::default()
+        };
+        let assignment = tiering.admit(assignment, image, &log);
         let bounds = log.bounds();
         let offsets = LogOffsets::recovered(
             LogStart(bounds.log_start),
@@ -118,6 +151,7 @@ impl Broker {
             resigned_epoch: None,
             observed_below: Offset(0),
             last_isr_size,
+            tiering,
         };
         local.publish(offsets.high_watermark);
         let committed = local.newly_committed(offsets.high_watermark.0);
@@ -352,6 +386,12 @@ impl Broker {
             partition,
             batches,
         }));
+        if !committed.tiered.is_empty() {
+            out.push(Output::Observe(Observation::Tiering(TieringEvent::Committed(
+                partition,
+                committed.tiered,
+            ))));
+        }
         if !committed.keyed.is_empty() {
             let batches = committed.keyed;
             out.push(Output::Observe(Observation::CommittedKeyed {
@@ -500,4 +540,10 @@ impl Broker {
             self.apply_effects(at, partition, effects, out);
         }
     }
+}
+
+fn topic_policy(config: &Config, image: &Image, name: &TopicPartition) -> Option<TopicPolicy> {
+    setup::tiered_topic_settings(config, image, &name.topic)
+        .as_ref()
+        .map(TopicPolicy::from)
 }

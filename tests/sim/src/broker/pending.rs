@@ -12,7 +12,7 @@ use broker_core::transaction::{TopicPartition, TransactionalId};
 use broker_core::witness::Neighbour;
 use bytes::Bytes;
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
-use partition_log::{FutureLog, PartitionDir, VerificationGuard};
+use partition_log::{FutureLog, PartitionDir, RestartPoint, VerificationGuard};
 
 use super::dirs::DirIndex;
 use super::share_calls::ShareCall;
@@ -55,6 +55,7 @@ pub(super) enum FollowerWriteKind {
     },
     Truncate(LogEnd),
     TruncateFully(LogStart),
+    RestartFromRemote(RestartPoint),
 }
 
 /// The requested moves of a broker.

@@ -14,11 +14,11 @@ use crate::observation::{Observation, OffsetKey};
 impl Broker {
     /// Checks the retention of every log and schedules the next check.
     pub(super) fn apply_retention(&mut self, at: SimTime, out: &mut Vec<Output>) {
-        let Some(retention) = self.config.retention else {
+        let interval = self.config.tiering.map(|plan| plan.check_interval);
+        let Some(interval) = interval.or(self.config.retention.map(|plan| plan.check_interval)) else {
             return;
         };
-        self.tasks
-            .schedule(at.elapsed + retention.check_interval, Task::Retention);
+        self.tasks.schedule(at.elapsed + interval, Task::Retention);
         for partition in self.partitions.keys().copied().collect::<Vec<_>>() {
             if self.is_usable(partition)
                 && let Err(fault) = self.delete_old_segments(at, partition, out)
@@ -34,6 +34,7 @@ impl Broker {
         partition: PartitionId,
         out: &mut Vec<Output>,
     ) -> Result<(), LogFault> {
+        self.report_retention_check(at, partition, out);
         let local = self.partitions.get_mut(&partition).expect("the caller has it");
         let start = local.log.log_start();
         let deleted = local.log.delete_old_segments(Self::wall(at));

@@ -206,7 +206,12 @@ impl Broker {
         let Availability::From(from) = partition.availability(&bounds, arrived_at) else {
             return None;
         };
-        let batches = list_batches(&log, from..bounds.readable.end, budget.records_left())?;
+        let offsets = from..bounds.readable.end;
+        let batches = match (bounds.readable.start..log.local_start()).contains(&from) {
+            true => self.list_remote(at, id, offsets, budget.records_left())?,
+            false => list_batches(&log, offsets, budget.records_left())?,
+        };
+        let partition = self.share.partitions.get_mut(&id)?.active.as_mut()?;
         Some(partition.acquire(member, &batches, bounds.memory, budget, now))
     }
 

@@ -7,7 +7,8 @@ use std::time::Duration;
 use broker_core::group::{MemberId, ShareStateResult};
 use broker_core::share::{ChangeId, DeadLetters, LogBatch, LogBatches, SharePartition, ShareSessions};
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
-use partition_log::{FirstBatch, ListLimits, ReadView};
+use partition_log::{BatchList, FirstBatch, ListLimits, ReadView};
+use remote_log::RemoteBatches;
 
 use super::pending::RequestKey;
 use super::share_calls::ShareCall;
@@ -94,19 +95,37 @@ pub(super) enum ShareTask {
 /// Lists batches as the leader of a share partition does under `read_committed`. Returns `None` after a disk fault.
 #[must_use]
 pub fn list_batches(log: &ReadView, offsets: Range<Offset>, offsets_max: i64) -> Option<LogBatches> {
-    let limits = ListLimits {
+    let list = log.list_batches(offsets.clone(), limits(offsets_max)).ok()?;
+    Some(log_batches(
+        offsets.start,
+        &list,
+        log.aborted_batches(&list).ok()?,
+    ))
+}
+
+/// Like [`list_batches`], for batches from the object store.
+#[must_use]
+pub fn list_remote_batches(remote: &RemoteBatches, offsets: Range<Offset>, offsets_max: i64) -> LogBatches {
+    let list = remote.buffer.list_batches(offsets.clone(), limits(offsets_max));
+    log_batches(offsets.start, &list, list.aborted_by(&remote.index.aborted))
+}
+
+fn limits(offsets_max: i64) -> ListLimits {
+    ListLimits {
         offsets_max,
         bytes_max: u32::MAX,
         first: FirstBatch::Always,
-    };
-    let list = log.list_batches(offsets.clone(), limits).ok()?;
-    let batches = list.batches.iter().zip(log.aborted_batches(&list).ok()?);
+    }
+}
+
+fn log_batches(start: Offset, list: &BatchList, aborted: Vec<bool>) -> LogBatches {
+    let batches = list.batches.iter().zip(aborted);
     let batches = batches.map(|(batch, is_aborted)| LogBatch {
         offsets: batch.offsets(),
         is_deliverable: batch.has_user_records() && !is_aborted,
     });
-    Some(LogBatches {
-        offsets: offsets.start..list.end,
+    LogBatches {
+        offsets: start..list.end,
         batches: batches.collect(),
-    })
+    }
 }

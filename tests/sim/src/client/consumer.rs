@@ -1,6 +1,7 @@
 //! A consumer that reads every partition in order, from the leader or any replica, and records what it read.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use broker_core::fetch::IsolationLevel;
@@ -10,7 +11,7 @@ use wire::batch::Batches;
 
 use super::connections::Connections;
 use crate::coverage::Mark;
-use crate::message::{NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage};
+use crate::message::{ClientError, NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage};
 use crate::node::{Input, Output, Process, SimTime};
 use crate::rng::Rng;
 
@@ -36,6 +37,12 @@ pub struct Consumer {
     follower_read_per_mille: u64,
     /// Everything that was read, in order.
     pub consumed: Vec<ConsumedRecord>,
+    /// The time of the first request.
+    pub starts_at: Duration,
+    /// `auto.offset.reset=earliest`
+    pub resets_to_log_start: bool,
+    /// The offsets that each reset skipped, with the length of `consumed` at that time.
+    pub skipped: Vec<(usize, PartitionId, Range<Offset>)>,
 }
 
 /// Returns the records at or after `from`, and the next fetch offset. Compaction can remove the last records of a
@@ -81,6 +88,9 @@ impl Consumer {
             pause_until: BTreeMap::new(),
             follower_read_per_mille,
             consumed: Vec::new(),
+            starts_at: Duration::ZERO,
+            resets_to_log_start: false,
+            skipped: Vec::new(),
         }
     }
 
@@ -91,6 +101,9 @@ impl Consumer {
     }
 
     fn poll(&mut self, now: Duration, out: &mut Vec<Output>) {
+        if now < self.starts_at {
+            return;
+        }
         self.connections.refresh(now, out);
         self.pause_until.retain(|_, until| now < *until);
         let partitions: Vec<PartitionId> = self.connections.partitions.keys().copied().collect();
@@ -154,6 +167,16 @@ impl Process for Consumer {
                             }
                             self.consumed.extend(seen);
                         }
+                        Err(ClientError::OffsetOutOfRange { log_start })
+                            if self.resets_to_log_start && self.position(partition) < log_start =>
+                        {
+                            self.skipped.push((
+                                self.consumed.len(),
+                                partition,
+                                self.position(partition)..log_start,
+                            ));
+                            self.position.insert(partition, log_start);
+                        }
                         Err(_) => {
                             self.connections.refresh_soon(at.elapsed);
                             self.pause_until
@@ -175,7 +198,7 @@ impl Process for Consumer {
         self.pause_until
             .values()
             .copied()
-            .chain([self.connections.refresh_at])
+            .chain([self.connections.refresh_at.max(self.starts_at)])
             .min()
     }
 }

@@ -21,7 +21,7 @@ const IN_FLIGHT_MAX: usize = 5;
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum batches queued per partition.
 const QUEUE_MAX: usize = 8;
-/// The timestamp of every record.
+/// The timestamp of every record, unless the producer has a clock.
 const TIME_MS: i64 = 1_800_000_000_000;
 
 /// The idempotence setting of a producer.
@@ -101,6 +101,8 @@ pub struct Producer {
     pub sent: Vec<SentRecord>,
     /// If set, records have keys and some are tombstones.
     pub has_keys: bool,
+    /// If set, timestamps follow the simulation time, but not in order.
+    pub has_clock: bool,
     interval: Duration,
     next_at: Duration,
     settling: bool,
@@ -129,6 +131,7 @@ impl Producer {
             in_flight: BTreeMap::new(),
             sent: Vec::new(),
             has_keys: false,
+            has_clock: false,
             interval,
             next_at: Duration::ZERO,
             settling: false,
@@ -215,6 +218,10 @@ impl Producer {
                 base_sequence: queue.next_sequence,
             });
         }
+        let timestamp = match self.has_clock {
+            true => TIME_MS + now.as_millis() as i64 - self.rng.below(1500) as i64,
+            false => TIME_MS,
+        };
         let count = self.rng.between(1, 3);
         let mut records = Vec::new();
         let batch = self.sent.len() as u64;
@@ -229,8 +236,8 @@ impl Producer {
             let key = self.has_keys.then(|| key(&mut self.rng));
             match self.has_keys && self.rng.per_mille(200) {
                 // A tombstone carries its unique payload in a header.
-                true => builder.append(TIME_MS, key.as_deref(), None, &[(b"", Some(&payload))]),
-                false => builder.append(TIME_MS, key.as_deref(), Some(&payload), &[]),
+                true => builder.append(timestamp, key.as_deref(), None, &[(b"", Some(&payload))]),
+                false => builder.append(timestamp, key.as_deref(), Some(&payload), &[]),
             }
             records.push(self.sent.len());
             let (generation, outcome) = (self.generation, Outcome::Unknown);

@@ -25,9 +25,12 @@ mod isr_within_replicas;
 mod latest_value_retained;
 mod leader_after_healing;
 mod leader_completeness;
+mod local_deletion_is_copied;
 mod min_isr_enforced;
+mod newest_image;
 mod no_aborted_read;
 mod no_alarm;
+mod no_orphan_after_healing;
 mod no_reuse_after_rollback;
 mod no_sequence_gap;
 mod offline_not_in_isr;
@@ -35,12 +38,17 @@ mod offsets_monotonic;
 mod one_holder_per_record;
 mod one_leader_per_epoch;
 mod one_owner_per_partition;
+mod pointers_resolve;
 mod published_between_batches;
 mod published_monotonic;
+mod remote_commits_fenced;
+mod remote_log_is_committed;
 mod replay_is_image;
 mod requests_get_responses;
 mod responses_in_order;
 mod restarted_has_acknowledged;
+mod retention_respected;
+mod tiering_within_limits;
 
 #[cfg(test)]
 mod negative_tests;
@@ -91,5 +99,12 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<accepted_not_redelivered::AcceptedNotRedelivered>::default(),
         Box::<one_holder_per_record::OneHolderPerRecord>::default(),
         Box::<every_record_handled::EveryRecordHandled>::default(),
+        Box::<remote_commits_fenced::RemoteCommitsFenced>::default(),
+        Box::<pointers_resolve::PointersResolve>::default(),
+        Box::<remote_log_is_committed::RemoteLogIsCommitted>::default(),
+        Box::<local_deletion_is_copied::LocalDeletionIsCopied>::default(),
+        Box::<retention_respected::RetentionRespected>::default(),
+        Box::<no_orphan_after_healing::NoOrphanAfterHealing>::default(),
+        Box::<tiering_within_limits::TieringWithinLimits>::default(),
     ]
 }

@@ -3,12 +3,18 @@
 
 mod benign_faults;
 mod consumer_group;
+mod extension;
+mod fault_kind;
 mod retention;
 mod share_group;
+mod tiering;
 
 pub use self::consumer_group::ConsumerGroupPlan;
+pub use self::extension::Extension;
+pub use self::fault_kind::FaultKind;
 pub use self::retention::RetentionPlan;
 pub use self::share_group::ShareGroupPlan;
+pub use self::tiering::{TieringMode, TieringPlan};
 
 use std::time::Duration;
 
@@ -20,201 +26,8 @@ use crate::client::{MemberConfig, TxnProducerConfig};
 use crate::network::LinkProfile;
 use crate::rng::Rng;
 
-/// A kind of fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FaultKind {
-    /// A process is killed while its host stays up.
-    Crash,
-    /// A host loses power: unsynced data is lost or torn.
-    PowerLoss,
-    /// A broker shuts down gracefully.
-    CleanShutdown,
-    /// A broker comes back with an empty disk.
-    Wipe,
-    /// A process is paused.
-    Pause,
-    /// A wall clock jumps.
-    ClockJump,
-    /// Messages go one way only.
-    PartitionOneWay,
-    /// A node is partitioned from all others.
-    Isolate,
-    /// A broker is partitioned from the controllers.
-    PartitionControllers,
-    /// Two brokers are partitioned from each other.
-    PartitionBrokers,
-    /// The quorum leader transfers leadership.
-    TransferLeadership,
-    /// The quorum core of the leader is rebuilt in its process.
-    RestartInPlace,
-    /// A controller is briefly partitioned from the others, so a leader's lease expires.
-    ExpireLease,
-    /// Proposals are briefly rejected.
-    RefuseProposals,
-    /// A disk is slow.
-    SlowDisk,
-    /// A disk is full.
-    FullDisk,
-    /// All brokers restart gracefully, one at a time.
-    RollingRestart,
-    /// A topic is deleted, and another one created under its name.
-    DeleteTopic,
-    /// A byte of a record in a log file is corrupted.
-    BitRot,
-    /// A topic's configuration changes.
-    AlterConfigs,
-    /// A disk fails a writeback and reports the error once.
-    FailedSync,
-    /// A disk has little free space left and then fills up.
-    NearlyFullDisk,
-    /// The disk of one log directory fails.
-    BrokenDisk,
-    /// All brokers shut down gracefully at the same time.
-    StopAll,
-    /// Partitions are reassigned. Some reassignments still in progress are later cancelled or redirected.
-    Reassign,
-    /// A broker crashes, with a power loss if allowed, at a write, sync or rename of a compaction pass.
-    CleanerCrash,
-    /// Brokers are upgraded and rolled back while the newer feature level is finalized, used and lowered.
-    Upgrade,
-    /// A partition loses its followers and then its leader, and has an unclean election.
-    LoseIsr,
-    /// Two hosts, each with its broker and controller, are partitioned from each other.
-    PartitionHosts,
-    /// The active controller's driver stalls while its quorum member keeps running.
-    BusyController,
-    /// Half of the brokers are restarted at once.
-    RestartHalf,
-    /// The controllers continue from an earlier point of the metadata log.
-    Rollback,
-    /// A broker is killed, and restarts without the `txnindex-checkpoint` files of its logs.
-    LoseCheckpoints,
-    /// A broker moves its logs to other log directories, and may crash at any write, sync or rename of a move.
-    MoveLogs,
-    /// A member of the consumer group restarts without revoking its partitions or leaving.
-    MemberCrash,
-    /// A worker of the share group restarts without acknowledging its records or leaving.
-    WorkerCrash,
-}
-
-impl FaultKind {
-    /// Every kind.
-    pub const ALL: &[Self] = &[
-        Self::Crash,
-        Self::PowerLoss,
-        Self::CleanShutdown,
-        Self::Wipe,
-        Self::Pause,
-        Self::ClockJump,
-        Self::PartitionOneWay,
-        Self::Isolate,
-        Self::PartitionControllers,
-        Self::PartitionBrokers,
-        Self::TransferLeadership,
-        Self::RestartInPlace,
-        Self::ExpireLease,
-        Self::RefuseProposals,
-        Self::SlowDisk,
-        Self::FullDisk,
-        Self::RollingRestart,
-        Self::DeleteTopic,
-        Self::BitRot,
-        Self::AlterConfigs,
-        Self::FailedSync,
-        Self::NearlyFullDisk,
-        Self::BrokenDisk,
-        Self::StopAll,
-        Self::Reassign,
-        Self::CleanerCrash,
-        Self::Upgrade,
-        Self::LoseIsr,
-        Self::PartitionHosts,
-        Self::BusyController,
-        Self::RestartHalf,
-        Self::Rollback,
-        Self::LoseCheckpoints,
-        Self::MoveLogs,
-        Self::MemberCrash,
-        Self::WorkerCrash,
-    ];
-
-    /// Returns true for an operator's action. These are selected from their own random stream.
-    fn is_operator_action(self) -> bool {
-        self == Self::DeleteTopic
-    }
-
-    /// Returns the extension that enables this kind, if it belongs to one.
-    fn extension(self) -> Option<Extension> {
-        match self {
-            Self::BitRot => Some(Extension::BitRot),
-            Self::AlterConfigs => Some(Extension::Configs),
-            Self::FailedSync => Some(Extension::FailedSyncs),
-            Self::NearlyFullDisk => Some(Extension::NearlyFullDisks),
-            Self::BrokenDisk => Some(Extension::Directories),
-            Self::StopAll => Some(Extension::StopAll),
-            Self::Reassign => Some(Extension::Reassign),
-            Self::CleanerCrash => Some(Extension::Compaction),
-            Self::Upgrade => Some(Extension::Upgrades),
-            Self::Rollback => Some(Extension::Rollback),
-            Self::LoseCheckpoints => Some(Extension::Retention),
-            Self::MoveLogs => Some(Extension::Moves),
-            Self::MemberCrash => Some(Extension::ConsumerProtocol),
-            Self::WorkerCrash => Some(Extension::ShareGroups),
-            Self::LoseIsr => Some(Extension::Unclean),
-            Self::PartitionHosts | Self::BusyController | Self::RestartHalf => Some(Extension::Witnesses),
-            _ => None,
-        }
-    }
-
-    /// The name on the command line.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Crash => "crash",
-            Self::PowerLoss => "power-loss",
-            Self::CleanShutdown => "clean-stop",
-            Self::Wipe => "wipe",
-            Self::Pause => "pause",
-            Self::ClockJump => "clock-jump",
-            Self::PartitionOneWay => "cut-one-way",
-            Self::Isolate => "isolate",
-            Self::PartitionControllers => "cut-controllers",
-            Self::PartitionBrokers => "cut-brokers",
-            Self::TransferLeadership => "hand-over",
-            Self::RestartInPlace => "restart-in-place",
-            Self::ExpireLease => "lapse-lease",
-            Self::RefuseProposals => "refuse-proposals",
-            Self::SlowDisk => "slow-disk",
-            Self::FullDisk => "full-disk",
-            Self::RollingRestart => "roll",
-            Self::DeleteTopic => "delete-topic",
-            Self::BitRot => "bit-rot",
-            Self::AlterConfigs => "alter-configs",
-            Self::FailedSync => "failed-sync",
-            Self::NearlyFullDisk => "cramped-disk",
-            Self::BrokenDisk => "broken-disk",
-            Self::StopAll => "stop-all",
-            Self::Reassign => "reassign",
-            Self::CleanerCrash => "cleaner-crash",
-            Self::Upgrade => "upgrade",
-            Self::LoseIsr => "lose-in-sync",
-            Self::PartitionHosts => "cut-hosts",
-            Self::BusyController => "busy-controller",
-            Self::RestartHalf => "restart-half",
-            Self::Rollback => "rollback",
-            Self::LoseCheckpoints => "lose-checkpoints",
-            Self::MoveLogs => "move-logs",
-            Self::MemberCrash => "member-crash",
-            Self::WorkerCrash => "worker-crash",
-        }
-    }
-
-    /// Parses a command-line name.
-    #[must_use]
-    pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|kind| kind.name() == name)
-    }
-}
+/// The corpus and the mutants rely on the plans of lower seeds, which are therefore tiered only on request.
+const FIRST_TIERED_SEED: u64 = 1000;
 
 /// A scheduled fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -233,110 +46,6 @@ pub struct Topology {
     pub controllers: usize,
     /// Brokers: 1 to 7.
     pub brokers: usize,
-}
-
-/// A later addition to plans. Each has its own random stream, so without it a seed behaves as it did before.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Extension {
-    /// Consumer groups, and the topic of their coordinators.
-    Groups,
-    /// Disks that corrupt written data.
-    BitRot,
-    /// Topic configuration changes.
-    Configs,
-    /// Syncs that fail.
-    FailedSyncs,
-    /// Disks that fill at any moment.
-    NearlyFullDisks,
-    /// Several log directories, of which one may fail.
-    Directories,
-    /// All brokers stopped at the same moment.
-    StopAll,
-    /// Partition reassignments.
-    Reassign,
-    /// Topics that are compacted, and records with keys.
-    Compaction,
-    /// Transactions, and the topic of their coordinators.
-    Transactions,
-    /// A cluster that begins with an older release.
-    Upgrades,
-    /// Topics that allow unclean elections.
-    Unclean,
-    /// Brokers that probe each other and leave a controller that has been replaced.
-    Witnesses,
-    /// Metadata rollbacks.
-    Rollback,
-    /// Offset commits of fenced producers that skip the verification.
-    Unverified,
-    /// Retention of the transactions' topic, and expiry of committed offsets.
-    Retention,
-    /// Moves of logs between log directories.
-    Moves,
-    /// Restart leases and maintenance mode.
-    Leases,
-    /// A group with the consumer rebalance protocol.
-    ConsumerProtocol,
-    /// A share group.
-    ShareGroups,
-}
-
-impl Extension {
-    /// Every extension.
-    pub const ALL: &[Self] = &[
-        Self::Groups,
-        Self::BitRot,
-        Self::Configs,
-        Self::FailedSyncs,
-        Self::NearlyFullDisks,
-        Self::Directories,
-        Self::StopAll,
-        Self::Reassign,
-        Self::Compaction,
-        Self::Transactions,
-        Self::Upgrades,
-        Self::Unclean,
-        Self::Witnesses,
-        Self::Rollback,
-        Self::Unverified,
-        Self::Retention,
-        Self::Moves,
-        Self::Leases,
-        Self::ConsumerProtocol,
-        Self::ShareGroups,
-    ];
-
-    /// The name on the command line.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Groups => "groups",
-            Self::BitRot => "bit-rot",
-            Self::Configs => "configs",
-            Self::FailedSyncs => "failed-syncs",
-            Self::NearlyFullDisks => "cramped-disks",
-            Self::Directories => "directories",
-            Self::StopAll => "stop-all",
-            Self::Reassign => "reassign",
-            Self::Compaction => "compaction",
-            Self::Transactions => "transactions",
-            Self::Upgrades => "upgrades",
-            Self::Unclean => "unclean",
-            Self::Witnesses => "witnesses",
-            Self::Rollback => "rollback",
-            Self::Unverified => "unverified",
-            Self::Retention => "retention",
-            Self::Moves => "moves",
-            Self::Leases => "leases",
-            Self::ConsumerProtocol => "consumer-protocol",
-            Self::ShareGroups => "share-groups",
-        }
-    }
-
-    /// Parses a command-line name.
-    #[must_use]
-    pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|extra| extra.name() == name)
-    }
 }
 
 /// Consumer groups, and the topic of their coordinators.
@@ -389,6 +98,8 @@ pub struct Constraints {
     pub without: Vec<Extension>,
     /// Replace the seed's faults with a minute of benign faults that lose no host.
     pub benign_faults: bool,
+    /// Give every run tiered topics.
+    pub tiered: bool,
 }
 
 /// The plan of a whole run.
@@ -433,6 +144,8 @@ pub struct Plan {
     pub transactions: Option<TransactionPlan>,
     /// Retention and offset expiry; some runs have them.
     pub retention: Option<RetentionPlan>,
+    /// Tiered topics; some runs have them.
+    pub tiering: Option<TieringPlan>,
     /// If set, brokers start on an older release.
     pub upgrades: bool,
     /// If set, unclean elections are allowed. Few runs set it.
@@ -500,6 +213,7 @@ impl Plan {
             retention: has_retention(seed, limits).then(|| RetentionPlan::generate(seed)),
             upgrades: is_enabled(seed, limits, FaultKind::Upgrade, 150),
             unclean: false,
+            tiering: None,
             witnesses: !limits.without.contains(&Extension::Witnesses),
             leases: !limits.without.contains(&Extension::Leases) && Rng::new(seed, "leases").per_mille(600),
             has_benign_faults: false,
@@ -511,6 +225,9 @@ impl Plan {
         };
         if is_enabled(seed, limits, FaultKind::LoseIsr, 60) {
             plan.allow_unclean();
+        }
+        if is_tiered(seed, limits) {
+            plan.add_tiering();
         }
         match limits.benign_faults {
             true => plan.generate_benign_faults(limits),
@@ -547,6 +264,19 @@ impl Plan {
         (self.groups, self.transactions, self.compaction) = (None, None, None);
         (self.idempotent, self.non_idempotent, self.consumers, self.min_isr) = (0, 2, 0, 1);
         (self.lag_max, self.session_timeout) = (Duration::from_secs(1), Duration::from_millis(1500));
+    }
+
+    /// Tiers the plain topics and the topic of the transactions. They cannot be compacted, and need the newest feature level.
+    fn add_tiering(&mut self) {
+        self.tiering = Some(TieringPlan::generate(self.seed));
+        (self.compaction, self.upgrades) = (None, false);
+        // A leader commits about one tiny page per second, and must be able to keep up.
+        let [producers, partitions] = [self.idempotent + self.non_idempotent, self.topics.iter().sum()];
+        self.produce_interval = Duration::from_millis((150 * producers / partitions) as u64);
+        for producer in self.transactions.iter_mut().flat_map(|all| &mut all.producers) {
+            producer.pause += Duration::from_millis(300);
+        }
+        self.converge_max *= 2;
     }
 
     fn generate_faults(&mut self, seed: u64, limits: &Constraints) {
@@ -587,9 +317,10 @@ impl Plan {
             .iter()
             .filter_map(|kind| Some((*kind, kind.extension()?)))
             .filter(|(_, extra)| !limits.without.contains(extra));
-        for (kind, _) in extras {
+        for (kind, extension) in extras {
             let mut rng = Rng::new(seed, kind.name());
             let is_selected = match kind {
+                _ if extension == Extension::Tiering && self.tiering.is_none() => false,
                 FaultKind::CleanerCrash => self.compaction.is_some(),
                 FaultKind::LoseCheckpoints => self.retention.is_some(),
                 FaultKind::MoveLogs => 1 < self.directories && rng.per_mille(500),
@@ -632,7 +363,7 @@ impl Plan {
             .map(|fault| format!("{}@{:.1}s", fault.kind.name(), fault.at.as_secs_f32()))
             .collect();
         format!(
-            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}{}{}, {}+{} producers, {} readers, groups of {:?}{}, {:.1}s\n  faults: {}",
+            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}{}{}{}, {}+{} producers, {} readers, groups of {:?}{}, {:.1}s\n  faults: {}",
             self.seed,
             self.topology.controllers,
             self.topology.brokers,
@@ -648,6 +379,7 @@ impl Plan {
             self.compaction.map_or("", |_| ", compacted"),
             self.transactions.as_ref().map_or("", |_| ", transactions"),
             self.retention.map_or("", |_| ", retention"),
+            self.tiering.map_or("", |_| ", tiered"),
             self.idempotent,
             self.non_idempotent,
             self.consumers,
@@ -675,6 +407,20 @@ fn is_enabled(seed: u64, limits: &Constraints, kind: FaultKind, per_mille: u64) 
         Some(only) => only.contains(&kind),
         None => is_allowed && Rng::new(seed, &format!("with {}", kind.name())).per_mille(per_mille),
     }
+}
+
+fn is_tiered(seed: u64, limits: &Constraints) -> bool {
+    let is_selected = match &limits.only {
+        Some(only) => only
+            .iter()
+            .any(|kind| kind.extension() == Some(Extension::Tiering)),
+        None => {
+            FIRST_TIERED_SEED <= seed
+                && !limits.benign_faults
+                && Rng::new(seed, "with tiering").per_mille(250)
+        }
+    };
+    (limits.tiered || is_selected) && !limits.without.contains(&Extension::Tiering)
 }
 
 fn has_retention(seed: u64, limits: &Constraints) -> bool {

@@ -95,6 +95,9 @@ impl World {
             FaultKind::MoveLogs => self.move_logs(broker),
             FaultKind::MemberCrash => self.crash_member(fault),
             FaultKind::WorkerCrash => self.crash_worker(fault),
+            FaultKind::StoreOutage | FaultKind::FlakyStore => Some(self.disturb_store(fault)),
+            FaultKind::DamageObjects => self.damage_objects(fault),
+            FaultKind::AlterTiering => self.disable_tiering(fault),
             FaultKind::LoseCheckpoints => self.lose_checkpoints(broker, fault),
         }
     }
@@ -178,12 +181,14 @@ impl World {
                     self.log_trace(description);
                 }
             }
+            FaultKind::DamageObjects => self.tiering.store.damaged.clear(),
+            FaultKind::AlterTiering => self.enable_tiering(fault),
             _ => return,
         }
         self.log_trace(format!("fault {index} is over"));
     }
 
-    fn pick_broker(&self, entropy: u64) -> i32 {
+    pub(super) fn pick_broker(&self, entropy: u64) -> i32 {
         let ids: Vec<i32> = self.brokers.keys().copied().collect();
         ids[usize::try_from((entropy >> 8) % ids.len() as u64).expect("few")]
     }
@@ -493,6 +498,7 @@ impl World {
                     self.track_election(election, last_known);
                 }
             }
+            Observation::Tiering(event) => self.track_tiering(event),
             Observation::Appended { .. } => self.appended_at = self.now,
             Observation::CommittedKeyed { partition, .. } => {
                 self.compacted.insert(*partition);
@@ -524,6 +530,7 @@ impl World {
         self.track_levels(&before, image);
         self.track_adoption(&before, image);
         self.track_unclean(&before, image);
+        self.track_pointers(&before, image);
         if before
             .topics
             .keys()

@@ -8,7 +8,6 @@ use controller_core::driver::event::Entry;
 use ids::{BrokerId, Offset, PartitionId};
 use metadata::batch::MetadataBatch;
 use metadata::image::Image;
-use partition_log::FirstBatch;
 
 use crate::broker::Broker;
 use crate::client::{self, ProducerKind};
@@ -52,6 +51,7 @@ impl World {
         self.schedule_deliveries(deliveries);
         self.refuse_until = Duration::ZERO;
         self.repair_disks();
+        self.tiering.store.damaged.clear();
         let mut down = Vec::new();
         for (id, slot) in &mut self.controllers {
             if slot.process.is_none() {
@@ -94,12 +94,20 @@ impl World {
     pub(super) fn check_convergence(&mut self) {
         self.restart_for_failed_dirs();
         let missing = self.unconverged();
+        let has_orphan = || {
+            self.tiering
+                .store
+                .bucket
+                .find_orphan(&self.latest_image)
+                .is_some()
+        };
+        if self.now < self.plan.safety + self.plan.converge_max && (missing.is_some() || has_orphan()) {
+            return self
+                .queue
+                .schedule(self.now + CHECK_INTERVAL, WorldEvent::CheckConvergence);
+        }
         match missing {
             None => self.finish(),
-            Some(_) if self.now < self.plan.safety + self.plan.converge_max => {
-                self.queue
-                    .schedule(self.now + CHECK_INTERVAL, WorldEvent::CheckConvergence);
-            }
             Some(missing) => self.record_violation("convergence after healing", missing),
         }
     }
@@ -160,7 +168,7 @@ impl World {
                 }
             }
         }
-        self.lagging_client(image)
+        self.lagging_client(image).or_else(|| self.lagging_remote_log())
     }
 
     fn lagging_client(&self, image: &Image) -> Option<String> {
@@ -253,7 +261,11 @@ impl World {
         for observation in kept.collect::<Vec<_>>() {
             self.observe(&observation);
         }
+        if let Some(details) = self.diverged_from_remote_log() {
+            self.record_violation("replicas agree with the remote log", details);
+        }
         if !self.unclean_elections.is_empty()
+            && self.plan.tiering.is_none()
             && let Some(partition) = self.diverged(&self.latest_image)
         {
             self.record_violation("replicas agree after unclean elections", partition);
@@ -345,8 +357,11 @@ impl World {
             });
         };
         for (id, slot) in &self.consumers {
-            let seen = slot.process.iter().flat_map(|reader| &reader.consumed);
-            seen.for_each(|seen| read(oracle::Reader(*id), seen));
+            let seen = slot
+                .process
+                .iter()
+                .flat_map(|reader| self.consumed_or_deleted(reader));
+            seen.for_each(|seen| read(oracle::Reader(*id), &seen));
         }
         for partition in self.live_partitions() {
             self.read_committed_log(partition)
@@ -375,9 +390,10 @@ impl World {
         partitions.collect()
     }
 
-    /// Everything that a consumer can read of a partition at its leader.
+    /// Everything that a consumer can read of a partition at its leader, after the records that retention has deleted.
     fn read_committed_log(&self, partition: PartitionId) -> Vec<client::ConsumedRecord> {
-        let mut seen: Vec<client::ConsumedRecord> = Vec::new();
+        let start = self.retained_from(partition);
+        let mut seen: Vec<_> = self.deleted_records(partition, Offset::ZERO..start).collect();
         let leader = self
             .latest_image
             .partition(partition)
@@ -385,16 +401,8 @@ impl World {
         let process = leader.and_then(|leader| self.brokers.get(&leader.0)?.process.as_ref());
         let hosted = process.and_then(|process| process.partitions().find(|(id, ..)| *id == partition));
         let Some((_, _, log)) = hosted else { return seen };
-        let (view, high_watermark) = (log.view(), log.bounds().high_watermark);
-        let mut from = log.log_start();
-        while let Ok(Some(slice)) = view.read(from, high_watermark, u32::MAX, FirstBatch::Always) {
-            let Ok(bytes) = slice.read() else { break };
-            let (records, next) = client::decode_records(partition, Offset(from.0), bytes.into());
-            if next.0 == from.0 {
-                break;
-            }
-            from = ids::Offset(next.0);
-            seen.extend(records);
+        for batch in self.served_batches(partition, log) {
+            seen.extend(client::decode_records(partition, start, batch.bytes).0);
         }
         seen
     }

@@ -135,7 +135,7 @@ impl World {
         });
     }
 
-    fn log_of(&self, broker: BrokerId, partition: PartitionId) -> Option<&partition_log::Log> {
+    pub(super) fn log_of(&self, broker: BrokerId, partition: PartitionId) -> Option<&partition_log::Log> {
         let mut hosted = self.brokers.get(&broker.0)?.process.as_ref()?.partitions();
         hosted.find(|(id, ..)| *id == partition).map(|(.., log)| log)
     }

@@ -13,6 +13,7 @@ mod final_checks;
 mod group_members;
 mod isr_loss;
 mod log_moves;
+mod object_store;
 mod outputs;
 mod reassignment;
 mod restarts;
@@ -20,8 +21,11 @@ mod rollback;
 mod share_group;
 mod steps;
 mod stop_all;
+mod tiering;
+mod tiering_state;
 mod txn_clients;
 mod upgrade;
+mod whole_logs;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -32,6 +36,7 @@ use host::{SimDisk, WallMs};
 use ids::{BrokerId, ControllerId, MetadataOffset, PartitionId, Term};
 use metadata::image::Image;
 
+use self::tiering_state::{StoreArrival, TieringState};
 use crate::broker::{Broker, LineageFile};
 use crate::client::{Consumer, GroupClient, Producer, ProducerKind, TxnClient};
 use crate::controller::Controller;
@@ -60,6 +65,7 @@ enum WorldEvent {
     Stream(Delivery),
     Response(CallKey, NodeResponse),
     CallTimeout(CallKey),
+    Store(Box<StoreArrival>),
     StreamTimeout(StreamKey),
     Tick(Address),
     Resume(Address),
@@ -175,6 +181,7 @@ pub struct World {
     unclean_elections: BTreeMap<PartitionId, Option<BrokerId>>,
     /// The newest committed image.
     latest_image: Arc<Image>,
+    tiering: TieringState,
     healed: bool,
     done: bool,
     verdict: Option<crate::oracle::Verdict>,
@@ -230,6 +237,7 @@ impl World {
             upgraded: BTreeMap::new(),
             unclean_elections: BTreeMap::new(),
             latest_image: Arc::default(),
+            tiering: TieringState::new(seed),
             healed: false,
             done: false,
             verdict: None,
@@ -279,6 +287,7 @@ impl World {
             let reader = Consumer::new(100 + id, brokers.clone(), follower_reads, seed);
             self.consumers.insert(100 + id, NodeSlot::running(reader));
         }
+        self.populate_tiering(&brokers);
         self.populate_members(&brokers);
         self.populate_workers(&brokers);
         self.populate_txn_clients(&brokers);
@@ -412,6 +421,7 @@ impl World {
                 self.clear_tick(to);
                 self.deliver(to, Input::Tick);
             }
+            WorldEvent::Store(arrival) => self.on_store_arrival(*arrival),
             WorldEvent::Resume(to) => self.resume(to),
             WorldEvent::QuorumRound => self.quorum_round(),
             WorldEvent::Propose(by, term, base, batch) => self.propose(by, term, base, batch),

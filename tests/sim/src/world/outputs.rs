@@ -34,6 +34,7 @@ impl World {
                     );
                 }
             }
+            Output::Store(key, call) => self.send_to_store(key, call),
             Output::Response(call, response) => self.send_response(from, call, response),
             Output::Propose(term, base, batch) => {
                 // Proposals reach the quorum in the order they were made.

@@ -6,7 +6,7 @@ use metadata::image::Image;
 use partition_log::Log;
 
 use super::{NodeSlot, World};
-use crate::broker::{self, Broker};
+use crate::broker::Broker;
 use crate::client::{GroupClient, ShareWorker};
 use crate::message::{LEDGER, NodeId};
 use crate::node::{ClientCommand, Input};
@@ -59,11 +59,12 @@ impl World {
             .is_some_and(|group| group.has_dead_letter_topic);
         let mut events = Vec::new();
         for (id, _, log) in self.share_partitions(&self.latest_image) {
-            let is_trimmed =
-                self.plan.retention.is_some() && self.latest_image.topics[&id.topic].name == LEDGER;
-            let mut rest = log.log_start()..log.bounds().last_stable;
+            let is_trimmed = self.plan.retention.is_some()
+                && self.plan.tiering.is_none()
+                && self.latest_image.topics[&id.topic].name == LEDGER;
+            let mut rest = log.log_start().max(self.retained_from(id))..log.bounds().last_stable;
             while !(rest.is_empty() || is_trimmed || log.config().cleanup.compacts())
-                && let Some(list) = broker::list_batches(&log.view(), rest.clone(), i64::MAX)
+                && let Some(list) = self.list_stored_batches(id, log, rest.clone())
                 && rest.start < list.offsets.end
             {
                 rest.start = list.offsets.end;

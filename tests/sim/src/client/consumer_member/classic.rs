@@ -153,7 +153,7 @@ impl MemberState {
         }))
     }
 
-    /// Assigns the partitions in turn, as the leader. A partition that another member owns is withheld (KIP-429).
+    /// Assigns the partitions in turn, as the leader. A partition that another member owns is deferred_leadership (KIP-429).
     fn assign(&self, members: &[JoinedMember]) -> Vec<(MemberId, Bytes)> {
         let subscriptions: Vec<_> = members
             .iter()

@@ -4,6 +4,7 @@ mod consumer_groups;
 mod coordinators;
 mod restarts;
 mod share_groups;
+mod tiering;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

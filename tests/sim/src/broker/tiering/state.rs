@@ -1,0 +1,123 @@
+//! The tiered storage state of a broker process.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
+use metadata::image::Image;
+use remote_log::format::CopiedSegment;
+use remote_log::{Collector, CommitQueue, Download, LeaderTask, RemoteCache, RequestKind, StoreHealth};
+
+use crate::event_queue::EventQueue;
+use crate::message::CallKey;
+use crate::plan::TieringPlan;
+use crate::store::StoreCall;
+
+/// The state machines, and the requests that they wait for. It stays empty in a run without tiered topics.
+pub struct Tiering {
+    /// The image with which the tasks were last woken.
+    pub(super) image: Arc<Image>,
+    pub(super) cache: RemoteCache,
+    pub(super) collector: Collector,
+    /// `None` while the collector has a step in flight.
+    pub(super) collector_wakes_at: Option<Moment>,
+    pub(super) leaders: BTreeMap<PartitionId, RunningTask>,
+    pub(super) restarts: BTreeMap<PartitionId, PendingRestart>,
+    pub(super) commits: CommitQueue<Waiter>,
+    /// One for each [`RequestKind`].
+    pub(super) pools: [RequestPool; 3],
+    pub(super) calls: BTreeMap<CallKey, Call>,
+    /// Failed requests that keep their place in a pool, by the process's time.
+    pub(super) backoffs: EventQueue<StartedRequest>,
+}
+
+pub(super) struct RunningTask {
+    pub epoch: LeaderEpoch,
+    pub task: LeaderTask,
+    /// `None` while a step is in flight.
+    pub wakes_at: Option<Moment>,
+}
+
+/// A follower that waits for the point at which its log continues the remote log.
+#[derive(Clone, Copy)]
+pub(super) struct PendingRestart {
+    pub leader: BrokerId,
+    pub epoch: LeaderEpoch,
+    /// `None` until the leader has responded.
+    pub leader_local_start: Option<Offset>,
+    pub deadline: Moment,
+}
+
+#[derive(Default)]
+pub(super) struct RequestPool {
+    pub health: StoreHealth,
+    pub waiting: VecDeque<(StoreCall, Waiter)>,
+}
+
+/// The receiver of an outcome.
+pub(super) enum Waiter {
+    Leader(PartitionId, LeaderEpoch),
+    Copy(PartitionId, LeaderEpoch, CopiedSegment),
+    Collector,
+    Download(Download),
+}
+
+pub(super) struct StartedRequest {
+    pub kind: RequestKind,
+    pub number: u64,
+    pub waiter: Waiter,
+}
+
+/// A request that awaits its response.
+pub(super) enum Call {
+    Store(StartedRequest),
+    Commit(Vec<Waiter>),
+    LocalStart(PartitionId, LeaderEpoch),
+}
+
+impl Tiering {
+    pub fn new(me: BrokerId, plan: Option<TieringPlan>) -> Self {
+        let settings = plan.map(|plan| plan.settings).unwrap_or_default();
+        Self {
+            image: Arc::default(),
+            cache: RemoteCache::new(settings),
+            collector: Collector::new(me, settings),
+            collector_wakes_at: None,
+            leaders: BTreeMap::new(),
+            restarts: BTreeMap::new(),
+            commits: CommitQueue::default(),
+            pools: Default::default(),
+            calls: BTreeMap::new(),
+            backoffs: EventQueue::default(),
+        }
+    }
+
+    /// Returns true if tiered storage has sent this request.
+    pub fn has_call(&self, call: CallKey) -> bool {
+        self.calls.contains_key(&call)
+    }
+
+    pub fn next_tick(&self) -> Option<Moment> {
+        let timers = [
+            self.collector_wakes_at,
+            self.commits.due_at(),
+            self.backoffs.next_at().map(Moment::from_start),
+        ];
+        let timers = timers
+            .into_iter()
+            .chain(self.leaders.values().map(|it| it.wakes_at))
+            .flatten();
+        timers.chain(self.restarts.values().map(|it| it.deadline)).min()
+    }
+
+    pub(super) fn enqueue(&mut self, call: StoreCall, waiter: Waiter) {
+        self.pools[call.kind() as usize].waiting.push_back((call, waiter));
+    }
+
+    /// Ends the wait of a partition's task, unless it has a step in flight.
+    pub(super) fn wake_leader(&mut self, partition: PartitionId, now: Moment) {
+        if let Some(running) = self.leaders.get_mut(&partition) {
+            running.wakes_at = running.wakes_at.and(Some(now));
+        }
+    }
+}

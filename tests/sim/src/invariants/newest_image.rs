@@ -1,0 +1,36 @@
+//! Follows the committed metadata for the invariants that compare consecutive images.
+
+use std::sync::Arc;
+
+use ids::{MetadataOffset, PartitionId};
+use metadata::image::Image;
+
+use crate::observation::Observation;
+
+/// The newest image that any controller has committed.
+#[derive(Default)]
+pub struct NewestImage {
+    pub image: Arc<Image>,
+    rolled_back_to: MetadataOffset,
+}
+
+impl NewestImage {
+    /// Returns the previous image if the observation has a newer one.
+    pub fn advance(&mut self, observation: &Observation) -> Option<Arc<Image>> {
+        match observation {
+            Observation::Committed { image, .. } if self.image.next_offset < image.next_offset => {
+                Some(std::mem::replace(&mut self.image, Arc::clone(image)))
+            }
+            Observation::RolledBack(image) => {
+                (self.image, self.rolled_back_to) = (Arc::clone(image), image.next_offset);
+                None
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns true if a rollback has brought back the pointer in `image`, whether or not the controllers have noticed.
+    pub fn is_rolled_back(&self, image: &Image, partition: PartitionId) -> bool {
+        image.remote.log(partition).version < self.rolled_back_to
+    }
+}

@@ -1,0 +1,125 @@
+//! A remote log has committed batches only, without an overlap or a gap. It never shrinks while its topic is tiered, and
+//! every later leader has all of it, even after an unclean election.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use ids::{LeaderEpoch, Offset, PartitionId};
+use metadata::remote::RemoteLog;
+use wire::batch::Batches;
+
+use super::Invariant;
+use super::newest_image::NewestImage;
+use crate::observation::Observation;
+use crate::store::{Bucket, TieringEvent};
+
+/// Tracks the store, the pointers and the committed batches.
+#[derive(Default)]
+pub struct RemoteLogIsCommitted {
+    bucket: Bucket,
+    newest: NewestImage,
+    committed: BTreeMap<PartitionId, BTreeSet<Bytes>>,
+}
+
+impl RemoteLogIsCommitted {
+    fn check_contents(&self, id: PartitionId, log: &RemoteLog) -> Result<(), String> {
+        // `PointersResolve` reports missing objects.
+        let segments = self.bucket.resolve(id, log).unwrap_or_default().segments;
+        let Some((first, _)) = segments.first() else {
+            return Ok(());
+        };
+        let (mut next, mut size_bytes, mut last_epoch) = (first.summary.start, 0, None);
+        for (entry, object) in &segments {
+            for batch in Batches::new(object.slice(..entry.summary.size_bytes as usize)).map_while(Result::ok)
+            {
+                // The log start offset can be within the first batch.
+                let base = Offset(batch.header.base_offset);
+                if next < base || (base < next && 0 < size_bytes) {
+                    return Err(format!("{id} has a batch at {base} where {next} is expected"));
+                }
+                if !self
+                    .committed
+                    .get(&id)
+                    .is_some_and(|all| all.contains(&batch.bytes))
+                {
+                    return Err(format!("no replica has committed the batch of {id} at {base}"));
+                }
+                next = Offset(batch.header.last_offset()).next();
+                size_bytes += batch.bytes.len() as u64;
+                last_epoch = Some(LeaderEpoch(batch.header.partition_leader_epoch));
+            }
+            if next != entry.summary.end {
+                return Err(format!("the batches of {id} end at {next} in {entry:?}"));
+            }
+        }
+        let start = first.summary.start;
+        if log.start < start || (next, size_bytes, last_epoch) != (log.end, log.size_bytes, log.last_epoch) {
+            return Err(format!(
+                "{id} has {size_bytes} bytes at {start}..{next} up to {last_epoch:?}, unlike {log:?}"
+            ));
+        }
+        Ok(())
+    }
+
+    fn check_leader(&self, id: PartitionId, epoch: LeaderEpoch, log_end: Offset) -> Result<(), String> {
+        let image = &self.newest.image;
+        let (is_current, end) = (
+            image.partition(id).is_some_and(|it| it.leader_epoch == epoch),
+            image.remote.log(id).end,
+        );
+        match is_current
+            && image.is_tiered(id.topic)
+            && !self.newest.is_rolled_back(image, id)
+            && log_end < end
+        {
+            true => Err(format!(
+                "the leader of {id} in epoch {epoch} starts at {log_end}, below the remote end {end}"
+            )),
+            false => Ok(()),
+        }
+    }
+}
+
+impl Invariant for RemoteLogIsCommitted {
+    fn name(&self) -> &'static str {
+        "the remote log is the committed log"
+    }
+
+    fn source(&self) -> &'static str {
+        "tiered-storage.md"
+    }
+
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::Tiering(TieringEvent::Committed(id, batches)) => {
+                self.committed
+                    .entry(*id)
+                    .or_default()
+                    .extend(batches.iter().map(|it| it.bytes.clone()));
+            }
+            Observation::Tiering(event) => self.bucket.apply(event),
+            Observation::BecameLeader {
+                partition,
+                epoch,
+                log_end,
+                ..
+            } => self.check_leader(*partition, *epoch, *log_end)?,
+            _ => {}
+        }
+        let Some(before) = self.newest.advance(observation) else {
+            return Ok(());
+        };
+        let image = &self.newest.image;
+        for id in image.remote.changed_since(&before.remote) {
+            let (was, is) = (before.remote.log(id), image.remote.log(id));
+            if (is.start < was.start || is.end < was.end)
+                && image.is_tiered(id.topic)
+                && !self.newest.is_rolled_back(&before, id)
+            {
+                return Err(format!("{id} goes back from {was:?} to {is:?}"));
+            }
+            self.check_contents(id, &is)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,77 @@
+//! Observations about tiered storage.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ids::{Offset, PartitionId};
+use metadata::image::Image;
+use metadata::remote::RemoteChange;
+use partition_log::RetentionLimits;
+use remote_log::RemoteSettings;
+use wire::batch::Batch;
+
+/// Something that happened to the store, or to a partition that is tiered at some time of the run.
+#[derive(Clone, Debug)]
+pub enum TieringEvent {
+    /// The brokers of this run have these limits.
+    Configured(RemoteSettings),
+    Written {
+        key: String,
+        bytes: Bytes,
+    },
+    /// The store has received a copy of this image.
+    MetadataCopied {
+        key: String,
+        image: Arc<Image>,
+    },
+    /// The store has executed one delete request.
+    Deleted(Vec<String>),
+    /// A leader asks the controller to commit a pointer.
+    CommitRequested(RemoteChange),
+    /// Batches below a replica's high watermark that it has not reported before.
+    Committed(PartitionId, Vec<Batch>),
+    RetentionChecked(RetentionCheck),
+    /// A replica's log start offset or local start has changed.
+    StartMoved {
+        broker: ids::BrokerId,
+        partition: PartitionId,
+        log_start: Offset,
+        local_start: Offset,
+    },
+    /// A broker's cache has reserved memory, and now uses this much.
+    CacheUsed {
+        record_bytes: u64,
+        index_bytes: u64,
+    },
+}
+
+/// The state of a replica at a time when it may apply the total retention.
+#[derive(Clone, Copy, Debug)]
+pub struct RetentionCheck {
+    pub partition: PartitionId,
+    pub limits: RetentionLimits,
+    pub high_watermark: Offset,
+    /// The size of the log above the high watermark.
+    pub uncommitted_bytes: u64,
+    pub wall_ms: i64,
+}
+
+impl TieringEvent {
+    /// Returns a short description if the event belongs in a trace.
+    #[must_use]
+    pub fn trace_line(&self) -> Option<String> {
+        Some(match self {
+            Self::Written { key, .. } | Self::MetadataCopied { key, .. } => format!("the store writes {key}"),
+            Self::Deleted(keys) => format!("the store deletes {}", keys.join(" ")),
+            Self::StartMoved {
+                broker,
+                partition,
+                log_start,
+                local_start,
+            } => {
+                format!("broker {broker} has {partition} from {log_start}, locally from {local_start}")
+            }
+            _ => return None,
+        })
+    }
+}

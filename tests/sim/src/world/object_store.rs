@@ -1,0 +1,166 @@
+//! The way of a request to the object store and back, and the faults of the store.
+
+use std::time::Duration;
+
+use remote_log::Outcome;
+
+use super::tiering_state::StoreArrival;
+use super::{World, WorldEvent};
+use crate::coverage::Mark;
+use crate::message::{CallKey, NodeId, NodeResponse};
+use crate::observation::Observation;
+use crate::plan::{Fault, FaultKind};
+use crate::rng::Rng;
+use crate::store::{Damage, StoreCall, StoreError};
+
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(500);
+/// Long enough for an election, a sweep and a deletion to happen before a delayed request takes effect.
+const DELAY_MAX: Duration = Duration::from_secs(7);
+
+/// The things that can happen to a request.
+#[derive(Clone, Copy)]
+enum Fate {
+    Served,
+    Throttled,
+    RequestLost,
+    ResponseLost,
+    /// It takes effect, and the response is an error.
+    FailedAfterEffect,
+    /// It takes effect after its timeout.
+    Delayed,
+    /// It is served, and takes effect once more much later.
+    Repeated,
+}
+
+impl World {
+    pub(super) fn send_to_store(&mut self, key: CallKey, call: StoreCall) {
+        self.calls.insert(key);
+        self.queue
+            .schedule(self.now + REQUEST_TIMEOUT, WorldEvent::CallTimeout(key));
+        let (fate, sent_at) = (self.choose_fate(key.caller), self.now);
+        let arrival = |responds_to| {
+            WorldEvent::Store(Box::new(StoreArrival {
+                call: call.clone(),
+                sent_at,
+                responds_to,
+            }))
+        };
+        let soon = self.now + self.store_latency();
+        match fate {
+            Fate::Served | Fate::Repeated => self.queue.schedule(soon, arrival(Some(key))),
+            Fate::ResponseLost | Fate::FailedAfterEffect => self.queue.schedule(soon, arrival(None)),
+            Fate::Throttled | Fate::RequestLost | Fate::Delayed => {}
+        }
+        match fate {
+            Fate::Throttled => self.respond_from_store(key, Err(StoreError::Throttled)),
+            Fate::FailedAfterEffect => self.respond_from_store(key, Err(StoreError::Failed)),
+            Fate::Delayed | Fate::Repeated => {
+                let late = self.now + self.tiering.rng.duration(REQUEST_TIMEOUT, DELAY_MAX);
+                self.tiering.late_until = self.tiering.late_until.max(late);
+                self.queue.schedule(late, arrival(None));
+            }
+            Fate::Served | Fate::RequestLost | Fate::ResponseLost => {}
+        }
+    }
+
+    pub(super) fn on_store_arrival(&mut self, arrival: StoreArrival) {
+        let tiering = &mut self.tiering;
+        let (outcome, change) =
+            tiering
+                .store
+                .execute(arrival.call, arrival.sent_at..self.now, &mut tiering.rng);
+        if let Some(change) = change {
+            if arrival.sent_at + REQUEST_TIMEOUT < self.now {
+                self.coverage.hit(Mark::StoreChangedLate);
+            }
+            self.observe(&Observation::Tiering(change));
+        }
+        if let Some(key) = arrival.responds_to {
+            self.respond_from_store(key, Ok(outcome));
+        }
+    }
+
+    /// Starts an outage, or a period in which half of the requests go wrong.
+    pub(super) fn disturb_store(&mut self, fault: Fault) -> String {
+        self.tiering.faults.push(fault);
+        let target = self
+            .store_fault_target(fault)
+            .map_or("all brokers".to_owned(), |node| format!("{node:?}"));
+        format!("{} for {target}, for {:?}", fault.kind.name(), fault.duration)
+    }
+
+    /// Damages about a fifth of the objects, so that readers meet some of them.
+    pub(super) fn damage_objects(&mut self, fault: Fault) -> Option<String> {
+        let (store, mut rng) = (&mut self.tiering.store, Rng::new(fault.entropy, "damage"));
+        for (key, bytes) in &store.bucket.objects {
+            if !bytes.is_empty() && rng.per_mille(200) {
+                let position = rng.below(bytes.len() as u64) as usize;
+                let damage = *rng.pick(&[
+                    Damage::Changed(position),
+                    Damage::Truncated(position),
+                    Damage::Missing,
+                ]);
+                store.damaged.insert(key.clone(), damage);
+            }
+        }
+        (!store.damaged.is_empty()).then(|| format!("{} objects are damaged", store.damaged.len()))
+    }
+
+    /// Returns the only broker that a fault affects, or `None` if it affects all.
+    fn store_fault_target(&self, fault: Fault) -> Option<NodeId> {
+        fault
+            .entropy
+            .is_multiple_of(2)
+            .then(|| NodeId::Broker(self.pick_broker(fault.entropy)))
+    }
+
+    fn choose_fate(&mut self, caller: NodeId) -> Fate {
+        let is_active = |kind| {
+            let mut faults = self
+                .tiering
+                .faults
+                .iter()
+                .filter(|it| it.kind == kind && self.now < it.at + it.duration);
+            faults.any(|it| self.store_fault_target(*it).is_none_or(|node| node == caller))
+        };
+        let is_down = is_active(FaultKind::StoreOutage);
+        let failed_per_mille = match is_active(FaultKind::FlakyStore) {
+            true => 500,
+            false => self.plan.tiering.map_or(0, |plan| plan.failed_per_mille),
+        };
+        let fates: &[Fate] = if self.healed {
+            &[Fate::Served]
+        } else if is_down {
+            &[Fate::Throttled, Fate::RequestLost, Fate::Delayed]
+        } else if self.tiering.rng.per_mille(failed_per_mille) {
+            &[
+                Fate::Throttled,
+                Fate::RequestLost,
+                Fate::ResponseLost,
+                Fate::FailedAfterEffect,
+                Fate::Delayed,
+                Fate::Repeated,
+            ]
+        } else {
+            &[Fate::Served]
+        };
+        *self.tiering.rng.pick(fates)
+    }
+
+    fn store_latency(&mut self) -> Duration {
+        let longest = self
+            .plan
+            .tiering
+            .expect("only a tiered run has a store")
+            .latency_max;
+        self.tiering.rng.duration(Duration::from_micros(200), longest)
+    }
+
+    fn respond_from_store(&mut self, key: CallKey, result: Result<Outcome, StoreError>) {
+        let at = self.now + self.store_latency();
+        self.queue.schedule(
+            at,
+            WorldEvent::Response(key, NodeResponse::Store(Box::new(result))),
+        );
+    }
+}

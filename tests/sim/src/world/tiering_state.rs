@@ -1,0 +1,45 @@
+//! The world's state in a run with tiered topics.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ids::{Offset, PartitionId};
+
+use crate::message::CallKey;
+use crate::plan::Fault;
+use crate::rng::Rng;
+use crate::store::{ObjectStore, StoreCall};
+
+pub(super) struct TieringState {
+    pub store: ObjectStore,
+    pub rng: Rng,
+    /// The outages and the periods of frequent errors that have started.
+    pub faults: Vec<Fault>,
+    /// The time at which the last delayed request takes effect.
+    pub late_until: Duration,
+    /// The payload of every committed record. The oracle gets those that retention has deleted from here.
+    pub committed: BTreeMap<(PartitionId, i64), Vec<u8>>,
+    /// The highest log start offset that any replica or pointer has had.
+    pub deleted_below: BTreeMap<PartitionId, Offset>,
+}
+
+/// A request that reaches the store.
+pub(super) struct StoreArrival {
+    pub call: StoreCall,
+    pub sent_at: Duration,
+    /// `None` if the response is lost.
+    pub responds_to: Option<CallKey>,
+}
+
+impl TieringState {
+    pub fn new(seed: u64) -> Self {
+        Self {
+            store: ObjectStore::default(),
+            rng: Rng::new(seed, "object store"),
+            faults: Vec::new(),
+            late_until: Duration::ZERO,
+            committed: BTreeMap::new(),
+            deleted_below: BTreeMap::new(),
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! Reads logs across both tiers for the final checks.
+
+use std::ops::Range;
+
+use broker_core::share::LogBatches;
+use bytes::Bytes;
+use ids::{Offset, PartitionId};
+use partition_log::{BatchBuffer, FirstBatch, Log};
+use remote_log::RemoteBatches;
+use remote_log::format::{SegmentEntry, SegmentIndex};
+use wire::batch::{Batch, Batches};
+
+use super::World;
+use crate::broker;
+use crate::client::{ConsumedRecord, Consumer};
+
+impl World {
+    /// Returns the segments of a partition's remote log, each with its object.
+    fn remote_segments(&self, id: PartitionId) -> Vec<(SegmentEntry, Bytes)> {
+        let resolved = self
+            .tiering
+            .store
+            .bucket
+            .resolve(id, &self.latest_image.remote.log(id));
+        resolved.unwrap_or_default().segments
+    }
+
+    /// Returns the offset from which no replica of a tiered partition has deleted anything. It is zero for other partitions.
+    pub(super) fn retained_from(&self, id: PartitionId) -> Offset {
+        self.tiering.deleted_below.get(&id).copied().unwrap_or_default()
+    }
+
+    /// Returns the retained batches of a remote log that start below `end`.
+    fn remote_batches(&self, id: PartitionId, end: Offset) -> Vec<Batch> {
+        let segments = self.remote_segments(id).into_iter();
+        let batches = segments.flat_map(|(entry, object)| {
+            Batches::new(object.slice(..entry.summary.size_bytes as usize)).map_while(Result::ok)
+        });
+        batches
+            .filter(|it| self.retained_from(id).0 <= it.header.last_offset() && it.header.base_offset < end.0)
+            .collect()
+    }
+
+    /// Returns the retained batches that a replica serves, up to the first that it cannot read.
+    pub(super) fn served_batches(&self, id: PartitionId, log: &Log) -> Vec<Batch> {
+        let view = log.view();
+        let mut batches = self.remote_batches(id, view.local_start());
+        let mut from = view.local_start().max(self.retained_from(id));
+        while let Ok(Some(slice)) = view.read(from, log.bounds().high_watermark, u32::MAX, FirstBatch::Always)
+            && let Ok(bytes) = slice.read()
+        {
+            batches.extend(Batches::new(bytes.into()).map_while(Result::ok));
+            match batches
+                .last()
+                .map(|last| Offset(last.header.last_offset()).next())
+            {
+                Some(next) if from < next => from = next,
+                _ => break,
+            }
+        }
+        batches
+    }
+
+    /// Lists the first batches of `offsets` for the share group, from the tier that has them.
+    pub(super) fn list_stored_batches(
+        &self,
+        id: PartitionId,
+        log: &Log,
+        offsets: Range<Offset>,
+    ) -> Option<LogBatches> {
+        if log.view().local_start() <= offsets.start {
+            return broker::list_batches(&log.view(), offsets, i64::MAX);
+        }
+        let (entry, object) = self
+            .remote_segments(id)
+            .into_iter()
+            .find(|(entry, _)| offsets.start < entry.summary.end)?;
+        let index = entry.index_range().start as usize..entry.index_range().end as usize;
+        let (first, _) = BatchBuffer(object.clone())
+            .headers()
+            .find(|(_, header)| offsets.start.0 <= header.last_offset())?;
+        let remote = RemoteBatches {
+            buffer: BatchBuffer(object.slice(first..index.start)),
+            index: SegmentIndex::decode(&object[index]).ok()?.into(),
+        };
+        Some(broker::list_remote_batches(&remote, offsets, i64::MAX))
+    }
+
+    /// Returns records that retention has deleted. The `RetentionRespected` invariant has checked that it was allowed to.
+    pub(super) fn deleted_records(
+        &self,
+        partition: PartitionId,
+        offsets: Range<Offset>,
+    ) -> impl Iterator<Item = ConsumedRecord> {
+        let records = self
+            .tiering
+            .committed
+            .range((partition, offsets.start.0)..(partition, offsets.end.0));
+        let retained_from = self.retained_from(partition);
+        records
+            .map(move |((_, offset), payload)| ConsumedRecord {
+                partition,
+                offset: *offset,
+                payload: payload.clone(),
+            })
+            .filter(move |record| record.offset < retained_from.0)
+    }
+
+    /// Returns what a consumer has read, with the deleted records in the places where it was told to skip them.
+    pub(super) fn consumed_or_deleted(&self, reader: &Consumer) -> Vec<ConsumedRecord> {
+        let mut records = reader.consumed.clone();
+        for (index, partition, offsets) in reader.skipped.iter().rev() {
+            records.splice(*index..*index, self.deleted_records(*partition, offsets.clone()));
+        }
+        records
+    }
+
+    /// Describes a replica of a tiered partition that has a gap, or that differs from the remote log or another replica.
+    pub(super) fn diverged_from_remote_log(&self) -> Option<String> {
+        for id in self.tiering.deleted_below.keys().copied() {
+            let mut expected = self.remote_batches(id, Offset(i64::MAX));
+            for broker in self
+                .latest_image
+                .partition(id)
+                .iter()
+                .flat_map(|state| &state.replicas)
+            {
+                let log = self.log_of(*broker, id)?;
+                let served = self.served_batches(id, log);
+                let end =
+                    served
+                        .iter()
+                        .try_fold(self.retained_from(id).min(log.log_end()).0, |next, batch| {
+                            (batch.header.base_offset <= next).then_some(batch.header.last_offset() + 1)
+                        });
+                if end != Some(log.log_end().0) {
+                    return Some(format!(
+                        "broker {broker} cannot serve all of {id}: {:?}",
+                        log.bounds()
+                    ));
+                }
+                if !expected
+                    .iter()
+                    .map(|it| &it.bytes)
+                    .eq(served.iter().map(|it| &it.bytes).take(expected.len()))
+                {
+                    return Some(format!("broker {broker} has other batches of {id}"));
+                }
+                expected = served;
+            }
+        }
+        None
+    }
+}
