@@ -327,8 +327,9 @@ pub fn create_topic_request(plan: &Plan, index: usize, entropy: u128) -> CreateT
     });
     let tiering = plan.tiering.filter(|_| may_be_tiered(&name));
     let tiering = tiering
-        .iter()
-        .flat_map(|plan| plan.topic_configs(index, TieringMode::Enabled));
+        .map(|plan| plan.topic_configs(index, &name, TieringMode::Enabled))
+        .into_iter()
+        .flatten();
     CreateTopics {
         topics: vec![NewTopic {
             name,

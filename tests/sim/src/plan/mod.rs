@@ -268,7 +268,15 @@ impl Plan {
 
     /// Tiers the plain topics and the topic of the transactions. They cannot be compacted, and need the newest feature level.
     fn add_tiering(&mut self) {
-        self.tiering = Some(TieringPlan::generate(self.seed));
+        if self
+            .tiering
+            .insert(TieringPlan::generate(self.seed))
+            .deletes_plain_records
+        {
+            // As in Kafka, a replica that starts at the log start offset does not know the producers of deleted batches.
+            // With a retention of seconds, their retries would be duplicates.
+            self.non_idempotent += std::mem::take(&mut self.idempotent);
+        }
         (self.compaction, self.upgrades) = (None, false);
         // A leader commits about one tiny page per second, and must be able to keep up.
         let [producers, partitions] = [self.idempotent + self.non_idempotent, self.topics.iter().sum()];

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use remote_log::RemoteSettings;
 
+use crate::message::LEDGER;
 use crate::rng::Rng;
 
 /// Two plain topics at most, and the topic of the transactions.
@@ -25,6 +26,8 @@ pub struct TieringPlan {
     pub failed_per_mille: u64,
     /// One more consumer starts after this percentage of the safety phase, when the first records are remote.
     pub late_reader_percent: u32,
+    /// If set, the plain topics may have a total retention or turn tiering off. The transactions' topic always may.
+    pub deletes_plain_records: bool,
     topics: [TieredTopicPlan; TOPICS_MAX],
 }
 
@@ -72,13 +75,22 @@ impl TieringPlan {
             failed_per_mille: *rng.pick(&[0, 10, 40]),
             late_reader_percent: *rng.pick(&[50, 75, 100]),
             topics: std::array::from_fn(|_| TieredTopicPlan::generate(&mut rng)),
+            deletes_plain_records: rng.per_mille(500),
         }
     }
 
-    /// Returns the overrides that put the topic with this index into a mode.
+    /// Returns true if the log start offset of a topic may move.
     #[must_use]
-    pub fn topic_configs(&self, index: usize, mode: TieringMode) -> Vec<(String, String)> {
+    pub fn may_delete_records(&self, topic: &str) -> bool {
+        self.deletes_plain_records || topic == LEDGER
+    }
+
+    /// Returns the overrides that put the topic with this index and name into a mode.
+    #[must_use]
+    pub fn topic_configs(&self, index: usize, name: &str, mode: TieringMode) -> Vec<(String, String)> {
         let topic = self.topics[index.min(TOPICS_MAX - 1)];
+
+        let total = |limit: i64| if self.may_delete_records(name) { limit } else { -1 };
         let is_copy_disabled = mode == TieringMode::CopyDisabled;
         let local = |limit: i64| if is_copy_disabled { -2 } else { limit };
         let configs = [
@@ -89,8 +101,8 @@ impl TieringPlan {
             ("remote.log.delete.on.disable", "true".to_owned()),
             ("remote.log.copy.disable", is_copy_disabled.to_string()),
             ("remote.copy.lag.ms", topic.copy_lag_ms.to_string()),
-            ("retention.bytes", topic.retention_bytes.to_string()),
-            ("retention.ms", topic.retention_ms.to_string()),
+            ("retention.bytes", total(topic.retention_bytes).to_string()),
+            ("retention.ms", total(topic.retention_ms).to_string()),
             (
                 "local.retention.bytes",
                 local(topic.local_retention_bytes).to_string(),

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ids::PartitionId;
 use metadata::image::Image;
-use metadata::remote::RemoteLog;
+use metadata::record::ConfigResource;
+use metadata::remote::{REMOTE_STORAGE_ENABLE, RemoteLog};
 use remote_log::format::{Manifest, Page, SegmentEntry};
 use remote_log::keys::{self, ObjectKind, ObjectName};
 
@@ -117,16 +118,21 @@ impl Bucket {
     }
 }
 
-/// After a rollback, an older object of an unknown topic may belong to a topic that the operator has yet to adopt. A
-/// cluster that has lost its attachment and has no tiered topic does not use the store at all.
+/// After a rollback, the older objects of a topic whose configuration is lost stay for the operator. A cluster that has
+/// lost its attachment and has no tiered topic does not use the store at all.
 fn is_kept_after_rollback(key: &str, image: &Image) -> bool {
     image.rollback.last.is_some_and(|rollback| {
         let is_older =
             ObjectName::parse(key).is_some_and(|name| name.id.written_at < rollback.floor.next_offset);
-        let is_known = image
+        let topic = image
             .topics
-            .keys()
-            .any(|topic| key.starts_with(&keys::topic_prefix(*topic)));
+            .values()
+            .find(|topic| key.starts_with(&keys::topic_prefix(topic.id)));
+        let is_known = topic.is_some_and(|it| {
+            image
+                .config(&ConfigResource::Topic(it.name.clone()), REMOTE_STORAGE_ENABLE)
+                .is_some()
+        });
         (is_older && !is_known) || (image.remote.store.is_none() && image.tiered_topics().next().is_none())
     })
 }

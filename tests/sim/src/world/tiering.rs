@@ -69,7 +69,13 @@ impl World {
             .enumerate();
         let topics: Vec<_> = topics.filter(|(_, name)| setup::may_be_tiered(name)).collect();
         let (index, name) = Rng::new(fault.entropy, "topic").pick(&topics);
-        let configs = self.plan.tiering?.topic_configs(*index, mode).into_iter();
+        let mode = match mode {
+            TieringMode::Disabled if !self.plan.tiering?.may_delete_records(name) => {
+                TieringMode::CopyDisabled
+            }
+            mode => mode,
+        };
+        let configs = self.plan.tiering?.topic_configs(*index, name, mode).into_iter();
         let resources = vec![ConfigAlteration {
             resource: ConfigResource::Topic(name.clone()),
             change: ConfigChange::Incremental(
