@@ -108,6 +108,8 @@ pub struct StoredLog {
     pub log_end: i64,
     #[prost(int64, tag = "9")]
     pub high_watermark: i64,
+    #[prost(bool, tag = "10")]
+    pub has_remote_records: bool,
 }
 /// How far a broker has followed a metadata history. Earlier releases know only this part of a lineage.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

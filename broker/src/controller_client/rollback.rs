@@ -79,7 +79,13 @@ pub(super) async fn offer(node: Arc<Node>, address: String) {
 
 fn inventory(node: &Node) -> v1::Inventory {
     let image = Arc::clone(&node.published.load().image);
-    let v1::StoredLogs { logs, is_incomplete } = (&node.dirs.list_stored_logs()).into();
+    let v1::StoredLogs {
+        mut logs,
+        is_incomplete,
+    } = (&node.dirs.list_stored_logs()).into();
+    // A power loss can make a classic log look tiered.
+    logs.iter_mut()
+        .for_each(|log| log.has_remote_records &= node.remote.is_some());
     v1::Inventory {
         broker: node.id.0,
         lineage: Some(node.lineage()),

@@ -7,7 +7,7 @@ use super::{LogDir, PartitionDir, STRAY_SUFFIX, strip_unique_suffix};
 use crate::checkpoint;
 use crate::config::{LogConfig, RemoteTier};
 use crate::errors::LogFault;
-use crate::files::{EPOCH_CHECKPOINT, PARTITION_METADATA, read_text};
+use crate::files::{EPOCH_CHECKPOINT, PARTITION_METADATA, parse_file_name, read_text};
 use crate::leader_epoch_cache::EpochEntry;
 use crate::log::Log;
 use crate::summary::LogSummary;
@@ -80,14 +80,33 @@ impl LogDir {
 
     /// Returns the end of a stray log, without changing the log.
     pub fn stray_end(&self, stray: &PartitionDir) -> StoredEnd {
-        let text = read_text(&self.host, &stray.path.join(EPOCH_CHECKPOINT))
+        let log_end = LogSummary::read(&self.host, &stray.path).log_end;
+        StoredEnd::new(
+            &self.stored_epochs(stray),
+            log_end.unwrap_or_default(),
+            Offset::ZERO,
+        )
+    }
+
+    /// Returns true if a log has leader epochs from before its first segment, as one does whose older records are remote.
+    pub fn has_remote_records(&self, log: &PartitionDir) -> bool {
+        // Retention trims the epochs before it deletes segments, so the segments are listed first.
+        let files = self.host.disk.list(&log.path).unwrap_or_default();
+        let first_segment = files
+            .iter()
+            .filter_map(|file| parse_file_name(&file.name, ".log"))
+            .min();
+        self.stored_epochs(log)
+            .first()
+            .is_some_and(|first| Some(first.start) < first_segment)
+    }
+
+    fn stored_epochs(&self, log: &PartitionDir) -> Vec<EpochEntry> {
+        let text = read_text(&self.host, &log.path.join(EPOCH_CHECKPOINT))
             .ok()
             .flatten();
-        let epochs = text
-            .and_then(|text| checkpoint::parse_epochs(&text))
-            .unwrap_or_default();
-        let log_end = LogSummary::read(&self.host, &stray.path).log_end;
-        StoredEnd::new(&epochs, log_end.unwrap_or_default(), Offset::ZERO)
+        text.and_then(|text| checkpoint::parse_epochs(&text))
+            .unwrap_or_default()
     }
 
     /// Gives a stray log its partition's name again. The log is recovered when it is opened, because the clean shutdown

@@ -44,6 +44,7 @@ impl LogDirs {
                 end_of(&log_dir, &log)
             } {
                 Ok(end) => found.push(StoredLog {
+                    has_remote_records: log_dir.has_remote_records(&log),
                     topic_name: log.partition.topic,
                     partition,
                     directory: self.id(dir),

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ids::{BrokerId, DirectoryId, PartitionId, PartitionIndex, TopicId};
 use metadata::image::{Image, Partition};
 use metadata::record::{ConfigResource, LeaderRecovery, PartitionChanged, PartitionCreated, Record};
+use metadata::remote::REMOTE_STORAGE_ENABLE;
 use metadata::rollback::{LogReport, ReportedLogs, StoredLog};
 
 use super::admission::{followed_lost_history, has_diverged};
@@ -97,6 +98,11 @@ pub(super) fn adopt(draft: &mut Draft, before: &Image, command: &AcceptRollback)
             && claim_name(draft, *id, topic, inventories)
         {
             draft.extend(config_records(&draft.image, evidence.lost, *id, topic.name));
+            draft.extend(
+                tiering_record(&draft.image, evidence.lost, *id, topic)
+                    .into_iter()
+                    .collect(),
+            );
             draft.extend(partition_records(&draft.image, &evidence, *id, topic));
         }
     }
@@ -194,6 +200,33 @@ fn config_records(image: &Image, lost: Option<&Image>, id: TopicId, name: &str) 
         value: desired.get(key).cloned(),
     });
     records.collect()
+}
+
+/// Turns tiering on for a topic whose configuration is lost, if its logs show remote records. These would otherwise
+/// become unreachable.
+fn tiering_record(
+    image: &Image,
+    lost: Option<&Image>,
+    id: TopicId,
+    topic: &FoundTopic<'_>,
+) -> Option<Record> {
+    let is_config_lost = lost.is_none_or(|lost| !lost.topics.contains_key(&id));
+    let has_remote_records = topic
+        .logs
+        .values()
+        .flat_map(BTreeMap::values)
+        .any(|log| log.has_remote_records);
+    let resource = ConfigResource::Topic(topic.name.to_owned());
+    let is_compacted = image
+        .config(&resource, "cleanup.policy")
+        .is_some_and(|it| it.contains("compact"));
+    (is_config_lost && has_remote_records && !is_compacted && !image.is_tiered(id)).then(|| {
+        Record::ConfigChanged {
+            resource,
+            key: REMOTE_STORAGE_ENABLE.to_owned(),
+            value: Some(true.to_string()),
+        }
+    })
 }
 
 /// Returns the configuration of a topic whose own is lost. It deletes nothing that the topic needs.

@@ -84,6 +84,7 @@ impl Disaster {
             partition: first_partition(&self.lost, topic),
             directory: DirectoryId(Uuid(u128::try_from(broker).unwrap() + 500)),
             is_stray: false,
+            has_remote_records: false,
             log,
         }
     }
@@ -456,6 +457,29 @@ fn a_set_aside_topic_is_adopted_without_disturbing_the_brokers() {
         (state(&cluster, "new").leader, state(&cluster, "old")),
         (Some(BrokerId(2)), &old)
     );
+}
+
+#[test]
+fn a_topic_whose_log_has_remote_records_is_adopted_as_tiered() {
+    let disaster = Disaster::new(&[], |cluster| create(cluster, "new", &[]));
+    let mut cluster = disaster.recovered_quorum();
+    let stray = StoredLog {
+        is_stray: true,
+        has_remote_records: true,
+        ..disaster.log("new", 1, ending(0, 0, 4))
+    };
+    let topic = stray.partition.topic;
+    disaster.rejoin_with_old(&mut cluster, 1, ending(0, 0, 1));
+    let inventory = Inventory {
+        broker: BrokerId(1),
+        lineage: BrokerLineage::default(),
+        logs: listing([stray]),
+        image: None,
+    };
+
+    accept(&mut cluster, vec![inventory], &["new"]);
+
+    assert!(cluster.image().is_tiered(topic));
 }
 
 #[test]

@@ -24,6 +24,8 @@ pub struct StoredLog {
     pub directory: DirectoryId,
     /// The broker has set the log aside, because the metadata did not assign it to the broker.
     pub is_stray: bool,
+    /// The log continues in the object store, so its topic was tiered.
+    pub has_remote_records: bool,
     pub log: ReplicaLog,
 }
 

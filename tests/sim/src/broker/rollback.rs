@@ -60,6 +60,7 @@ impl Broker {
                 topic_name: stored.partition.topic,
                 directory: dir.id(),
                 is_stray: false,
+                has_remote_records: false,
                 log: ReplicaLog {
                     last_epoch: end.last_epoch,
                     last_epoch_start: end.last_epoch_start,
