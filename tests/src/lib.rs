@@ -28,6 +28,7 @@ pub mod quorum;
 pub mod raw;
 pub mod scenarios;
 pub mod share_member;
+pub mod tiered;
 pub mod toolchains;
 pub mod verified_load;
 pub mod wait;

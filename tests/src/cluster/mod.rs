@@ -9,6 +9,7 @@ mod id;
 pub mod node;
 pub mod ports;
 pub mod proxy;
+mod store_guard;
 pub mod version_proxy;
 
 use std::collections::BTreeMap;

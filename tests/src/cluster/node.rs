@@ -10,7 +10,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{NodeId, Role, hosts_file, ports};
+use super::{NodeId, Role, hosts_file, ports, store_guard};
 use crate::kafka;
 use crate::process::Process;
 
@@ -172,6 +172,7 @@ impl Node {
             Some(hosts_file) => hosts_file::with_hosts_file(hosts_file, &inner),
             None => inner,
         };
+        store_guard::confine(&mut command, &String::from_utf8_lossy(&fs::read(properties)?))?;
         command.env("NO_COLOR", "1").env("RUST_BACKTRACE", "1");
         command.current_dir(data.parent().context("a data directory stands in a folder")?);
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
