@@ -38,6 +38,7 @@ mod roll;
 mod sasl;
 mod share_groups;
 mod strangers;
+mod tiered;
 mod transactions;
 mod tutorial;
 mod up;

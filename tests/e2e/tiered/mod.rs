@@ -1,0 +1,10 @@
+//! Tiered storage on real brokers, with a directory as the store unless a test injects store faults.
+
+mod cleanup;
+mod commands;
+mod fixture;
+mod limits;
+mod reads;
+mod replicas;
+mod restore;
+mod store_faults;
