@@ -15,6 +15,7 @@
 //! cargo show exactly-once              Streams, Connect and copiers while nodes are killed; tools, scenarios, and speed against Apache Kafka
 //! cargo show consumer-groups           the consumer protocol (KIP-848): three clients under faults, migration, tools, and speed against Apache Kafka
 //! cargo show share-groups              share groups (KIP-932): Java and librdkafka workers under faults, tools, and speed against Apache Kafka
+//! cargo show tiered --size PERCENT     tiered storage under faults, its costs, and speed against Apache Kafka; the default size is 100
 //! cargo show drills                    the cost of a lost host against Apache Kafka, and no fencing on benign faults; one check needs root
 //! cargo show roll                      `millrace roll run` under load, in batches and one by one, and with a second operator
 //! cargo show partitions                the cost of 3,000 and 30,000 idle partitions: at rest, under light load and in bulk operations
@@ -27,7 +28,8 @@ use std::process::ExitCode;
 
 use tests::acceptance::{
     Report, application, compaction, consumer_groups, data_path, drills, exactly_once, host_faults,
-    kubernetes, membership, mutants, partitions, roll, security, share_groups, sim, tls_cluster, versions,
+    kubernetes, membership, mutants, partitions, roll, security, share_groups, sim, tiered, tls_cluster,
+    versions,
 };
 use tests::namespace;
 
@@ -41,6 +43,7 @@ fn main() -> ExitCode {
         return consumer_groups::librdkafka_member::run(&args.collect::<Vec<_>>());
     }
     let (mut only, mut mutant, mut minutes) = (Vec::new(), None, None);
+    let mut size_percent = 100;
     while let Some(arg) = args.next() {
         match (arg.as_str(), args.next()) {
             ("--only", Some(prefix)) => only.push(prefix),
@@ -48,6 +51,10 @@ fn main() -> ExitCode {
             ("--minutes", Some(count)) => match count.parse() {
                 Ok(count) => minutes = Some(count),
                 Err(_) => return usage(),
+            },
+            ("--size", Some(percent)) => match percent.parse() {
+                Ok(percent @ 1..=1_000) => size_percent = percent,
+                _ => return usage(),
             },
             _ => return usage(),
         }
@@ -73,6 +80,7 @@ fn main() -> ExitCode {
         ("network", None) => tls_cluster::run_suite(&mut report),
         ("partitions", None) => partitions::run_suite(&mut report),
         ("roll", None) => roll::run_suite(&mut report),
+        ("tiered", None) => tiered::run_suite(&mut report, size_percent),
         ("versions", None) => versions::run_suite(&mut report),
         ("mutants", None) => mutants::checks(&mut report, mutants::ALL),
         ("path", Some(mutant)) => data_path::mutants::check_one(&mut report, &mutant),
@@ -105,5 +113,6 @@ fn usage() -> ExitCode {
     );
     eprintln!("cargo show mutants [--only PREFIX]…");
     eprintln!("cargo show drills|sim [--only PREFIX]… [--minutes N]");
+    eprintln!("cargo show tiered [--only PREFIX]… [--size PERCENT]");
     ExitCode::from(2)
 }
