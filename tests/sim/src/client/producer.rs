@@ -446,7 +446,7 @@ impl Process for Producer {
             .id_requested_at
             .map(|at| at + Duration::from_millis(500))
             .filter(|_| self.id.is_none());
-        let next_send = (!self.settling && self.id.is_some() || self.kind == ProducerKind::NonIdempotent)
+        let next_send = (!self.settling && (self.id.is_some() || self.kind == ProducerKind::NonIdempotent))
             .then_some(self.next_at);
         retries
             .chain(id)
