@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use host::Disk;
 
-use super::Log;
 use super::sync_state::SyncState;
+use super::{Log, SidecarState};
 use crate::errors::LogFault;
 use crate::roll_markers;
 use ids::Offset;
@@ -91,7 +91,10 @@ impl Log {
             return Err(LogFault::needs_rewrite(&self.dir));
         }
         let mut durable_upto = upto;
-        match self.rewrite_sidecar_files() {
+        match self
+            .add_closed_time_index()
+            .and_then(|()| self.rewrite_sidecar_files())
+        {
             Err(fault) if fault.is_retriable() => durable_upto = self.recovery_point,
             written => written?,
         }
@@ -119,6 +122,20 @@ impl Log {
             generation: self.generation,
             sync_state: self.sync_state.clone(),
         }))
+    }
+
+    /// A roll writes the segment's max timestamp to its time index, even if the recovery point is already at its end.
+    /// Without that entry, retention would delete the segment too early.
+    fn add_closed_time_index(&mut self) -> Result<(), LogFault> {
+        if let [.., closed, next] = &self.segments[..=self.first_unsynced()]
+            && next.base == self.recovery_point
+        {
+            if self.sidecar_state == SidecarState::NeedsRewrite {
+                closed.rewrite_time_index()?;
+            }
+            self.unsynced.handles.extend(closed.take_unsynced_time_index()?);
+        }
+        Ok(())
     }
 
     fn has_open_unsynced_files(&self) -> bool {

@@ -12,7 +12,7 @@ use crate::files::{LogHost, file_name, remove_if_exists, with_suffix};
 use crate::leader_epoch_cache::{EpochChange, LeaderEpochCache};
 use crate::roll_markers::ROLL_MARKER;
 use crate::segment::txn_index_checkpoint::TxnIndexChecksums;
-use crate::segment::{FileSizes, ReadAhead, ScanError, Segment, find_end_offset};
+use crate::segment::{FileSizes, ReadAhead, ScanError, Segment, find_end_offset, find_max_timestamp};
 use ids::{LeaderEpoch, Offset};
 
 /// A log that is being opened.
@@ -91,6 +91,17 @@ impl LogLoader<'_> {
         let mut checked_from = None;
         for (index, (&base, &(sizes, indexes))) in listing.segments.iter().enumerate() {
             let position = unsynced_from.map_or(Ordering::Less, |from| index.cmp(&from));
+            let ends_at_recovery_point = options
+                .recover_from
+                .is_some_and(|point| bases.get(index + 1) == Some(&point));
+            let indexes = match indexes {
+                IndexPresence::Present
+                    if ends_at_recovery_point && self.lacks_max_timestamp(base, sizes)? =>
+                {
+                    IndexPresence::Missing
+                }
+                indexes => indexes,
+            };
             let candidate = Candidate {
                 base,
                 sizes,
@@ -127,6 +138,16 @@ impl LogLoader<'_> {
             .chain(first_stale)
             .min()
             .unwrap_or(self.log_end))
+    }
+
+    /// Returns true if a power loss has destroyed the time index entry that was written when the segment was closed.
+    fn lacks_max_timestamp(&self, base: Offset, sizes: FileSizes) -> Result<bool, LogFault> {
+        let segment = Segment::on_disk(&self.host.disk, self.dir, base, sizes);
+        match find_max_timestamp(&segment) {
+            // A rebuild would truncate durable records at the damage.
+            Err(LogFault::Corrupt { .. }) => Ok(false),
+            found => Ok(segment.max_timestamp()?.timestamp < found?.timestamp),
+        }
     }
 
     /// Renames a file that has the name of a segment but cannot be one. Returns true if it did.

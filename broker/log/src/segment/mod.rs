@@ -428,6 +428,21 @@ impl Segment {
         Ok(handles)
     }
 
+    /// Like [`Segment::take_unsynced_files`], for a segment whose records are already durable.
+    pub(crate) fn take_unsynced_time_index(&self) -> Result<Option<Arc<dyn File>>, LogFault> {
+        let mut indexes = self.indexes_mut();
+        let handle = indexes.times.unsynced()?;
+        indexes.times.clear_unsynced();
+        Ok(handle)
+    }
+
+    /// Writes the time index again, because a failed sync may have dropped its last entry.
+    pub(crate) fn rewrite_time_index(&self) -> Result<(), LogFault> {
+        let mut indexes = self.indexes_mut();
+        indexes.times.mark_for_rewrite()?;
+        indexes.times.unload()
+    }
+
     /// Releases all file handles.
     pub(crate) fn release(&self) {
         self.log.release();
