@@ -783,3 +783,12 @@ fn a_segment_keeps_its_max_timestamp_through_a_power_loss() {
         &tiered_limits(1, &[FailedSync, CleanShutdown, PowerLoss, StoreOutage]),
     );
 }
+
+/// A rollback lost every pointer of a topic whose tiering had been turned off, so no leader deleted its objects.
+#[test]
+fn the_objects_of_a_formerly_tiered_topic_are_deleted_after_a_rollback() {
+    assert_passes_as_given(
+        4,
+        &tiered_limits(1, &[FaultKind::Rollback, FaultKind::AlterTiering]),
+    );
+}

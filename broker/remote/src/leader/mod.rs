@@ -21,7 +21,9 @@ use std::time::Duration;
 
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::image::Image;
+use metadata::record::ConfigResource;
 use metadata::remote::RemoteLog;
+use metadata::tiering::is_enabled;
 
 use self::cleanup::Cleanup;
 pub use self::context::{LeaderContext, LeaderStep};
@@ -73,7 +75,17 @@ pub struct LeaderTask {
 impl LeaderTask {
     /// Returns true if the partition's leader needs a task. After tiering is turned off, the task deletes the objects.
     pub fn is_needed(image: &Image, partition: PartitionId) -> bool {
-        image.remote.logs.contains_key(&partition) || image.is_tiered(partition.topic)
+        // A rollback can lose every pointer of a topic that was tiered in between. Only its configuration shows that.
+        let may_have_leftovers = || {
+            let resource = ConfigResource::Topic(image.topics[&partition.topic].name.clone());
+            image
+                .configs
+                .get(&resource)
+                .is_some_and(|overrides| is_enabled(overrides, "remote.log.delete.on.disable"))
+        };
+        image.remote.logs.contains_key(&partition)
+            || image.is_tiered(partition.topic)
+            || (image.is_remote_log_stale(partition) && may_have_leftovers())
     }
 
     /// Creates the task.
