@@ -57,10 +57,11 @@ impl Broker {
                     topic,
                     index: PartitionIndex(stored.partition.partition),
                 },
+                has_remote_records: dir.has_remote_records(&stored),
                 topic_name: stored.partition.topic,
                 directory: dir.id(),
                 is_stray: false,
-                has_remote_records: false,
+
                 log: ReplicaLog {
                     last_epoch: end.last_epoch,
                     last_epoch_start: end.last_epoch_start,

@@ -19,7 +19,7 @@ const DELAY_MAX: Duration = Duration::from_secs(7);
 
 /// The things that can happen to a request.
 #[derive(Clone, Copy)]
-enum Fate {
+enum Handling {
     Served,
     Throttled,
     RequestLost,
@@ -37,7 +37,7 @@ impl World {
         self.calls.insert(key);
         self.queue
             .schedule(self.now + REQUEST_TIMEOUT, WorldEvent::CallTimeout(key));
-        let (fate, sent_at) = (self.choose_fate(key.caller), self.now);
+        let (handling, sent_at) = (self.choose_handling(key.caller), self.now);
         let arrival = |responds_to| {
             WorldEvent::Store(Box::new(StoreArrival {
                 call: call.clone(),
@@ -46,20 +46,20 @@ impl World {
             }))
         };
         let soon = self.now + self.store_latency();
-        match fate {
-            Fate::Served | Fate::Repeated => self.queue.schedule(soon, arrival(Some(key))),
-            Fate::ResponseLost | Fate::FailedAfterEffect => self.queue.schedule(soon, arrival(None)),
-            Fate::Throttled | Fate::RequestLost | Fate::Delayed => {}
+        match handling {
+            Handling::Served | Handling::Repeated => self.queue.schedule(soon, arrival(Some(key))),
+            Handling::ResponseLost | Handling::FailedAfterEffect => self.queue.schedule(soon, arrival(None)),
+            Handling::Throttled | Handling::RequestLost | Handling::Delayed => {}
         }
-        match fate {
-            Fate::Throttled => self.respond_from_store(key, Err(StoreError::Throttled)),
-            Fate::FailedAfterEffect => self.respond_from_store(key, Err(StoreError::Failed)),
-            Fate::Delayed | Fate::Repeated => {
+        match handling {
+            Handling::Throttled => self.respond_from_store(key, Err(StoreError::Throttled)),
+            Handling::FailedAfterEffect => self.respond_from_store(key, Err(StoreError::Failed)),
+            Handling::Delayed | Handling::Repeated => {
                 let late = self.now + self.tiering.rng.duration(REQUEST_TIMEOUT, DELAY_MAX);
                 self.tiering.late_until = self.tiering.late_until.max(late);
                 self.queue.schedule(late, arrival(None));
             }
-            Fate::Served | Fate::RequestLost | Fate::ResponseLost => {}
+            Handling::Served | Handling::RequestLost | Handling::ResponseLost => {}
         }
     }
 
@@ -114,7 +114,7 @@ impl World {
             .then(|| NodeId::Broker(self.pick_broker(fault.entropy)))
     }
 
-    fn choose_fate(&mut self, caller: NodeId) -> Fate {
+    fn choose_handling(&mut self, caller: NodeId) -> Handling {
         let is_active = |kind| {
             let mut faults = self
                 .tiering
@@ -128,23 +128,23 @@ impl World {
             true => 500,
             false => self.plan.tiering.map_or(0, |plan| plan.failed_per_mille),
         };
-        let fates: &[Fate] = if self.healed {
-            &[Fate::Served]
+        let choices: &[Handling] = if self.healed {
+            &[Handling::Served]
         } else if is_down {
-            &[Fate::Throttled, Fate::RequestLost, Fate::Delayed]
+            &[Handling::Throttled, Handling::RequestLost, Handling::Delayed]
         } else if self.tiering.rng.per_mille(failed_per_mille) {
             &[
-                Fate::Throttled,
-                Fate::RequestLost,
-                Fate::ResponseLost,
-                Fate::FailedAfterEffect,
-                Fate::Delayed,
-                Fate::Repeated,
+                Handling::Throttled,
+                Handling::RequestLost,
+                Handling::ResponseLost,
+                Handling::FailedAfterEffect,
+                Handling::Delayed,
+                Handling::Repeated,
             ]
         } else {
-            &[Fate::Served]
+            &[Handling::Served]
         };
-        *self.tiering.rng.pick(fates)
+        *self.tiering.rng.pick(choices)
     }
 
     fn store_latency(&mut self) -> Duration {
