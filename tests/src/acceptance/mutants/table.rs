@@ -2,6 +2,12 @@
 
 use super::{Checker, Mutant};
 
+/// Options for tiered runs in which uploads fail and leave orphans.
+const FLAKY_STORE: &str = "--tiered --only flaky-store,crash --topology 1+3";
+/// Options for tiered runs in which a leader acts on old metadata.
+const DEPOSED_LEADERS: &str =
+    "--tiered --only cut-controllers,pause,clean-stop,alter-tiering --topology 1+3 --without groups";
+
 /// A mutant that the simulator catches in one of its first runs.
 const fn by_sim(name: &'static str, max_seeds: u64, invariant: &'static str) -> Mutant {
     Mutant {
@@ -257,6 +263,52 @@ pub const ALL: &[Mutant] = &[
     ),
     by_share_group_sim("idle_share_state_pruned", "convergence after healing"),
     by_share_group_sim("share_locks_expire_together", "one holder per record"),
+    by_sim_with(
+        "deleted_before_copied",
+        FLAKY_STORE,
+        "only copied segments are deleted locally",
+    ),
+    by_sim_with(
+        "copied_past_last_stable",
+        "--tiered --only flaky-store --topology 1+1",
+        "no aborted read",
+    ),
+    by_sim_with("remote_aborts_omitted", FLAKY_STORE, "no aborted read"),
+    by_sim_with(
+        "deleted_before_metadata_copy",
+        FLAKY_STORE,
+        "every pointer leads to objects that exist",
+    ),
+    by_sim_with(
+        "orphans_not_swept",
+        FLAKY_STORE,
+        "the store holds only what is named",
+    ),
+    by_sim_with(
+        "retention_counts_twice",
+        FLAKY_STORE,
+        "no log start passes retained records",
+    ),
+    by_sim_with(
+        "remote_commit_ignores_epoch",
+        DEPOSED_LEADERS,
+        "only the leader replaces the pointer that it has seen",
+    ),
+    by_sim_with(
+        "remote_commit_ignores_version",
+        DEPOSED_LEADERS,
+        "only the leader replaces the pointer that it has seen",
+    ),
+    by_sim_with(
+        "sweep_deletes_newer_objects",
+        DEPOSED_LEADERS,
+        "every pointer leads to objects that exist",
+    ),
+    by_sim_with(
+        "leader_ignores_remote_log",
+        "--tiered --only lose-in-sync --topology 1+3",
+        "the remote log is the committed log",
+    ),
     by_sim_with(
         "fenced_offsets_accepted",
         "--only isolate",

@@ -5,6 +5,8 @@
     reason = "a failing seed is printed with its replay command"
 )]
 
+mod tiering;
+
 use std::time::Duration;
 
 use sim::corpus;
@@ -758,37 +760,4 @@ fn a_removal_around_a_failover_releases_partitions() {
     for seed in [15_877_880, 15_879_538] {
         assert_passes_as_given(seed, &Constraints::default());
     }
-}
-
-/// Returns the constraints of a tiered run with one controller, no groups, and only these faults.
-fn tiered_limits(brokers: usize, only: &[FaultKind]) -> Constraints {
-    Constraints {
-        only: Some(only.to_vec()),
-        topology: Some(Topology {
-            controllers: 1,
-            brokers,
-        }),
-        without: vec![Extension::Groups],
-        tiered: true,
-        ..Constraints::default()
-    }
-}
-
-/// The time index entry that closed an already synced segment was never synced, and retention took it for an older one.
-#[test]
-fn a_segment_keeps_its_max_timestamp_through_a_power_loss() {
-    use FaultKind::*;
-    assert_passes_as_given(
-        146,
-        &tiered_limits(1, &[FailedSync, CleanShutdown, PowerLoss, StoreOutage]),
-    );
-}
-
-/// A rollback lost every pointer of a topic whose tiering had been turned off, so no leader deleted its objects.
-#[test]
-fn the_objects_of_a_formerly_tiered_topic_are_deleted_after_a_rollback() {
-    assert_passes_as_given(
-        4,
-        &tiered_limits(1, &[FaultKind::Rollback, FaultKind::AlterTiering]),
-    );
 }

@@ -1,0 +1,74 @@
+//! Seeds with tiered topics.
+
+use sim::corpus;
+use sim::coverage::Coverage;
+use sim::plan::FaultKind::{self, *};
+use sim::plan::{Constraints, Extension, Topology};
+
+use super::assert_passes_as_given;
+
+/// Returns the constraints of a tiered run with one controller, no groups, and only these faults.
+fn tiered_limits(brokers: usize, only: &[FaultKind]) -> Constraints {
+    Constraints {
+        only: Some(only.to_vec()),
+        topology: Some(Topology {
+            controllers: 1,
+            brokers,
+        }),
+        without: vec![Extension::Groups],
+        tiered: true,
+        ..Constraints::default()
+    }
+}
+
+#[test]
+fn tiered_topics_survive_faults_and_reach_every_mark() {
+    let with_groups = Constraints {
+        without: Vec::new(),
+        ..tiered_limits(3, &[DamageObjects, AlterTiering, DeleteTopic, Wipe, FlakyStore])
+    };
+    let rollbacks = [
+        Rollback,
+        PowerLoss,
+        Wipe,
+        StoreOutage,
+        CleanShutdown,
+        Reassign,
+        Pause,
+    ];
+    let runs = [
+        (1..5, with_groups),
+        (9..13, tiered_limits(1, &[DamageObjects])),
+        (3..5, tiered_limits(3, &[LoseIsr])),
+        (17..19, tiered_limits(3, &[PowerLoss, Rollback, CleanShutdown])),
+        (122..124, tiered_limits(4, &rollbacks)),
+    ];
+    let mut coverage = Coverage::default();
+    for (seeds, limits) in runs {
+        seeds.for_each(|seed| coverage.merge(&assert_passes_as_given(seed, &limits).coverage));
+    }
+    for mark in corpus::TIERING_MARKS {
+        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
+    }
+}
+
+#[test]
+fn tiered_runs_are_deterministic_for_a_seed() {
+    let run = || assert_passes_as_given(1, &tiered_limits(2, &[FlakyStore, Crash])).stats;
+    assert_eq!(run(), run());
+}
+
+/// The time index entry that closed an already synced segment was never synced, and retention took it for an older one.
+#[test]
+fn a_segment_keeps_its_max_timestamp_through_a_power_loss() {
+    assert_passes_as_given(
+        146,
+        &tiered_limits(1, &[FailedSync, CleanShutdown, PowerLoss, StoreOutage]),
+    );
+}
+
+/// A rollback lost every pointer of a topic whose tiering had been turned off, so no leader deleted its objects.
+#[test]
+fn the_objects_of_a_formerly_tiered_topic_are_deleted_after_a_rollback() {
+    assert_passes_as_given(4, &tiered_limits(1, &[Rollback, AlterTiering]));
+}
