@@ -206,7 +206,11 @@ pub const ALL: &[Mutant] = &[
         "the newest value of each key is kept",
     ),
     by_cleaner_sim("cleaned_past_watermark", "the newest value of each key is kept"),
-    by_cleaner_sim("cleaned_segment_not_synced", "what is committed can be read"),
+    by_sim_with(
+        "cleaned_segment_not_synced",
+        "--only cleaner-crash,isolate --without groups",
+        "what is committed can be read",
+    ),
     by_cleaner_sim("old_segments_go_first", "the newest value of each key is kept"),
     by_sim("markers_before_decision", MANY, "atomic across partitions"),
     by_sim("prepared_completed_unmarked", MANY, "atomic across partitions"),
