@@ -46,7 +46,7 @@ pub enum RemoteCounter {
 pub(super) struct RemoteCounts([AtomicU64; COUNTERS.len()]);
 
 impl RemoteCounts {
-    pub fn collect(&self, collected: &mut Collected, labels: &[(&str, &str)]) {
+    pub(super) fn collect(&self, collected: &mut Collected, labels: &[(&str, &str)]) {
         for ((name, help), count) in COUNTERS.iter().zip(&self.0) {
             collected.counter_with_labels(
                 &format!("kafka_server_brokertopicmetrics_{name}_total"),

@@ -52,7 +52,12 @@ impl Drop for Slot<'_> {
 }
 
 impl StoreClient {
-    pub fn new(store: Store, limits: Arc<Limits>, clock: Arc<dyn Clock>, entropy: Arc<dyn Entropy>) -> Self {
+    pub(super) fn new(
+        store: Store,
+        limits: Arc<Limits>,
+        clock: Arc<dyn Clock>,
+        entropy: Arc<dyn Entropy>,
+    ) -> Self {
         Self {
             store,
             limits,
@@ -62,6 +67,7 @@ impl StoreClient {
         }
     }
 
+    /// Returns the pool of one kind of request, which has its counters.
     pub fn pool(&self, kind: RequestKind) -> &RequestPool {
         &self.pools[kind as usize]
     }

@@ -29,7 +29,7 @@ pub struct Limits {
 }
 
 impl Limits {
-    pub fn new(config: &NodeConfig, now: Moment) -> Self {
+    pub(super) fn new(config: &NodeConfig, now: Moment) -> Self {
         let limits = Self {
             settings: Mutex::default(),
             copy_quota: ByteQuota::new(config, "copy", now),
@@ -66,11 +66,12 @@ impl Limits {
             .set_rate(number("remote.log.manager.fetch.max.bytes.per.second"), now);
     }
 
+    /// Returns the values as of the latest metadata.
     pub fn current(&self) -> DynamicSettings {
         *self.settings.lock()
     }
 
-    pub fn pool_size(&self, kind: RequestKind) -> usize {
+    pub(super) fn pool_size(&self, kind: RequestKind) -> usize {
         self.current().pool_sizes[kind as usize] as usize
     }
 }

@@ -150,11 +150,7 @@ async fn run_broker(
             () = signals.wait_for_stop() => return ExitReason::Stopped,
         },
     };
-    let owner = DirOwner {
-        cluster_id: cluster_id.clone(),
-        node_id: settings.node_id.0,
-    };
-    let dirs = match LogDirs::open(locked, Arc::clone(&clock), &owner) {
+    let dirs = match LogDirs::open(locked, Arc::clone(&clock), &dir_owner(&settings, &cluster_id)) {
         Ok(dirs) => Arc::new(dirs),
         Err(error) => return log_dirs_error(&error),
     };
@@ -185,6 +181,13 @@ async fn run_broker(
     match start_node(node, security) {
         Ok(running) => running.run_until_stopped(bound, signals).await,
         Err(exit_reason) => exit_reason,
+    }
+}
+
+fn dir_owner(settings: &BrokerSettings, cluster_id: &str) -> DirOwner {
+    DirOwner {
+        cluster_id: cluster_id.to_owned(),
+        node_id: settings.node_id.0,
     }
 }
 

@@ -144,14 +144,27 @@ impl PartitionFetchState {
                     to,
                 })
             }
-            PartitionResponse::Error(PartitionError::OutOfRange) => {
+            PartitionResponse::Error(error) => self.on_error(partition, error, backoff_max, now),
+        }
+    }
+
+    fn on_error(
+        &mut self,
+        partition: PartitionId,
+        error: PartitionError,
+        backoff_max: Duration,
+        now: Moment,
+    ) -> Option<Effect> {
+        let leader_epoch = self.leader_epoch;
+        match error {
+            PartitionError::OutOfRange => {
                 self.stage = FetchStage::FetchingLatestOffset;
                 Some(Effect::FetchLatestOffset {
                     partition,
                     leader_epoch,
                 })
             }
-            PartitionResponse::Error(PartitionError::MovedToTieredStorage) => {
+            PartitionError::MovedToTieredStorage => {
                 // A leader that is restoring its leader epochs repeats this error.
                 self.back_off(backoff_max, now);
                 self.stage = FetchStage::Truncating;
@@ -160,11 +173,11 @@ impl PartitionFetchState {
                     leader_epoch,
                 })
             }
-            PartitionResponse::Error(PartitionError::FencedLeaderEpoch) => {
+            PartitionError::FencedLeaderEpoch => {
                 self.stage = FetchStage::AwaitingMetadata;
                 None
             }
-            PartitionResponse::Error(PartitionError::Retriable) => {
+            PartitionError::Retriable => {
                 self.back_off(backoff_max, now);
                 None
             }

@@ -62,7 +62,7 @@ impl Entry {
 }
 
 impl Pool {
-    pub fn new(capacity_bytes: u64) -> Self {
+    pub(super) fn new(capacity_bytes: u64) -> Self {
         Self {
             capacity_bytes,
             used_bytes: 0,
@@ -72,7 +72,7 @@ impl Pool {
     }
 
     /// Returns the entry that covers a position. An old error is forgotten, so that a repaired object is read again.
-    pub fn find(&mut self, wanted: PartKey, now: Moment) -> Option<(PartKey, &Entry)> {
+    pub(super) fn find(&mut self, wanted: PartKey, now: Moment) -> Option<(PartKey, &Entry)> {
         let mut of_object = self.entries.range(
             PartKey {
                 position: 0,
@@ -89,7 +89,7 @@ impl Pool {
 
     /// Makes room for a download, and returns false if there is none yet. A part that exceeds the whole capacity is
     /// admitted alone, or it could never be read.
-    pub fn reserve(&mut self, key: PartKey, size_bytes: u64, now: Moment) -> bool {
+    pub(super) fn reserve(&mut self, key: PartKey, size_bytes: u64, now: Moment) -> bool {
         let charged_bytes = size_bytes + ENTRY_BYTES;
         while 0 < self.used_bytes && self.capacity_bytes < self.used_bytes + charged_bytes {
             let mut keys = self.eviction_order.iter().map(|(_, _, key)| *key);
@@ -112,7 +112,7 @@ impl Pool {
     }
 
     /// Ends a download. Without a result, the next reader starts it again.
-    pub fn complete(&mut self, key: PartKey, result: Option<Result<Part, FormatError>>, now: Moment) {
+    pub(super) fn complete(&mut self, key: PartKey, result: Option<Result<Part, FormatError>>, now: Moment) {
         let Some(mut entry) = self.remove(key) else { return };
         match &result {
             None => return,
@@ -131,7 +131,7 @@ impl Pool {
         );
     }
 
-    pub fn touch(&mut self, key: PartKey, usage: Usage, now: Moment) {
+    pub(super) fn touch(&mut self, key: PartKey, usage: Usage, now: Moment) {
         if let Some(entry) = self.remove(key) {
             self.insert(
                 key,
@@ -145,7 +145,7 @@ impl Pool {
     }
 
     /// Returns the bytes that no current reader needs.
-    pub fn spare_bytes(&self, now: Moment) -> u64 {
+    pub(super) fn spare_bytes(&self, now: Moment) -> u64 {
         let is_needed =
             |it: &&Entry| !it.is_evictable(now) || (it.usage == Usage::InUse && it.is_recent(now));
         self.capacity_bytes.saturating_sub(

@@ -20,7 +20,7 @@ pub(super) struct IdentityCheck {
 }
 
 impl IdentityCheck {
-    pub fn is_verified(&self, image: &Image) -> bool {
+    pub(super) fn is_verified(&self, image: &Image) -> bool {
         matches!((&self.found, image.remote.store), (Some(Ok(found)), Some(store)) if found.store_id == store.id)
     }
 
@@ -28,7 +28,7 @@ impl IdentityCheck {
     ///
     /// # Errors
     /// The reason why this broker must not use the store.
-    pub fn next_step(&mut self, ctx: &CollectorContext<'_>) -> Result<CollectorStep, String> {
+    pub(super) fn next_step(&mut self, ctx: &CollectorContext<'_>) -> Result<CollectorStep, String> {
         let (key, is_attached) = (IDENTITY.to_owned(), ctx.image.remote.store.is_some());
         match self.found.take().filter(|_| self.was_attached == is_attached) {
             None => {
@@ -68,7 +68,7 @@ impl IdentityCheck {
         }
     }
 
-    pub fn complete(&mut self, outcome: &Outcome) {
+    pub(super) fn complete(&mut self, outcome: &Outcome) {
         if let Outcome::Read(bytes) = outcome {
             self.found = Some(
                 bytes

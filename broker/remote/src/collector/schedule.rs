@@ -28,7 +28,7 @@ pub(super) struct CopySchedule {
 }
 
 impl CopySchedule {
-    pub fn observe(&mut self, image: &Arc<Image>, now: Moment) {
+    pub(super) fn observe(&mut self, image: &Arc<Image>, now: Moment) {
         let before = std::mem::replace(&mut self.seen, Arc::clone(image));
         let mut delta = Delta::between(&before, image);
         let is_new_copy = delta.object_store.take().is_some();
@@ -55,7 +55,7 @@ impl CopySchedule {
         }
     }
 
-    pub fn due_at(&self, routine_delay: Duration) -> Option<Moment> {
+    pub(super) fn due_at(&self, routine_delay: Duration) -> Option<Moment> {
         let urgent = self.urgent.map(|it| it.since.after(URGENT_DELAY));
         urgent
             .into_iter()

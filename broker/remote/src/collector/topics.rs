@@ -27,7 +27,7 @@ pub(super) struct TopicSweep {
 }
 
 impl TopicSweep {
-    pub fn new(image: Arc<Image>, starts_at: Moment, request_keys: usize) -> Self {
+    pub(super) fn new(image: Arc<Image>, starts_at: Moment, request_keys: usize) -> Self {
         let is_deletable = image.rollback.last.is_none();
         Self {
             image,
@@ -41,7 +41,7 @@ impl TopicSweep {
     }
 
     /// Returns `None` when the sweep has finished, or when another rollback may have brought topics back.
-    pub fn next_request(&self, current: &Image) -> Option<StoreRequest> {
+    pub(super) fn next_request(&self, current: &Image) -> Option<StoreRequest> {
         if rollback_floor(current) != rollback_floor(&self.image) {
             return None;
         }
@@ -62,7 +62,7 @@ impl TopicSweep {
         })
     }
 
-    pub fn complete(&mut self, outcome: Outcome) {
+    pub(super) fn complete(&mut self, outcome: Outcome) {
         match outcome {
             Outcome::Done => self.to_delete.clear(),
             Outcome::Listed(folders) if self.topics.is_none() => {

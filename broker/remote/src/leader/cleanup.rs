@@ -54,7 +54,7 @@ pub(super) struct Cleanup {
 }
 
 impl Cleanup {
-    pub fn new(settings: RemoteSettings, now: Moment) -> Self {
+    pub(super) fn new(settings: RemoteSettings, now: Moment) -> Self {
         Self {
             settings,
             queue: VecDeque::new(),
@@ -67,12 +67,12 @@ impl Cleanup {
         }
     }
 
-    pub fn request_sweep(&mut self, now: Moment) {
+    pub(super) fn request_sweep(&mut self, now: Moment) {
         self.sweep_at = self.sweep_at.min(now.after(self.settings.delete_delay));
     }
 
     /// Queues the objects that the commit of `version` has dropped.
-    pub fn add(&mut self, names: Vec<ObjectName>, version: MetadataOffset, now: Moment) {
+    pub(super) fn add(&mut self, names: Vec<ObjectName>, version: MetadataOffset, now: Moment) {
         if self.free_places() < names.len() {
             return self.request_sweep(now);
         }
@@ -84,7 +84,7 @@ impl Cleanup {
         }));
     }
 
-    pub fn queued_segments(&self) -> usize {
+    pub(super) fn queued_segments(&self) -> usize {
         self.queue
             .iter()
             .filter(|it| it.name.kind == ObjectKind::Segment)
@@ -96,18 +96,18 @@ impl Cleanup {
     }
 
     /// Returns the times at which there may be work.
-    pub fn timers(&self) -> impl Iterator<Item = Moment> {
+    pub(super) fn timers(&self) -> impl Iterator<Item = Moment> {
         [self.sweep_at, self.paused_until]
             .into_iter()
             .chain(self.queue.front().map(|it| it.due_at))
     }
 
-    pub fn is_sweep_due(&self, now: Moment) -> bool {
+    pub(super) fn is_sweep_due(&self, now: Moment) -> bool {
         self.sweep.is_none() && self.sweep_at <= now && !mutants::is_selected(Mutant::OrphansNotSwept)
     }
 
     /// `staged` are the uploads that this leader is going to commit.
-    pub fn next_request(
+    pub(super) fn next_request(
         &mut self,
         ctx: &mut LeaderContext<'_>,
         staged: &[CopiedSegment],
@@ -165,7 +165,7 @@ impl Cleanup {
         Ok(has_room.then(|| ctx.list_request(sweep.listed_to.clone())))
     }
 
-    pub fn complete(&mut self, outcome: Outcome, now: Moment) {
+    pub(super) fn complete(&mut self, outcome: Outcome, now: Moment) {
         match outcome {
             Outcome::Done => drop(self.queue.drain(..self.deleting)),
             Outcome::Listed(keys) => self.on_listed(keys, now),

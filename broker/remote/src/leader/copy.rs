@@ -23,28 +23,28 @@ pub(super) struct Copier {
 
 impl Copier {
     /// Returns the first offset that is not in the store.
-    pub fn position(&self, ctx: &LeaderContext<'_>) -> Offset {
+    pub(super) fn position(&self, ctx: &LeaderContext<'_>) -> Offset {
         self.staged
             .last()
             .map_or(ctx.log().end.max(ctx.log_start()), |last| last.entry.summary.end)
     }
 
     /// Returns true if the staged segments can never be committed.
-    pub fn is_obsolete(&self, ctx: &LeaderContext<'_>) -> bool {
+    pub(super) fn is_obsolete(&self, ctx: &LeaderContext<'_>) -> bool {
         let is_stopped = ctx.policy.copy_lag.is_none() || !ctx.image.is_tiered(ctx.partition.topic);
         !self.staged.is_empty() && (self.position(ctx) <= ctx.log_start() || is_stopped)
     }
 
-    pub fn staged_bytes(&self) -> u64 {
+    pub(super) fn staged_bytes(&self) -> u64 {
         self.staged.iter().map(|it| it.entry.summary.size_bytes).sum()
     }
 
     /// A remote log must end with a producer snapshot, so that a replica can restart there.
-    pub fn is_within_segment(&self) -> bool {
+    pub(super) fn is_within_segment(&self) -> bool {
         self.staged.last().is_some_and(|last| !last.entry.has_snapshot())
     }
 
-    pub fn next_job(&self, ctx: &mut LeaderContext<'_>, segment: ClosedSegment) -> Option<CopyJob> {
+    pub(super) fn next_job(&self, ctx: &mut LeaderContext<'_>, segment: ClosedSegment) -> Option<CopyJob> {
         let settings = ctx.settings();
         let lag = ctx
             .policy
@@ -67,7 +67,7 @@ impl Copier {
         })
     }
 
-    pub fn on_copied(&mut self, segment: CopiedSegment, now: Moment) {
+    pub(super) fn on_copied(&mut self, segment: CopiedSegment, now: Moment) {
         if self.staged.is_empty() {
             self.first_staged_at = now;
         }

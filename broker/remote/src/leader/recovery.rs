@@ -36,7 +36,7 @@ pub(super) enum RecoveryStep {
 impl Recovery {
     /// # Errors
     /// `Unreadable` if the replica depends on remote records that no usable manifest has. Nothing is deleted then.
-    pub fn next_step(&mut self, ctx: &mut LeaderContext<'_>) -> Result<RecoveryStep, RemoteError> {
+    pub(super) fn next_step(&mut self, ctx: &mut LeaderContext<'_>) -> Result<RecoveryStep, RemoteError> {
         if !self.is_listed {
             return Ok(RecoveryStep::Request(ctx.list_request(self.listed_to.clone())));
         }
@@ -67,7 +67,7 @@ impl Recovery {
         self.finish(ctx, Manifest::default())
     }
 
-    pub fn complete(&mut self, outcome: Outcome) {
+    pub(super) fn complete(&mut self, outcome: Outcome) {
         match outcome {
             Outcome::Listed(mut keys) => {
                 self.stored

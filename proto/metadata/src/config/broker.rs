@@ -203,18 +203,12 @@ impl BrokerSettings {
             metrics: metrics_listener(config, &mut errors),
             object_store: enabled_store(config, &mut errors),
         };
-        check_less_than(
-            config,
-            "broker.heartbeat.interval.ms",
-            "broker.session.timeout.ms",
-            &mut errors,
-        );
-        check_less_than(
-            config,
-            "replica.fetch.wait.max.ms",
-            "replica.lag.time.max.ms",
-            &mut errors,
-        );
+        for (interval, timeout) in [
+            ("broker.heartbeat.interval.ms", "broker.session.timeout.ms"),
+            ("replica.fetch.wait.max.ms", "replica.lag.time.max.ms"),
+        ] {
+            check_less_than(config, interval, timeout, &mut errors);
+        }
         check_internal_segment_sizes(config, &mut errors);
         if settings.replica_fetch.socket_timeout < settings.replica_fetch.wait_max {
             let provided = settings.replica_fetch.socket_timeout.as_millis().to_string();

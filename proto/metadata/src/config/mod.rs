@@ -44,6 +44,7 @@ mod store_url;
 mod tiering;
 mod tls;
 mod topic;
+mod topic_reader;
 mod topic_settings;
 mod typo_hints;
 mod unused_security;

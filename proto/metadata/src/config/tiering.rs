@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::describe::ConfigLayers;
 use super::error::ConfigError;
 use super::node::NodeConfig;
-use super::topic_settings::TopicConfigReader;
+use super::topic_reader::TopicConfigReader;
 
 const ENABLE: &str = "remote.storage.enable";
 const COPY_DISABLE: &str = "remote.log.copy.disable";

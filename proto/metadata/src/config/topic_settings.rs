@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::catalogue::{Scope, catalogue};
-use super::describe::{ConfigLayers, topic_value};
+use super::describe::ConfigLayers;
 use super::tiering::TieringSettings;
+use super::topic_reader::TopicConfigReader;
 use super::value::Value;
 
 /// The effective settings of a topic.
@@ -140,53 +140,7 @@ impl TopicSettings {
     }
 }
 
-pub(super) struct TopicConfigReader<'a> {
-    pub(super) layers: &'a ConfigLayers<'a>,
-}
-
 impl TopicConfigReader<'_> {
-    fn value(&self, name: &str) -> Value {
-        let key = catalogue().find(Scope::Topic, name);
-        let key = key.unwrap_or_else(|| panic!("the key is not in the catalogue: {name}"));
-        topic_value(key, self.layers)
-    }
-
-    pub(super) fn integer(&self, name: &str) -> i64 {
-        self.value(name)
-            .integer()
-            .unwrap_or_else(|| panic!("the key has no integer value: {name}"))
-    }
-
-    fn non_negative(&self, name: &str) -> u32 {
-        u32::try_from(self.integer(name))
-            .unwrap_or_else(|_| panic!("the catalogue rejects negative values of {name}"))
-    }
-
-    fn millis(&self, name: &str) -> Duration {
-        Duration::from_millis(u64::try_from(self.integer(name)).unwrap_or(0))
-    }
-
-    /// Reads a limit, where a negative value or `i64::MAX` means unlimited.
-    fn limit(&self, name: &str) -> Option<u64> {
-        let number = self.integer(name);
-        u64::try_from(number).ok().filter(|_| number != i64::MAX)
-    }
-
-    fn ppm(&self, name: &str) -> u32 {
-        let Value::Double(ratio) = self.value(name) else {
-            panic!("the key has no decimal value: {name}")
-        };
-        u32::try_from(ratio.scaled(6)).unwrap_or(u32::MAX)
-    }
-
-    pub(super) fn boolean(&self, name: &str) -> bool {
-        self.value(name) == Value::Boolean(true)
-    }
-
-    fn text(&self, name: &str) -> String {
-        self.value(name).text().unwrap_or_default()
-    }
-
     fn segment_bytes(&self) -> u32 {
         let internal = self.value("internal.segment.bytes").integer();
         let provided = internal

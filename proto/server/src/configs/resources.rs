@@ -250,7 +250,8 @@ fn validate_resource(
         validate_locally(ctx, &resource, key, value)?;
     }
     if requested.kind == BROKER && matches!(ctx.node().role, NodeRole::Broker { .. }) {
-        tiering_defaults::validate_change(ctx, &resource, &change)
+        let changed = changed_overrides(ctx.image().configs.get(&resource).map(AsRef::as_ref), &change);
+        tiering_defaults::validate_change(ctx, &resource, &changed)
             .map_err(|reason| ResourceError::invalid(reason.to_string()))?;
     }
     Ok(Some(v1::ConfigAlteration {
@@ -425,4 +426,24 @@ fn alter_loggers(change: ConfigChange, validate_only: bool) -> Result<(), Resour
         }
         _ => Ok(()),
     }
+}
+
+/// Returns the overrides after a change, except for operations on lists.
+fn changed_overrides(
+    current: Option<&BTreeMap<String, String>>,
+    change: &ConfigChange,
+) -> BTreeMap<String, String> {
+    let operations = match change {
+        ConfigChange::Replace(pairs) => return pairs.iter().cloned().collect(),
+        ConfigChange::Incremental(operations) => operations,
+    };
+    let mut overrides = current.cloned().unwrap_or_default();
+    for (key, operation) in operations {
+        match operation {
+            AlterConfigOp::Set(value) => drop(overrides.insert(key.clone(), value.clone())),
+            AlterConfigOp::Delete => drop(overrides.remove(key)),
+            AlterConfigOp::Append(_) | AlterConfigOp::Subtract(_) => {}
+        }
+    }
+    overrides
 }
