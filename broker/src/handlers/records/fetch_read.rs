@@ -99,11 +99,16 @@ pub struct PartitionRead {
     pub preferred_read_replica: Option<BrokerId>,
     /// The aborted transactions that a `read_committed` consumer must skip.
     pub aborted: Option<Vec<AbortedTransaction>>,
-    /// The records are remote and not available yet.
-    pub awaits_store: bool,
+    /// The records are remote. Without a slice, they are not available yet.
+    pub is_remote: bool,
 }
 
 impl PartitionRead {
+    /// Returns true if the partition waits for a download or for the fetch quota of tiered storage.
+    pub fn awaits_store(&self) -> bool {
+        self.is_remote && self.slice.is_none()
+    }
+
     /// Returns the size of the records in bytes.
     pub fn size(&self) -> usize {
         self.slice.as_ref().map_or(0, |slice| slice.size_bytes as usize)
@@ -253,7 +258,7 @@ pub fn read(
         FetchIsolation::LastStable => read.last_stable,
     };
     let records = read_records(ctx, &handle, params.reader, requested.offset..upto, size_max)?;
-    (read.slice, read.awaits_store) = (records.slice, records.awaits_store);
+    (read.slice, read.is_remote) = (records.slice, records.is_remote);
     read.aborted = (bound == FetchIsolation::LastStable).then_some(records.aborted);
     read.is_caught_up = upto <= requested.offset && !is_outside_isr(&handle, params.reader);
     Ok(read)
@@ -378,7 +383,7 @@ fn empty_read(handle: &Arc<PartitionHandle>, leader_epoch: LeaderEpoch) -> Parti
         diverging: None,
         preferred_read_replica: None,
         aborted: None,
-        awaits_store: false,
+        is_remote: false,
     }
 }
 

@@ -19,8 +19,8 @@ pub(super) struct SliceRead {
     pub slice: Option<FileSlice>,
     /// Filled at least for a `read_committed` consumer.
     pub aborted: Vec<AbortedTransaction>,
-    /// The records are remote and not available yet.
-    pub awaits_store: bool,
+    /// The records are remote. Without a slice, they are not available yet.
+    pub is_remote: bool,
 }
 
 pub(super) fn read(
@@ -43,7 +43,7 @@ pub(super) fn read(
     }
     match log.read_remote(offsets.start, limit)? {
         None => Ok(SliceRead {
-            awaits_store: true,
+            is_remote: true,
             ..SliceRead::default()
         }),
         Some(RemoteRead::Deleted) => Err(ErrorCode::OFFSET_OUT_OF_RANGE),
@@ -55,11 +55,10 @@ pub(super) fn read(
             let Some((slice, end)) = batches.buffer.read(offsets.end, limit, first) else {
                 return Ok(SliceRead::default());
             };
-            log.record_remote_bytes(slice.size_bytes);
             Ok(SliceRead {
                 slice: Some(slice),
                 aborted: batches.aborted_transactions(offsets.start..end),
-                awaits_store: false,
+                is_remote: true,
             })
         }
     }

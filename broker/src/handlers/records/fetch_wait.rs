@@ -13,6 +13,7 @@ use super::fetch_throttle::FollowerThrottle;
 use crate::handlers::context::RequestContext;
 use crate::handlers::response::HandlerResult;
 use crate::metrics::Requester;
+use crate::tiering::reads::TieredLog;
 
 type Reads = Vec<Result<PartitionRead, PartitionFetchError>>;
 
@@ -25,6 +26,10 @@ pub(super) async fn complete_fetch(
 ) -> HandlerResult {
     let reads = read_or_wait(&ctx, &mut fetch_ctx, &params, max_wait).await;
     reads.iter().for_each(|read| record_traffic(params.reader, read));
+    for read in reads.iter().flatten().filter(|read| read.is_remote) {
+        let (node, handle) = (&*ctx.node, &read.handle);
+        TieredLog { node, handle }.record_remote_bytes(read.size() as u32);
+    }
     if let Some(follower_throttle) = FollowerThrottle::for_reader(&ctx, params.reader) {
         reads
             .iter()
@@ -116,9 +121,6 @@ fn read_all(
                     follower_throttle.maybe_throttle(read, requested.offset);
                 }
                 budget.consume(read.size() as u64);
-                if read.slice.as_ref().is_some_and(|slice| slice.is_in_older_segment) {
-                    outcome = ReadOutcome::RespondImmediately;
-                }
                 if read.diverging.is_some() || read.preferred_read_replica.is_some() {
                     outcome = ReadOutcome::RespondImmediately;
                 } else if let (FetchClient::Follower { id, epoch }, ReadPass::First) = (params.reader, pass) {
@@ -138,6 +140,13 @@ fn read_all(
         }
         reads.push(read);
     }
+    // Waiting cannot lengthen a slice of an older segment, but a download can still add to `min_bytes`.
+    let mut slices = reads.iter().flatten().filter_map(|read| read.slice.as_ref());
+    if slices.any(|slice| slice.is_in_older_segment)
+        && !reads.iter().flatten().any(PartitionRead::awaits_store)
+    {
+        outcome = ReadOutcome::RespondImmediately;
+    }
     let max_wait = match pass {
         ReadPass::First => wait_limit(ctx, &reads, max_wait),
         ReadPass::Retry => max_wait,
@@ -153,7 +162,7 @@ fn wait_limit(ctx: &RequestContext, reads: &Reads, max_wait: Duration) -> Durati
         .node
         .remote
         .as_ref()
-        .filter(|_| reads.iter().flatten().any(|read| read.awaits_store))
+        .filter(|_| reads.iter().flatten().any(PartitionRead::awaits_store))
     else {
         return max_wait;
     };
