@@ -74,9 +74,11 @@ pub struct TopicPolicy {
 
 impl From<&TopicSettings> for TopicPolicy {
     fn from(topic: &TopicSettings) -> Self {
+        // As in Kafka, remote segments also expire with an empty `cleanup.policy`.
+        let expires = topic.cleanup.delete || !topic.cleanup.compact;
         Self {
-            retention: topic.retention.filter(|_| topic.cleanup.delete),
-            retention_bytes: topic.retention_bytes.filter(|_| topic.cleanup.delete),
+            retention: topic.retention.filter(|_| expires),
+            retention_bytes: topic.retention_bytes.filter(|_| expires),
             copy_lag: topic
                 .tiering
                 .filter(|it| !it.is_copy_disabled)

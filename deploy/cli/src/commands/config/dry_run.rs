@@ -226,7 +226,7 @@ impl ConfigImpact {
 fn retention_limits(settings: &TopicSettings) -> (i64, i64) {
     let limit = |provided: Option<u128>| {
         provided
-            .filter(|_| settings.cleanup.delete)
+            .filter(|_| settings.cleanup.delete || (settings.tiering.is_some() && !settings.cleanup.compact))
             .and_then(|it| it.try_into().ok())
             .unwrap_or(-1)
     };
