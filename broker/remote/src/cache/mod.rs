@@ -6,13 +6,18 @@
 mod download;
 mod pool;
 
-use ids::Moment;
+use std::collections::VecDeque;
+
+use ids::{Moment, Offset, PartitionId};
 
 pub(crate) use self::download::{Block, Part, PartKey, PartKind};
 pub use self::download::{Download, Downloaded, UnreadableObject};
 use self::pool::Pool;
 pub(crate) use self::pool::Usage;
 use crate::settings::RemoteSettings;
+
+/// With more sequential readers than this, the cache has no room for large downloads anyway.
+const SEQUENTIAL_READS_MAX: usize = 64;
 
 /// The reason why a lookup has no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,6 +36,8 @@ pub struct RemoteCache {
     /// Separate, so that a scan of records evicts nothing that finds them.
     indexes: Pool,
     queued: Vec<Download>,
+    /// The offsets at which sequential readers continue, each with the size of its next download.
+    sequential_reads: VecDeque<((PartitionId, Offset), u32)>,
 }
 
 impl RemoteCache {
@@ -41,6 +48,7 @@ impl RemoteCache {
             records: Pool::new(settings.record_cache_bytes),
             indexes: Pool::new(settings.index_cache_bytes),
             queued: Vec::new(),
+            sequential_reads: VecDeque::new(),
         }
     }
 
@@ -97,8 +105,21 @@ impl RemoteCache {
         self.records.find(key, now).map(|(_, entry)| entry.end)
     }
 
-    pub(crate) fn mark_consumed(&mut self, block: PartKey, now: Moment) {
+    /// Records that a reader has finished a block, and continues at `next`.
+    pub(crate) fn mark_consumed(&mut self, block: PartKey, next: Offset, window_bytes: u32, now: Moment) {
         self.records.touch(block, Usage::Consumed, now);
+        self.sequential_reads.truncate(SEQUENTIAL_READS_MAX - 1);
+        self.sequential_reads
+            .push_front(((block.partition, next), window_bytes));
+    }
+
+    /// Returns the download size of a sequential reader that continues at this offset.
+    pub(crate) fn sequential_window(&self, partition: PartitionId, from: Offset) -> Option<u32> {
+        let found = self
+            .sequential_reads
+            .iter()
+            .find(|(at, _)| *at == (partition, from));
+        found.map(|(_, window_bytes)| *window_bytes)
     }
 
     pub(crate) fn spare_record_bytes(&self, now: Moment) -> u64 {

@@ -89,7 +89,17 @@ impl RemoteReader<'_> {
             return Ok(RemoteRead::ContinuesLocally(self.log.end));
         };
         let first_window = self.cache.settings.download_bytes_min;
-        let block = self.block(&location, first_window)?;
+        // A reader that has overtaken its read-ahead does not start small again.
+        let window_bytes = self
+            .cache
+            .sequential_window(self.partition, from)
+            .and_then(|it| self.affordable(it));
+        let block = self.block(&location, window_bytes.unwrap_or(first_window))?;
+        let next = location.offset_at(block.position + block.bytes.len() as u64);
+        let next_window = block
+            .window_bytes
+            .saturating_mul(2)
+            .min(self.cache.settings.download_bytes_max);
         let buffer = from_chunk(&block, location.chunk());
         let first = buffer
             .headers()
@@ -105,18 +115,11 @@ impl RemoteReader<'_> {
                 position: block.position,
                 ..self.chunk_key(&location)
             };
-            self.cache.mark_consumed(key, self.now);
+            self.cache.mark_consumed(key, next, next_window, self.now);
         }
         if first_window < block.window_bytes || 2 * unread < block.bytes.len() {
-            let window_bytes = block
-                .window_bytes
-                .saturating_mul(2)
-                .min(self.cache.settings.download_bytes_max);
             // The reader gets any error when it arrives there.
-            let _ = self.read_ahead(
-                location.offset_at(block.position + block.bytes.len() as u64),
-                window_bytes,
-            );
+            let _ = self.read_ahead(next, next_window);
         }
         Ok(RemoteRead::Batches(RemoteBatches {
             buffer,
@@ -208,12 +211,10 @@ impl RemoteReader<'_> {
                 break;
             }
             let key = self.chunk_key(&location);
-            if self.cache.block_end(key, self.now).is_none() {
-                let size_bytes =
-                    (self.cache.spare_record_bytes(self.now) / SPARE_MEMORY_DIVISOR).min(window_bytes.into());
-                if u64::from(self.cache.settings.download_bytes_min) <= size_bytes {
-                    let _ = self.block(&location, size_bytes as u32);
-                }
+            if self.cache.block_end(key, self.now).is_none()
+                && let Some(size_bytes) = self.affordable(window_bytes)
+            {
+                let _ = self.block(&location, size_bytes);
             }
             let Some(end) = self.cache.block_end(key, self.now) else {
                 break;
@@ -222,6 +223,13 @@ impl RemoteReader<'_> {
             from = location.offset_at(end);
         }
         Ok(())
+    }
+
+    /// Limits a download to this reader's share of the spare memory. Returns `None` if that is below the smallest size.
+    fn affordable(&self, window_bytes: u32) -> Option<u32> {
+        let share = self.cache.spare_record_bytes(self.now) / SPARE_MEMORY_DIVISOR;
+        Some(share.min(window_bytes.into()) as u32)
+            .filter(|bytes| self.cache.settings.download_bytes_min <= *bytes)
     }
 
     fn chunk_key(&self, location: &Location) -> PartKey {
