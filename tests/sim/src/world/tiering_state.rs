@@ -32,6 +32,7 @@ pub(super) struct StoreArrival {
 }
 
 impl TieringState {
+    /// Creates the state of a run, with an empty store.
     pub fn new(seed: u64) -> Self {
         Self {
             store: ObjectStore::default(),

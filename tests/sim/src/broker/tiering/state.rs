@@ -76,6 +76,7 @@ pub(super) enum Call {
 }
 
 impl Tiering {
+    /// Creates the state of a new process. Without a plan, the broker has no object store.
     pub fn new(me: BrokerId, plan: Option<TieringPlan>) -> Self {
         let settings = plan.map(|plan| plan.settings).unwrap_or_default();
         Self {
@@ -97,6 +98,7 @@ impl Tiering {
         self.calls.contains_key(&call)
     }
 
+    /// Returns when the next task or request is due.
     pub fn next_tick(&self) -> Option<Moment> {
         let timers = [
             self.collector_wakes_at,
