@@ -46,6 +46,8 @@ pub struct BrokerMetrics {
     pub committed_truncated: Counter,
     /// Partitions that fetch requests read.
     pub partition_reads: Counter,
+    /// Commits of remote logs that this broker sent to the controller.
+    pub remote_commits: Counter,
     pub groups: GroupMetrics,
     pub share: ShareMetrics,
 }
@@ -113,7 +115,8 @@ impl BrokerMetrics {
                 "millrace_broker_fetch_partition_reads_total",
                 "Number of times a fetch request read a partition. A fetch session skips its idle partitions.",
             ),
-            groups: GroupMetrics::new(&metrics),
+            remote_commits: metrics.counter("millrace_broker_remote_commits_total", "Requests that commit changes in the object store to the metadata."),
+groups: GroupMetrics::new(&metrics),
             share: ShareMetrics::new(&metrics),
             metrics,
         })

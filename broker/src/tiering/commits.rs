@@ -65,6 +65,7 @@ async fn send(node: &Node, changes: &[RemoteChange]) -> Option<Vec<bool>> {
         changes: changes.iter().map(RemoteChange::encode).collect(),
         lineage: node.controllers.current_lineage(),
     };
+    node.metrics.remote_commits.inc();
     let reply = forwarding::forward(&node.controllers, request, COMMIT_TIMEOUT)
         .await
         .ok()?;

@@ -60,12 +60,11 @@ fn write(workload: &Workload) -> Result<(TieredCluster, WriteCosts)> {
     tiered.bucket.proxy().inject(StoreFault::S3Latency, |_| true);
     workload.create_topics(&tiered.bootstrap)?;
     tiered.bucket.proxy().take_requests();
-    let first_offset = metadata_offset(&tiered.cluster)?;
+    let commits_before = remote_commits(&tiered.cluster)?;
     let (elapsed, mib_per_second) = workload.write(&tiered.bootstrap, 32.0)?;
     let costs = WriteCosts {
         puts_per_gib: take_requests_per_gib(&tiered, workload, Operation::Put),
-        // Every commit of any kind advances the offset, so this is an upper bound.
-        commits_per_second: (metadata_offset(&tiered.cluster)? - first_offset) / elapsed.as_secs_f64(),
+        commits_per_second: (remote_commits(&tiered.cluster)? - commits_before) / elapsed.as_secs_f64(),
         mib_per_second,
     };
     Ok((tiered, costs))
@@ -125,10 +124,7 @@ fn take_requests_per_gib(tiered: &TieredCluster, workload: &Workload, operation:
     count as f64 * 1_024.0 / workload.remote_mib()
 }
 
-fn metadata_offset(cluster: &Cluster) -> Result<f64> {
+fn remote_commits(cluster: &Cluster) -> Result<f64> {
     let scrape = http_probe::scrape(&cluster.metrics_address(broker(1))?)?.body;
-    http_probe::value(
-        &scrape,
-        "kafka_server_broker_metadata_metrics_last_applied_record_offset",
-    )
+    http_probe::value(&scrape, "millrace_broker_remote_commits_total")
 }
