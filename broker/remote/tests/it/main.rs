@@ -1,0 +1,8 @@
+//! Black-box tests of tiered storage: one partition with its real log, against a store and a controller in memory.
+
+mod collector;
+mod fixture;
+mod formats;
+mod leader;
+mod limits;
+mod reads;
