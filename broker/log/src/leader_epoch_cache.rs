@@ -62,6 +62,14 @@ impl LeaderEpochCache {
             .map(|entry| entry.epoch)
     }
 
+    /// Returns the entry by which elections compare a log that ends at `log_end`: that of its last record. If retention has
+    /// deleted every record, it is the remaining entry, which starts at the log end offset.
+    pub fn last_written(&self, log_end: Offset) -> Option<EpochEntry> {
+        let last = self.entries.iter().rfind(|entry| entry.start < log_end);
+        last.or(self.entries.first().filter(|_| Offset::ZERO < log_end))
+            .copied()
+    }
+
     /// Records that `epoch` starts at `start`. Removes conflicting entries: those of the same or a later epoch, and
     /// those at or after `start` (L-52). Returns whether anything changed.
     pub fn assign(&mut self, epoch: LeaderEpoch, start: Offset) -> EpochChange {
@@ -187,6 +195,18 @@ mod tests {
         assert_eq!(epochs.truncate_from_end(Offset(21)), EpochChange::None);
         assert_eq!(epochs.truncate_from_end(Offset(10)), EpochChange::Changed);
         assert_eq!(entries_of(&epochs), [(0, 0)]);
+    }
+
+    #[test]
+    fn a_log_keeps_its_last_epoch_when_retention_empties_it() {
+        let last = |epochs: &LeaderEpochCache, end| epochs.last_written(Offset(end)).map(|it| it.epoch.0);
+        let mut epochs = cache(&[(0, 0), (2, 10)]);
+        assert_eq!(
+            [0, 10, 14].map(|end| last(&epochs, end)),
+            [None, Some(0), Some(2)]
+        );
+        let _ = epochs.truncate_from_start(Offset(14));
+        assert_eq!(last(&epochs, 14), Some(2));
     }
 
     #[test]

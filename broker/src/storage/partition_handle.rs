@@ -64,8 +64,7 @@ impl PartitionHandle {
         // Read the epoch first: once it is visible, the fetcher has stopped and the log no longer changes.
         let view = &self.snapshot.load().view;
         let bounds = self.log.bounds();
-        let last = ids::Offset(bounds.log_end.0 - 1);
-        let last_epoch = self.log.epochs().epoch_for_offset(last);
+        let last_epoch = self.log.epochs().last_written(bounds.log_end).map(|it| it.epoch);
         let is_leader = matches!(view.serving, ServingState::Leader { .. });
         let committed_end = match i64::try_from(self.lag.load(Ordering::Relaxed)) {
             Ok(lag @ 1..) if !is_leader => bounds.log_end.0.saturating_add(lag),

@@ -8,7 +8,7 @@ use crate::checkpoint;
 use crate::config::{LogConfig, RemoteTier};
 use crate::errors::LogFault;
 use crate::files::{EPOCH_CHECKPOINT, PARTITION_METADATA, parse_file_name, read_text};
-use crate::leader_epoch_cache::EpochEntry;
+use crate::leader_epoch_cache::{EpochEntry, LeaderEpochCache};
 use crate::log::Log;
 use crate::summary::LogSummary;
 use crate::types::TopicPartition;
@@ -24,10 +24,8 @@ pub struct StoredEnd {
 }
 
 impl StoredEnd {
-    fn new(epochs: &[EpochEntry], log_end: Offset, high_watermark: Offset) -> StoredEnd {
-        let last = epochs.iter().rev().find(|entry| entry.start < log_end);
-        // Retention may have deleted every record. The remaining entry then starts at the log end offset.
-        let last = last.or(epochs.first().filter(|_| Offset::ZERO < log_end));
+    fn new(epochs: &LeaderEpochCache, log_end: Offset, high_watermark: Offset) -> StoredEnd {
+        let last = epochs.last_written(log_end);
         StoredEnd {
             last_epoch: last.map(|entry| entry.epoch),
             last_epoch_start: last.map(|entry| entry.start).unwrap_or_default(),
@@ -72,7 +70,7 @@ impl LogDir {
         let (log, _) = Log::open(&self.host, &path, config, self.open_options(partition), now)?;
         let bounds = log.bounds();
         Ok(StoredEnd::new(
-            log.view().epochs().entries(),
+            &log.view().epochs(),
             bounds.log_end,
             bounds.high_watermark,
         ))
@@ -82,7 +80,7 @@ impl LogDir {
     pub fn stray_end(&self, stray: &PartitionDir) -> StoredEnd {
         let log_end = LogSummary::read(&self.host, &stray.path).log_end;
         StoredEnd::new(
-            &self.stored_epochs(stray),
+            &LeaderEpochCache::from_entries(self.stored_epochs(stray)),
             log_end.unwrap_or_default(),
             Offset::ZERO,
         )

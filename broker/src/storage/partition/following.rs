@@ -143,7 +143,8 @@ impl LocalPartition {
                 .handle
                 .log
                 .epochs()
-                .epoch_for_offset(Offset(bounds.log_end.0 - 1)),
+                .last_written(bounds.log_end)
+                .map(|it| it.epoch),
             recovered_end: self.recovered_end,
         }
     }

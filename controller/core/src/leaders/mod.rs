@@ -7,6 +7,7 @@ pub mod alter_partition;
 pub mod broker_changes;
 pub mod elect_leaders;
 pub mod election;
+pub(crate) mod emptied_logs;
 pub mod full_disk;
 pub mod preferred;
 pub mod startup_wait;

@@ -11,6 +11,7 @@ use metadata::image::{Image, LogEndPosition, Partition};
 use metadata::record::{LeaderChange, LeaderRecovery, PartitionChanged, Record};
 
 use super::election::PartitionChangeBuilder;
+use super::emptied_logs::EmptiedEnd;
 use super::startup_wait::StartupWait;
 use crate::command::{Candidate, Reply, UncleanElection};
 use crate::decision::{Decision, DecisionContext};
@@ -168,7 +169,7 @@ fn candidates<'a>(
 }
 
 /// Returns the replicas that can lead, best log first. Ties keep the replica order, and replicas without a report come
-/// last.
+/// last. Replicas that are behind an emptied log are left out.
 fn rank_candidates(
     image: &Image,
     log_reports: &LogReports,
@@ -178,6 +179,8 @@ fn rank_candidates(
     let mut ranked: Vec<Candidate> = candidates(image, log_reports, id, state)
         .filter(|it| it.can_lead)
         .collect();
+    let emptied = EmptiedEnd::new(ranked.iter().filter_map(|it| it.log_end.zip(it.high_watermark)));
+    ranked.retain(|it| it.log_end.is_none_or(|log| !emptied.is_ahead_of(log, state)));
     if !mutants::is_selected(Mutant::UncleanTakesTheFirst) {
         ranked.sort_by_key(|it| Reverse(it.log_end));
     }

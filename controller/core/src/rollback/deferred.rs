@@ -6,7 +6,7 @@
 //! rule is void once `min.insync.replicas` has changed, because the records were committed under the earlier value.
 
 use ids::{BrokerId, PartitionId};
-use metadata::image::{Image, Partition};
+use metadata::image::{Image, LogEndPosition, Partition};
 use metadata::record::{PartitionChanged, Record};
 use metadata::rollback::{LogReport, ReplicaLog, ReportedLogs};
 
@@ -15,6 +15,7 @@ use crate::command::Reply;
 use crate::decision::{Decision, DecisionContext};
 use crate::election_config::{ElectionConfigCache, is_elr_enabled};
 use crate::leaders::broker_changes;
+use crate::leaders::emptied_logs::EmptiedEnd;
 use crate::mutants::{self, Mutant};
 use crate::settings::Settings;
 
@@ -79,9 +80,15 @@ fn reported_logs(state: &Partition, reported: &ReportedLogs) -> Vec<(BrokerId, R
 
 /// Returns the replicas with the best log, or all replicas if none has a log.
 fn best_replicas(state: &Partition, logs: &[(BrokerId, ReplicaLog)]) -> Vec<BrokerId> {
+    let position = |log: &ReplicaLog| LogEndPosition {
+        last_epoch: log.last_epoch,
+        end_offset: log.log_end.0,
+    };
+    let emptied = EmptiedEnd::new(logs.iter().map(|(_, log)| (position(log), log.high_watermark.0)));
     let rank = |log: &ReplicaLog| {
-        let is_superseded = logs.iter().any(|(_, other)| is_superseded_by(log, other));
-        (!is_superseded, log.last_epoch, log.log_end)
+        let is_superseded = emptied.is_ahead_of(position(log), state)
+            || logs.iter().any(|(_, other)| is_superseded_by(log, other));
+        (!is_superseded, position(log))
     };
     let best = logs.iter().map(|(_, log)| rank(log)).max();
     if best.is_none() || mutants::is_selected(Mutant::RollbackElectsAnyLog) {

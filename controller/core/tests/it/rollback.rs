@@ -289,6 +289,22 @@ fn the_longest_log_leads_whichever_broker_rejoins_first() {
 }
 
 #[test]
+fn a_log_without_records_or_epochs_wins_against_a_shorter_log() {
+    let disaster = Disaster::new(&[], |_| {});
+    let mut cluster = disaster.recovered_quorum();
+    let emptied = ReplicaLog {
+        last_epoch: None,
+        ..ending(0, 0, 9)
+    };
+
+    for (broker, log) in [(1, ending(0, 0, 4)), (2, emptied), (3, ending(1, 4, 7))] {
+        disaster.rejoin_with_old(&mut cluster, broker, log);
+    }
+
+    assert_eq!(state(&cluster, "old").isr, [BrokerId(2)]);
+}
+
+#[test]
 fn with_a_minimum_isr_of_two_one_broker_may_stay_away_but_an_empty_disk_does_not_count() {
     let disaster = Disaster::new(&[("min.insync.replicas", "2")], |_| {});
     let mut cluster = disaster.recovered_quorum();

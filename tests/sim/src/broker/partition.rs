@@ -56,7 +56,7 @@ impl PartitionTiering {
 pub fn log_end_position(log: &Log) -> LogEndPosition {
     let end = log.log_end().0;
     LogEndPosition {
-        last_epoch: log.view().epochs().epoch_for_offset(Offset(end - 1)),
+        last_epoch: log.view().epochs().last_written(Offset(end)).map(|it| it.epoch),
         end_offset: end,
     }
 }
