@@ -57,7 +57,14 @@ impl Recovery {
             self.stored.remove(&name);
             self.candidate = None;
         }
-        if self.stored.iter().any(|name| name.kind == ObjectKind::Segment) {
+        // An empty pointer has dropped every older segment.
+        let log = ctx.log();
+        let may_be_live = |name: &ObjectName| log.manifest.is_some() || log.version < name.id.written_at;
+        if self
+            .stored
+            .iter()
+            .any(|name| name.kind == ObjectKind::Segment && may_be_live(name))
+        {
             let key = format!("{}*.manifest", partition_prefix(ctx.partition));
             self.skipped.get_or_insert(UnreadableObject {
                 key,
