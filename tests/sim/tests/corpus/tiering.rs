@@ -72,3 +72,31 @@ fn a_segment_keeps_its_max_timestamp_through_a_power_loss() {
 fn the_objects_of_a_formerly_tiered_topic_are_deleted_after_a_rollback() {
     assert_passes_as_given(4, &tiered_limits(1, &[Rollback, AlterTiering]));
 }
+
+fn assert_passes_with_all_faults(seed: u64) {
+    assert_passes_as_given(
+        seed,
+        &Constraints {
+            tiered: true,
+            ..Constraints::default()
+        },
+    );
+}
+
+/// A log that retention had emptied reported no leader epoch, and lost an election against a shorter log.
+#[test]
+fn an_emptied_log_wins_an_election_against_a_shorter_log() {
+    assert_passes_with_all_faults(15_881_448);
+    assert_passes_with_all_faults(15_882_662);
+}
+
+/// A leader took segments that an empty pointer had dropped for those of a missing manifest, and never copied again.
+#[test]
+fn dropped_segments_do_not_stop_the_recovery_from_a_rollback() {
+    assert_passes_with_all_faults(15_882_833);
+}
+
+#[test]
+fn remote_records_expire_before_a_restarted_leader_has_its_high_watermark() {
+    assert_passes_with_all_faults(15_881_573);
+}

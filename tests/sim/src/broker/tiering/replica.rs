@@ -177,7 +177,9 @@ impl Broker {
             return;
         }
         let (view, config) = (local.log.view(), local.log.config());
-        let high_watermark = view.bounds().high_watermark;
+        // Remote records are committed, even if a restarted replica has not learned that from its followers yet.
+        let copied_end = self.applied.remote.log(partition).end.min(view.bounds().log_end);
+        let high_watermark = view.bounds().high_watermark.max(copied_end);
         out.push(Output::Observe(Observation::Tiering(
             TieringEvent::RetentionChecked(RetentionCheck {
                 partition,
