@@ -114,3 +114,35 @@ impl ByteQuota {
         bucket.record(bytes, *rate, u32::MAX, now);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the throttle time after an idle broker uses 100 bytes of a quota of 1 byte per second.
+    fn throttle_seconds(name: &str, count: &str, size_seconds: &str) -> u64 {
+        let keys = [("num", count), ("size.seconds", size_seconds)].map(|(key, value)| {
+            (
+                format!("remote.log.manager.{name}.quota.window.{key}"),
+                value.to_owned(),
+            )
+        });
+        let config = NodeConfig::resolve(Some("process.roles=broker\nnode.id=1"), &[], &keys).unwrap();
+        let (quota, later) = (
+            ByteQuota::new(&config, name, Moment::START),
+            Moment::from_start(Duration::from_secs(1000)),
+        );
+        quota.set_rate(1, later);
+        quota.record(100, later);
+        quota.throttle_time(later).as_secs()
+    }
+
+    #[test]
+    fn the_quota_windows_decide_the_burst() {
+        for name in ["copy", "fetch"] {
+            assert_eq!(throttle_seconds(name, "11", "1"), 90);
+            assert_eq!(throttle_seconds(name, "21", "1"), 80);
+            assert_eq!(throttle_seconds(name, "11", "3"), 70);
+        }
+    }
+}

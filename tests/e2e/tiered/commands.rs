@@ -65,3 +65,31 @@ fn tiering_needs_feature_level_5_which_cannot_be_lowered_while_it_is_used() {
     cli.run("topic delete orders").unwrap();
     cli.wait_for_output(downgrade, "went from 5 to 4").unwrap();
 }
+
+#[test]
+fn dry_runs_count_the_remote_bytes_that_they_would_delete() {
+    let tiered = on_directory(brokers(1));
+    create(&tiered, "orders", 1, &[1]);
+    write_remote(&tiered, ORDERS, 0..60);
+    let remote_bytes = 6 * batch(0).bytes().len();
+
+    for change in [
+        "retention.bytes=0",
+        "remote.storage.enable=false remote.log.delete.on.disable=true",
+    ] {
+        let impact = tiered
+            .cli
+            .json(&format!("config set topic:orders {change} --dry-run"))
+            .unwrap()
+            .to_string();
+        assert!(
+            impact.contains(&format!("\"deleted_bytes\":{{\"orders\":{remote_bytes}}}")),
+            "{impact}"
+        );
+    }
+    assert_eq!(
+        tiered.cli.json("topic delete orders --dry-run").unwrap()[0]["remote_bytes"],
+        remote_bytes
+    );
+    assert_reads(&tiered, "orders", 0..60);
+}

@@ -4,6 +4,7 @@ mod cleanup;
 mod commands;
 mod fixture;
 mod limits;
+mod metrics;
 mod reads;
 mod replicas;
 mod restore;
