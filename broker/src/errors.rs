@@ -140,7 +140,7 @@ pub fn code_for_produce_refusal(refusal: ProduceRefusal) -> ProduceError {
             ProduceError::without_log_start(ErrorCode::NOT_LEADER_OR_FOLLOWER)
         }
         ProduceRefusal::LogOffline => ProduceError::without_log_start(ErrorCode::KAFKA_STORAGE_ERROR),
-        ProduceRefusal::NotEnoughReplicas { .. } => {
+        ProduceRefusal::NotEnoughReplicas { .. } | ProduceRefusal::WalBacklog => {
             ProduceError::with_log_start(ErrorCode::NOT_ENOUGH_REPLICAS)
         }
     }

@@ -1490,6 +1490,9 @@ pub struct Register {
     /// The broker is configured for tiered storage.
     #[prost(bool, tag = "26")]
     pub has_object_store: bool,
+    /// The broker hosts only diskless partitions.
+    #[prost(bool, tag = "27")]
+    pub is_ephemeral: bool,
     /// Replaces `followed`.
     #[prost(message, optional, tag = "40")]
     pub lineage: ::core::option::Option<Lineage>,

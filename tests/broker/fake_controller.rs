@@ -232,6 +232,7 @@ impl FakeController {
             in_controlled_shutdown: false,
             static_min_isr: None,
             has_object_store: false,
+            is_ephemeral: false,
         })]);
         epoch
     }

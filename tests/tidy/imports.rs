@@ -77,6 +77,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "wire",
             "partition-log",
             "controller-core",
+            "remote-log",
             "store",
             "broker",
             "controller",

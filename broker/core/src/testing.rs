@@ -69,6 +69,7 @@ pub fn assignment(me: i32, leader: Option<i32>, replicas: &[i32], min_isr: usize
             ..partition_state(leader, replicas)
         }),
         min_isr: MinIsr(min_isr),
+        stored_log_start: None,
         registrations: replicas.iter().map(registered).collect::<BTreeMap<_, _>>(),
     }
 }
@@ -137,6 +138,7 @@ fn registered(id: i32, epoch: BrokerEpoch) -> BrokerRegistered {
         in_controlled_shutdown: false,
         static_min_isr: None,
         has_object_store: false,
+        is_ephemeral: false,
     }
 }
 

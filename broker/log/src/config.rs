@@ -129,6 +129,8 @@ pub struct RemoteTier {
     pub local_retention_ms: Option<u64>,
     /// `local.retention.bytes`; `None` is unlimited.
     pub local_retention_bytes: Option<u64>,
+    /// The local log is only a cache. It is flushed up to the high watermark, and only the remote log is compacted.
+    pub is_diskless: bool,
 }
 
 /// Configuration of one log. `Default` gives Kafka's defaults.
@@ -178,6 +180,11 @@ pub struct LogConfig {
 }
 
 impl LogConfig {
+    /// Returns true if the log belongs to a diskless partition.
+    pub fn is_diskless(&self) -> bool {
+        self.remote.is_some_and(|remote| remote.is_diskless)
+    }
+
     /// Returns the lowest log start offset from which the two tiers have every record.
     pub(crate) fn lowest_log_start(&self, first_segment: Offset) -> Offset {
         match self.remote {

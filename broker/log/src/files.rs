@@ -113,8 +113,8 @@ impl LazyFile {
         LazyFile::new(self.disk.clone(), self.path.clone())
     }
 
-    pub(crate) fn disk(&self) -> &dyn Disk {
-        &*self.disk
+    pub(crate) fn disk(&self) -> &Arc<dyn Disk> {
+        &self.disk
     }
 
     pub(crate) fn path(&self) -> &Path {

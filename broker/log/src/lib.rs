@@ -53,8 +53,8 @@ pub use log::{
     CleanableRange, CleaningReason, ClosedSegment, CompletedCopy, CopyProgress, DeletedSegment,
     DeletionReason, EmptyTail, FileSlice, FirstBatch, FollowerAppendInfo, FullScan, FutureLog,
     LeaderAppendParams, ListLimits, ListedBatch, Log, LogBounds, LogExcerpt, LogTail, ProduceVersionLimits,
-    ReadView, ReplacedFiles, RestartPoint, RetentionLimits, SyncAction, SyncJob, SyncReceipt,
-    TimestampedOffset, Writeback, check_payload,
+    ReadView, ReplacedFiles, RestartPoint, RetentionLimits, ScratchEnvironment, ScratchLog, SyncAction,
+    SyncJob, SyncReceipt, TimestampedOffset, Writeback, check_payload,
 };
 pub use producer_state::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
 pub use recovery::{OpenOptions, OpenReport, TruncatedTail};

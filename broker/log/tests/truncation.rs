@@ -181,6 +181,19 @@ fn full_truncation_clears_segments_epochs_and_producers() {
     );
 }
 
+/// The old epoch seemed to reach up to the new start, so the empty log won an election against a longer one.
+#[test]
+fn full_truncation_on_a_full_disk_leaves_no_epoch_for_a_restart() {
+    let (disk, mut log) = new_log(small_segments());
+    append(&mut log, &values(5));
+    disk.set_capacity(Some(0));
+    log.truncate_fully_and_start_at(Offset(1_000)).unwrap();
+    disk.set_capacity(None);
+
+    let (log, _) = reopen(&disk, small_segments(), unclean_options(0));
+    assert_eq!((log.log_end(), log.latest_epoch()), (Offset(1_000), None));
+}
+
 #[test]
 fn the_log_start_only_rises_and_need_not_be_a_boundary() {
     let (_disk, mut log) = new_log(small_segments());

@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use ids::Moment;
 use metadata::remote::{COMMIT_CHANGES_MAX, RemoteChange};
+use metadata::wal::{LeaderRequest, WalRequest};
 
+/// The minimum time before a commit for which clients wait.
+const URGENT_INTERVAL: Duration = Duration::from_millis(50);
 /// The minimum time between two commits of a broker.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -14,6 +17,7 @@ const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 pub struct CommitQueue<Sender> {
     waiting: VecDeque<(RemoteChange, Sender)>,
     next_at: Moment,
+    urgent_at: Moment,
 }
 
 impl<Sender> Default for CommitQueue<Sender> {
@@ -21,6 +25,7 @@ impl<Sender> Default for CommitQueue<Sender> {
         Self {
             waiting: VecDeque::new(),
             next_at: Moment::START,
+            urgent_at: Moment::START,
         }
     }
 }
@@ -28,7 +33,17 @@ impl<Sender> Default for CommitQueue<Sender> {
 impl<Sender> CommitQueue<Sender> {
     /// Adds a change.
     pub fn push(&mut self, change: RemoteChange, sender: Sender) {
-        self.waiting.push_back((change, sender));
+        match change {
+            RemoteChange::Wal(
+                WalRequest::Open { .. }
+                | WalRequest::Report(_)
+                | WalRequest::Leader(_, _, LeaderRequest::CheckEpoch),
+            ) => {
+                self.next_at = self.urgent_at;
+                self.waiting.push_front((change, sender));
+            }
+            _ => self.waiting.push_back((change, sender)),
+        }
     }
 
     /// Returns when the next commit is due, or `None` if nothing waits.
@@ -39,7 +54,7 @@ impl<Sender> CommitQueue<Sender> {
     /// Returns the changes of the next commit, if it is due.
     pub fn take_due(&mut self, now: Moment) -> Option<(Vec<RemoteChange>, Vec<Sender>)> {
         self.due_at().filter(|due| *due <= now)?;
-        self.next_at = now.after(COMMIT_INTERVAL);
+        (self.next_at, self.urgent_at) = (now.after(COMMIT_INTERVAL), now.after(URGENT_INTERVAL));
         Some(
             self.waiting
                 .drain(..self.waiting.len().min(COMMIT_CHANGES_MAX))

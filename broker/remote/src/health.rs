@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ids::Moment;
 
+use crate::keys::{PROBE, WAL};
 use crate::step::StoreRequest;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
@@ -26,15 +27,24 @@ pub enum RequestKind {
     Write,
     /// Listing and deleting.
     Cleanup,
+    /// Writing and reading write-ahead logs. Clients wait for these, so they never queue behind other requests.
+    Wal,
 }
 
 impl StoreRequest {
     /// Returns the kind of this request.
     pub fn kind(&self) -> RequestKind {
         match self {
+            Self::Create { key, .. } | Self::Get { key, .. } | Self::ListSizes { prefix: key, .. }
+                if key.starts_with(WAL) || key == PROBE =>
+            {
+                RequestKind::Wal
+            }
             Self::Get { .. } => RequestKind::Read,
             Self::Put { .. } | Self::Create { .. } => RequestKind::Write,
-            Self::List { .. } | Self::ListFolders { .. } | Self::Delete { .. } => RequestKind::Cleanup,
+            Self::List { .. } | Self::ListSizes { .. } | Self::ListFolders { .. } | Self::Delete { .. } => {
+                RequestKind::Cleanup
+            }
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use ids::{MetadataOffset, PartitionId, TopicId};
 use metadata::remote::ObjectId;
+use metadata::wal::WalId;
 
 /// The object that names the cluster to which the store belongs.
 pub const IDENTITY: &str = "identity";
@@ -9,6 +10,10 @@ pub const IDENTITY: &str = "identity";
 pub const METADATA: &str = "metadata/";
 /// The prefix of all remote logs.
 pub const TOPICS: &str = "topics/";
+/// The prefix of all write-ahead logs.
+pub const WAL: &str = "wal/";
+/// The object with which brokers test conditional writes.
+pub const PROBE: &str = "probe";
 
 /// The kinds of object in a remote log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -87,4 +92,27 @@ pub fn metadata_copy(offset: MetadataOffset) -> String {
 pub fn parse_metadata_copy(key: &str) -> Option<MetadataOffset> {
     let offset = MetadataOffset(key.strip_prefix(METADATA)?.parse().ok()?);
     (metadata_copy(offset) == key).then_some(offset)
+}
+
+/// Returns the prefix of a write-ahead log's objects.
+pub fn wal_prefix(wal: WalId) -> String {
+    format!("{WAL}{:020}-{:016x}/", wal.opened_at.0, wal.writer)
+}
+
+/// Returns the key of an object of a write-ahead log.
+pub fn wal_object(wal: WalId, number: u64) -> String {
+    format!("{}{number:020}", wal_prefix(wal))
+}
+
+/// Parses the key of an object of a write-ahead log.
+pub fn parse_wal_object(key: &str) -> Option<(WalId, u64)> {
+    let (folder, number) = key.strip_prefix(WAL)?.split_once('/')?;
+    let (opened_at, writer) = folder.split_once('-')?;
+    let wal = WalId {
+        opened_at: MetadataOffset(opened_at.parse().ok()?),
+        writer: u64::from_str_radix(writer, 16).ok()?,
+    };
+    // The signed type leaves room for the numbers of seals.
+    let number = number.parse::<i64>().ok()?.unsigned_abs();
+    (wal_object(wal, number) == key).then_some((wal, number))
 }

@@ -11,6 +11,7 @@
 //!
 //! - [`LeaderTask`] copies one partition, applies its retention and deletes its orphans.
 //! - [`Collector`] verifies the store, keeps a copy of the metadata in it, and deletes the objects of deleted topics.
+//! - [`WalManager`] writes the write-ahead log of a broker's diskless partitions, and takes them over.
 //! - [`RemoteReader`] serves reads from the [`RemoteCache`], which lists the downloads that they need.
 //!
 //! This crate is pure. The broker and the simulator execute its steps.
@@ -29,13 +30,17 @@ mod reader;
 mod replica;
 mod settings;
 mod step;
+mod wal;
 
 pub use cache::{Download, Downloaded, RemoteCache, RemoteError, UnreadableObject};
 pub use collector::{ClusterName, Collector, CollectorContext, CollectorStep};
 pub use commit_queue::CommitQueue;
 pub use health::{RequestKind, StoreHealth};
-pub use leader::{LeaderContext, LeaderStep, LeaderTask};
+pub use leader::{CompactionStep, LeaderContext, LeaderStep, LeaderTask};
 pub use reader::{Expiry, RemoteBatches, RemoteRead, RemoteReader};
 pub use replica::{LocalLog, may_lead, remote_tier};
-pub use settings::{RemoteSettings, TopicPolicy};
+pub use settings::{CompactionPolicy, RemoteSettings, TopicPolicy, WalSettings};
 pub use step::{Outcome, StoreRequest};
+pub use wal::{
+    Appended, EncodeJob, LocalReplica, LogCommand, WalContext, WalManager, WalStatus, WalStep, WalTicket,
+};

@@ -13,4 +13,24 @@ metadata::define_mutants! {
     RemoteAbortsOmitted = "remote_aborts_omitted",
     /// A replica leads although its log does not continue the remote log.
     LeaderIgnoresRemoteLog = "leader_ignores_remote_log",
+    /// A takeover reads a WAL without sealing it.
+    WalNotSealed = "wal_not_sealed",
+    /// A takeover assumes that its seal was written, although the writer was faster.
+    SealNotChecked = "seal_not_checked",
+    /// A takeover reads the objects after a seal.
+    ReadPastSeal = "read_past_seal",
+    /// The writer overwrites a seal.
+    UnconditionalWalWrite = "unconditional_wal_write",
+    /// The writer takes a seal for its own object.
+    SealTakenAsOwn = "seal_taken_as_own",
+    /// An object is confirmed before an earlier one is stored.
+    ConfirmedOutOfOrder = "confirmed_out_of_order",
+    /// Unconfirmed records are not written again after their WAL was closed.
+    NotWrittenAgain = "not_written_again",
+    /// A leader keeps its local log in a new leader epoch.
+    LogKeptAcrossEpochs = "log_kept_across_epochs",
+    /// The collector deletes seals.
+    SealsDeleted = "seals_deleted",
+    /// The collector deletes WAL objects that the newest metadata copy still needs.
+    WalDeletedBeforeMetadataCopy = "wal_deleted_before_metadata_copy",
 }

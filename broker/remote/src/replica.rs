@@ -9,10 +9,13 @@ use partition_log::{LeaderEpochCache, ReadView, RemoteTier};
 use crate::mutants::{self, Mutant};
 
 /// The offsets and leader epochs of a local log.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct LocalLog {
     pub log_start: Offset,
     pub local_start: Offset,
+    pub last_stable: Offset,
+    /// [`ReadView::flushable_end`].
+    pub flushable_end: Offset,
     pub log_end: Offset,
     pub epochs: Arc<LeaderEpochCache>,
 }
@@ -24,6 +27,8 @@ impl From<&ReadView> for LocalLog {
         Self {
             log_start: bounds.log_start,
             local_start,
+            last_stable: bounds.last_stable,
+            flushable_end: view.flushable_end(),
             log_end: bounds.log_end,
             epochs,
         }
@@ -51,13 +56,21 @@ pub fn remote_tier(image: &Image, partition: PartitionId, retention: RemoteTier)
         end: log.end,
         largest_timestamp: log.largest_timestamp,
         is_stale: image.is_remote_log_stale(partition),
+        is_diskless: image.is_diskless(partition.topic),
         ..retention
     })
 }
 
 /// Returns true if an elected replica may start to serve. Otherwise it lacks committed remote records, which win an
-/// unclean election: its [`crate::LeaderTask`] first restarts its log at the remote end.
+/// unclean election: its [`crate::LeaderTask`] first restarts its log at the remote end. A diskless partition needs a
+/// takeover by the [`crate::WalManager`] in every leader epoch, unless it has never had a record.
 pub fn may_lead(image: &Image, partition: PartitionId, local: &LocalLog) -> bool {
+    if image.is_diskless(partition.topic) {
+        let log = image.remote.log(partition);
+        let is_new =
+            local.log_end.max(log.start).max(log.end) == Offset::ZERO && !image.has_pending_wals(partition);
+        return is_new || (Offset::ZERO < local.log_end && mutants::is_selected(Mutant::LogKeptAcrossEpochs));
+    }
     if !image.is_tiered(partition.topic) || mutants::is_selected(Mutant::LeaderIgnoresRemoteLog) {
         return true;
     }

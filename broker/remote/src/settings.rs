@@ -70,12 +70,24 @@ pub struct TopicPolicy {
     pub retention_bytes: Option<u64>,
     /// `None` if nothing is copied.
     pub copy_lag: Option<CopyLag>,
+    /// Set for a diskless topic that is compacted.
+    pub compaction: Option<CompactionPolicy>,
+}
+
+/// The topic keys that decide when a remote log is compacted.
+#[derive(Clone, Copy, Debug)]
+pub struct CompactionPolicy {
+    pub dirty_ppm_min: u32,
+    pub lag_min: Duration,
+    pub lag_max: Option<Duration>,
+    pub segment_bytes: u32,
+    pub segment_age: Duration,
 }
 
 impl From<&TopicSettings> for TopicPolicy {
     fn from(topic: &TopicSettings) -> Self {
-        // As in Kafka, remote segments also expire with an empty `cleanup.policy`.
-        let expires = topic.cleanup.delete || !topic.cleanup.compact;
+        // As in Kafka, the remote segments of a tiered topic also expire with an empty `cleanup.policy`.
+        let expires = topic.cleanup.delete || !(topic.cleanup.compact || topic.is_diskless);
         Self {
             retention: topic.retention.filter(|_| expires),
             retention_bytes: topic.retention_bytes.filter(|_| expires),
@@ -83,6 +95,59 @@ impl From<&TopicSettings> for TopicPolicy {
                 .tiering
                 .filter(|it| !it.is_copy_disabled)
                 .map(|it| it.copy_lag),
+            compaction: (topic.is_diskless && topic.cleanup.compact).then_some(CompactionPolicy {
+                dirty_ppm_min: topic.dirty_ppm_min,
+                lag_min: topic.compaction_lag_min,
+                lag_max: topic.compaction_lag_max,
+                segment_bytes: topic.segment_bytes,
+                segment_age: topic.segment_age,
+            }),
+        }
+    }
+}
+
+/// The sizes and intervals of one broker's write-ahead log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WalSettings {
+    /// `diskless.wal.interval.ms`.
+    pub interval: Duration,
+    /// The interval while a transaction waits, because it needs several writes in a row.
+    pub urgent_interval: Duration,
+    /// An object is written early when this many bytes wait. Its last batch may exceed the size.
+    pub object_bytes: u32,
+    /// `diskless.flush.interval.ms`.
+    pub flush_interval: Duration,
+    /// A flush starts early after this many bytes, which limits what a takeover has to read.
+    pub flush_bytes: u64,
+    /// Appends are rejected while more bytes than this wait for the WAL.
+    pub unconfirmed_bytes_max: u64,
+    /// Appends are rejected while more bytes than this wait for a flush.
+    pub unflushed_bytes_max: u64,
+    /// `diskless.cache.bytes`.
+    pub cache_bytes: u64,
+    /// The store is reported as failing once no write has succeeded for this long.
+    pub failing_after: Duration,
+    /// The number of keys in one list request.
+    pub request_keys: usize,
+    /// The size of a takeover's first read of each object, which should contain its directory.
+    pub directory_bytes: u64,
+}
+
+impl Default for WalSettings {
+    fn default() -> Self {
+        let mib = u64::from(MIB);
+        Self {
+            interval: Duration::from_millis(250),
+            urgent_interval: Duration::from_millis(50),
+            object_bytes: 8 * MIB,
+            flush_interval: Duration::from_secs(30),
+            flush_bytes: 128 * mib,
+            unconfirmed_bytes_max: 64 * mib,
+            unflushed_bytes_max: 1024 * mib,
+            cache_bytes: 2048 * mib,
+            failing_after: Duration::from_secs(10),
+            request_keys: RemoteSettings::default().request_keys,
+            directory_bytes: mib / 16,
         }
     }
 }

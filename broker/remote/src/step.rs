@@ -3,21 +3,27 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use partition_log::LogTail;
+use partition_log::{CleanerStats, LogTail};
 
-use crate::format::CopiedSegment;
+use crate::format::{CopiedSegment, WalObject};
 
 /// A request to the object store. Repeating it is harmless.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoreRequest {
     /// Writes the concatenated parts. The outcome is [`Outcome::Done`].
     Put { key: String, parts: Vec<Bytes> },
-    /// Writes the object unless it exists. The outcome is [`Outcome::Done`] in both cases.
+    /// Writes the object unless it exists. The outcome is [`Outcome::Done`] or [`Outcome::Exists`].
     Create { key: String, bytes: Bytes },
     /// Reads as much of the range as the object has. The outcome is [`Outcome::Read`].
     Get { key: String, range: Range<u64> },
     /// Lists the first keys under a prefix, in order. The outcome is [`Outcome::Listed`].
     List {
+        prefix: String,
+        after: Option<String>,
+        limit: usize,
+    },
+    /// Like `List`. The outcome is [`Outcome::ListedSizes`].
+    ListSizes {
         prefix: String,
         after: Option<String>,
         limit: usize,
@@ -35,6 +41,15 @@ pub enum Outcome {
     /// `None` if the object does not exist.
     Read(Option<Bytes>),
     Listed(Vec<String>),
+    ListedSizes(Vec<(String, u64)>),
+    /// The object exists, or another write of it is in progress. An earlier attempt of the same request may be the cause.
+    Exists,
+    /// A WAL object is ready for its upload.
+    Encoded(WalObject),
+    /// The cleaner has finished.
+    Cleaned(CleanerStats),
+    /// A compacted segment is ready for its upload.
+    Rewritten(StoreRequest, CopiedSegment),
     Inspected(LogTail),
     Copied(CopiedSegment),
     /// The copy quota does not allow the upload yet. The caller has waited a little.

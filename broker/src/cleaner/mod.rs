@@ -23,6 +23,7 @@ use parking_lot::Mutex;
 use tracing::{error, info};
 
 use self::pass::CleaningOutcome;
+pub use self::pass::limits;
 use self::queue::CleanerQueue;
 use self::throttler::Throttler;
 use crate::critical_task;
@@ -84,7 +85,8 @@ pub async fn run(node: Arc<Node>, lanes: Vec<LaneHandle>) {
     }
 }
 
-fn effective_settings(node: &Node, image: &Image) -> CleanerSettings {
+/// Returns the cleaner's settings with the overrides of an image.
+pub fn effective_settings(node: &Node, image: &Image) -> CleanerSettings {
     let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
     let (broker_config, cluster) = (
         overrides(ConfigResource::Broker(node.id)),

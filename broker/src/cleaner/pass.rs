@@ -34,6 +34,17 @@ pub(super) enum CleaningOutcome {
     Failed(CleaningError),
 }
 
+/// Returns the memory limits of one pass.
+pub fn limits(settings: &CleanerSettings) -> CleanerLimits {
+    CleanerLimits {
+        offset_map: OffsetMapSize {
+            size_bytes: settings.dedupe_buffer_bytes,
+            load_percent: settings.load_percent,
+        },
+        buffer_bytes: settings.buffer_bytes,
+    }
+}
+
 /// Compacts a log, passing the bytes read and written to `throttler`.
 pub(super) fn clean(
     node: &Node,
@@ -42,13 +53,7 @@ pub(super) fn clean(
     throttle: impl Fn(u64, &CancelToken) -> ControlFlow<()>,
 ) -> CleaningOutcome {
     let handle = &due.handle;
-    let limits = CleanerLimits {
-        offset_map: OffsetMapSize {
-            size_bytes: settings.dedupe_buffer_bytes,
-            load_percent: settings.load_percent,
-        },
-        buffer_bytes: settings.buffer_bytes,
-    };
+    let limits = limits(settings);
     let mut cleaning = match call_lane(handle, |reply| CleaningStep::Begin(limits, reply)) {
         Ok(Ok(Some(cleaning))) => cleaning,
         Ok(Err(fault)) => return CleaningOutcome::Failed(fault.into()),

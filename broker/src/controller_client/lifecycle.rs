@@ -357,6 +357,7 @@ impl LifecycleManager {
             rack: self.node.settings.rack.clone(),
             min_insync_replicas: Some(self.node.config.min_isr()),
             has_object_store: self.node.remote.is_some(),
+            is_ephemeral: self.node.config.boolean("log.dirs.ephemeral"),
             directories: self.node.dirs.ids().iter().map(ToString::to_string).collect(),
             previous_epoch: clean_shutdown.as_ref().map(|stop| stop.epoch.0),
             unserved: clean_shutdown

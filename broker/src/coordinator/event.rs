@@ -39,6 +39,8 @@ impl ShardListing {
 pub trait CoordinatorServices: Send + Sync {
     /// Returns the latest metadata image.
     fn image(&self) -> Arc<Image>;
+    /// Reads the records of a diskless partition that only the object store has.
+    fn scan_remote(&self, handle: Arc<PartitionHandle>, offsets: std::ops::Range<ids::Offset>) -> RemoteRuns;
     /// Returns an unused producer ID if one is available.
     fn next_producer_id(&self) -> Option<ProducerId>;
     /// Sends transaction markers to the partition leaders.
@@ -46,6 +48,9 @@ pub trait CoordinatorServices: Send + Sync {
     /// Sends a share group's job to the share coordinators.
     fn change_share_state(&self, job: ShareStateJob, coordinator_handle: CoordinatorHandle);
 }
+
+/// Runs of batches in offset order, or the reason why the next one cannot be read. The iterator blocks.
+pub type RemoteRuns = Box<dyn Iterator<Item = Result<bytes::Bytes, String>>>;
 
 /// A handle for reporting back to one coordinator partition in one leader epoch.
 #[derive(Clone, Debug)]

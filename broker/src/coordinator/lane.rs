@@ -220,6 +220,7 @@ impl Lane {
             Arc::clone(&handle),
             options,
             coordinator_handle.clone(),
+            Arc::clone(&services),
         ));
         // Replace the state of any earlier epoch, which lacks what other leaders wrote since.
         let runtime = CoordinatorRuntime {

@@ -12,9 +12,11 @@ use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::delta::Delta;
 use metadata::image::Image;
 
-use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices, Event};
+use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices, Event, RemoteRuns};
 use crate::node::Node;
 use crate::share::state_client;
+use crate::storage::partition_handle::PartitionHandle;
+use crate::tiering::scan::RemoteScan;
 use crate::transactions::markers;
 
 /// Implements [`CoordinatorServices`] on the node.
@@ -23,6 +25,10 @@ struct NodeServices(Arc<Node>);
 impl CoordinatorServices for NodeServices {
     fn image(&self) -> Arc<Image> {
         Arc::clone(&self.0.published.load().image)
+    }
+
+    fn scan_remote(&self, handle: Arc<PartitionHandle>, offsets: std::ops::Range<ids::Offset>) -> RemoteRuns {
+        Box::new(RemoteScan::new(Arc::clone(&self.0), handle, offsets))
     }
 
     fn next_producer_id(&self) -> Option<ProducerId> {
@@ -60,9 +66,10 @@ pub async fn run(node: Arc<Node>) {
             }
             before = image;
         }
-        // The sender lives in the node.
-        if visible.changed().await.is_err() {
-            return;
+        tokio::select! {
+            // The sender lives in the node.
+            _ = visible.changed() => {}
+            () = node.wal.taken_over.notified() => {}
         }
     }
 }

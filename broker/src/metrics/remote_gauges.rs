@@ -71,6 +71,7 @@ fn collect_store(node: &Node, remote: &RemoteStorage, collected: &mut Collected)
         ("read", RequestKind::Read),
         ("write", RequestKind::Write),
         ("cleanup", RequestKind::Cleanup),
+        ("wal", RequestKind::Wal),
     ] {
         let (pool, labels) = (remote.client.pool(kind), [("kind", label)]);
         collected.counter_with_labels(
@@ -84,6 +85,19 @@ fn collect_store(node: &Node, remote: &RemoteStorage, collected: &mut Collected)
             "Requests to the object store that failed.",
             &labels,
             pool.errors.load(Ordering::Relaxed),
+        );
+    }
+    for (label, bytes) in node.wal.with_status(|it| {
+        [
+            ("unconfirmed", it.unconfirmed_bytes),
+            ("unflushed", it.unflushed_bytes),
+        ]
+    }) {
+        collected.gauge_with_labels(
+            "millrace_broker_wal_lag_bytes",
+            "Bytes of diskless partitions that wait for the write-ahead log or for a flush.",
+            &[("state", label)],
+            bytes as f64,
         );
     }
     let (records, indexes) = remote.cached_bytes();

@@ -77,6 +77,7 @@ pub struct Node {
     pub remote: Option<Arc<RemoteStorage>>,
     /// The partitions with a local replica.
     pub partitions: Arc<PartitionRegistry>,
+    pub wal: Arc<crate::storage::wal_inbox::WalInbox>,
     /// The logs that cannot be compacted.
     pub uncleanable: UncleanableLogs,
     /// Logs being moved to another log directory.
@@ -156,6 +157,7 @@ impl Node {
             clock: Arc::clone(&parts.clock),
         });
         Arc::new(Node {
+            wal: Arc::default(),
             share: ShareRegistry::new(&parts.config, &parts.metrics, &connector),
             memory_pool: Arc::new(pool),
             peers: PeerClients::new(&connector),
@@ -283,10 +285,20 @@ impl Node {
         }
     }
 
-    /// Renames and keeps the logs that are not assigned to this broker (L-22).
+    /// Renames and keeps the logs that are not assigned to this broker (L-22). Deletes those of diskless partitions,
+    /// which only the process that wrote them may use.
     pub fn rename_stray_logs(&self, image: &Image) {
         for partition in self.dirs.partitions_on_disk() {
             let index = ids::PartitionIndex(partition.partition);
+            if let Some(topic) = replica_changes::diskless_topic(image, &partition.topic, index) {
+                match self.dirs.discard(&partition, topic) {
+                    Ok(true) => continue,
+                    Ok(false) => {}
+                    Err(fault) => {
+                        warn!(%partition, %fault, "cannot delete the old log of a diskless partition")
+                    }
+                }
+            }
             let Some(stray) = replica_changes::stray_reason(image, &partition.topic, index, self.id) else {
                 continue;
             };

@@ -23,7 +23,7 @@ pub struct StoreClient {
     limits: Arc<Limits>,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn Entropy>,
-    pools: [RequestPool; 3],
+    pools: [RequestPool; 4],
 }
 
 /// The requests of one kind.
@@ -121,7 +121,7 @@ impl StoreClient {
         let (pool, now) = (self.pool(kind), self.clock.now());
         pool.errors.fetch_add(1, Ordering::Relaxed);
         debug!(?kind, %error, "a request to the object store failed");
-        if error.kind == StoreErrorKind::Throttled {
+        if error.kind == StoreErrorKind::Throttled && kind != RequestKind::Wal {
             pool.health.lock().on_throttled();
         }
         let backoff = pool
@@ -153,7 +153,7 @@ async fn execute(store: &Store, request: &StoreRequest) -> Result<Outcome, Store
         StoreRequest::Put { key, parts } => store.put(key, parts.clone()).await.map(|()| Outcome::Done),
         StoreRequest::Create { key, bytes } => match store.create(key, bytes.clone()).await {
             Err(error) if error.kind != StoreErrorKind::AlreadyExists => Err(error),
-            _ => Ok(Outcome::Done),
+            created => Ok(created.map_or(Outcome::Exists, |()| Outcome::Done)),
         },
         StoreRequest::Get { key, range } => match store.get(key, range.clone()).await {
             Err(error) if error.kind != StoreErrorKind::NotFound => Err(error),
@@ -163,6 +163,10 @@ async fn execute(store: &Store, request: &StoreRequest) -> Result<Outcome, Store
             .list(prefix, after.as_deref(), *limit)
             .await
             .map(Outcome::Listed),
+        StoreRequest::ListSizes { prefix, after, limit } => store
+            .list_sizes(prefix, after.as_deref(), *limit)
+            .await
+            .map(Outcome::ListedSizes),
         StoreRequest::ListFolders { prefix } => store.list_folders(prefix).await.map(Outcome::Listed),
         StoreRequest::Delete { keys } => store.delete(keys).await.map(|()| Outcome::Done),
     }

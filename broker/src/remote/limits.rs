@@ -21,6 +21,9 @@ pub struct DynamicSettings {
     pool_sizes: [u64; 3],
 }
 
+/// Enough for a takeover's reads beside the uploads, both of which limit themselves.
+const WAL_REQUESTS_MAX: usize = 64;
+
 /// The limits of this broker.
 pub struct Limits {
     settings: Mutex<DynamicSettings>,
@@ -72,7 +75,10 @@ impl Limits {
     }
 
     pub(super) fn pool_size(&self, kind: RequestKind) -> usize {
-        self.current().pool_sizes[kind as usize] as usize
+        match kind {
+            RequestKind::Wal => WAL_REQUESTS_MAX,
+            _ => self.current().pool_sizes[kind as usize] as usize,
+        }
     }
 }
 

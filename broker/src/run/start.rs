@@ -72,6 +72,7 @@ pub fn lanes(
         fetcher_commands,
         pending_deletions,
         next_waiter: std::sync::atomic::AtomicU64::new(0),
+        wal: Arc::clone(&node.wal),
     });
     lane::start(lane_count(), &shared)
 }

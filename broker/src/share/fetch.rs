@@ -239,7 +239,7 @@ impl ShareFetch<'_> {
         let log = &handle.replica.log;
         let aborted = match (self.config.isolation, remote) {
             (IsolationLevel::ReadUncommitted, _) => Vec::new(),
-            (IsolationLevel::ReadCommitted, Some(remote)) => list.aborted_by(&remote.index.aborted),
+            (IsolationLevel::ReadCommitted, Some(remote)) => list.aborted_by(&remote.aborted()),
             (IsolationLevel::ReadCommitted, None) => {
                 let aborted = log
                     .aborted_batches(list)

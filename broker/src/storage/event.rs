@@ -92,6 +92,13 @@ pub enum Event {
     Move(PartitionId, Box<FinishMove>),
     /// Adds the leader epochs of the remote log to the local ones.
     RestoreEpochs(PartitionId, LeaderEpochCache),
+    /// Applies a command to a diskless partition in this leader epoch. There is a reply only if it succeeds.
+    Diskless(
+        PartitionId,
+        LeaderEpoch,
+        Box<remote_log::LogCommand>,
+        oneshot::Sender<()>,
+    ),
     /// Closes every log and stops the lane.
     Close(oneshot::Sender<Vec<CheckpointOffsets>>),
     /// Wakes the worker for the events that waited for an inline write.
@@ -115,6 +122,7 @@ impl Event {
             | Self::Synced(partition, _)
             | Self::Clean(partition, _)
             | Self::RestoreEpochs(partition, _)
+            | Self::Diskless(partition, ..)
             | Self::Move(partition, _) => Some(*partition),
             Self::Metadata { .. }
             | Self::CollectCheckpoints(_)

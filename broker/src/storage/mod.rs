@@ -30,7 +30,7 @@ mod partition;
 pub mod partition_handle;
 pub mod recovery;
 pub mod remote_status;
-mod settings;
+pub mod settings;
 pub mod shared;
 pub mod stall_watchdog;
 pub mod sync;
@@ -39,3 +39,4 @@ mod testing;
 #[cfg(test)]
 mod tests;
 mod waiter;
+pub mod wal_inbox;

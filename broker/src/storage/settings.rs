@@ -59,7 +59,11 @@ pub fn with_remote_log(mut config: LogConfig, image: &Image, partition: Partitio
     config.remote = config
         .remote
         .and_then(|retention| remote_log::remote_tier(image, partition, retention));
-    if config.remote.is_some() {
+    if config.is_diskless() {
+        // The disk is only a cache, whose limit would not hold if deleted files stayed.
+        (config.flush_messages, config.flush_interval) = (u64::MAX, None);
+        config.file_delete_delay = config.file_delete_delay.min(Duration::from_secs(1));
+    } else if config.remote.is_some() {
         // A broker's default policy may compact, which the controller cannot reject for the topic.
         config.cleanup = cleanup(CleanupPolicy {
             delete: config.cleanup.deletes(),

@@ -23,6 +23,7 @@ use super::partition_handle::PartitionRegistry;
 use super::settings;
 use super::stall_watchdog::StallWatchdog;
 use super::sync::SyncThreads;
+use super::wal_inbox::WalInbox;
 use crate::metrics::BrokerMetrics;
 use crate::replication::FetcherCommand;
 
@@ -57,6 +58,7 @@ pub struct LaneContext {
     pub pending_deletions: UnboundedSender<(Duration, PendingDeletion)>,
     /// The next waiter ID.
     pub next_waiter: AtomicU64,
+    pub wal: Arc<WalInbox>,
 }
 
 impl LaneContext {

@@ -135,6 +135,7 @@ impl Follower {
             (unbounded_channel(), unbounded_channel(), unbounded_channel());
         let partitions = Arc::new(PartitionRegistry::default());
         let shared = Arc::new(LaneContext {
+            wal: Arc::default(),
             broker_id: BrokerId(1),
             config: Arc::new(NodeConfig::with_defaults(Role::Broker, NodeId(1))),
             clock: Arc::new(SimClock::new(WallMs(1_000_000))),

@@ -7,19 +7,24 @@ use std::time::Duration;
 use broker_core::replica::ServingState;
 use broker_core::replica_fetcher::LogWriteOutcome;
 use ids::{LeaderEpoch, PartitionId};
-use partition_log::{LogFault, ReadView};
+use partition_log::{LogFault, ReadView, ScratchEnvironment, ScratchLog};
 use remote_log::format::CopyJob;
-use remote_log::{LeaderContext, LeaderStep, LeaderTask, LocalLog, Outcome, StoreRequest, TopicPolicy};
+use remote_log::{
+    CompactionStep, LeaderContext, LeaderStep, LeaderTask, LocalLog, LogCommand, Outcome, StoreRequest,
+    TopicPolicy,
+};
 use tracing::warn;
 
 use super::commits::Committer;
-use super::restart;
+use super::{restart, wal};
+use crate::cleaner;
 use crate::metrics::RemoteCounter;
 use crate::node::Node;
 use crate::remote::RemoteStorage;
 use crate::storage::event::Event;
 use crate::storage::partition_handle::PartitionHandle;
 use crate::storage::remote_status::LeaderStatus;
+use crate::storage::settings::log_config;
 use crate::storage::shared::topic_settings;
 
 /// The interval at which a task checks whether its replica is ready, or whether the copy quota was raised.
@@ -64,7 +69,9 @@ pub(super) async fn run(
         handle,
         leader_epoch,
     };
+    let mut scratch = None;
     loop {
+        scratch.take_if(|_| !task.is_compacting());
         let changed = leader.handle.remote.changed.notified();
         let outcome = match leader.next_step(&mut task) {
             LeaderStep::Wait(until) => {
@@ -82,6 +89,10 @@ pub(super) async fn run(
                 Some(LogWriteOutcome::Done(_)) => Outcome::Done,
                 _ => Outcome::Rejected,
             },
+            LeaderStep::Compact(step) => leader.compact(step, &mut scratch),
+            LeaderStep::Evict => {
+                wal::send_command(&leader.node, partition, leader_epoch, LogCommand::Evict).await
+            }
             LeaderStep::RestoreEpochs(epochs) => {
                 leader.handle.lane.send(Event::RestoreEpochs(partition, epochs));
                 Outcome::Done
@@ -178,6 +189,31 @@ impl Leader {
             .remote
             .add(RemoteCounter::CopyBytes, size_bytes);
         Outcome::Copied(segment)
+    }
+
+    fn compact(&self, step: CompactionStep, scratch: &mut Option<ScratchLog>) -> Outcome {
+        let (node, handle, image) = (
+            &self.node,
+            &self.handle,
+            Arc::clone(&self.node.published.load().image),
+        );
+        let env = ScratchEnvironment {
+            parent: handle.log.clone(),
+            topic: handle.id.topic,
+            config: log_config(
+                &topic_settings(&node.config, &image, handle.id.topic),
+                node.config.millis("producer.id.expiration.ms"),
+            ),
+            limits: cleaner::limits(&cleaner::effective_settings(node, &image)),
+            entropy: Arc::clone(&node.entropy),
+            now: node.clock.wall(),
+        };
+        tokio::task::block_in_place(|| step.execute(scratch, &env)).unwrap_or_else(|why| {
+if handle.is_leader() {
+warn!(partition = %handle.name, %why, "cannot compact a diskless partition; it must fit on this broker's disk");
+}
+Outcome::Rejected
+})
     }
 
     async fn read_log<T: Send + 'static>(

@@ -1,4 +1,4 @@
-//! Tiered storage: executes the steps of the `remote-log` crate, and reads across both tiers.
+//! Tiered storage and diskless topics: executes the steps of the `remote-log` crate, and reads across both tiers.
 
 mod collector;
 mod commits;
@@ -6,4 +6,6 @@ mod leader;
 pub mod problems;
 pub mod reads;
 pub mod restart;
+pub mod scan;
 pub mod supervisor;
+mod wal;

@@ -25,7 +25,11 @@ pub fn store_problem(node: &Node, image: &Image) -> Option<TieringProblem> {
             next_step,
         ));
     };
-    if !RequiredLevel::FOR_TIERING.is_met(image) && image.tiered_topics().next().is_some() {
+    let (level, effect) = match image.diskless_topics().next() {
+        Some(_) => (RequiredLevel::FOR_DISKLESS, "diskless topics acknowledge nothing"),
+        None => (RequiredLevel::FOR_TIERING, "segments stay on disk"),
+    };
+    if !level.is_met(image) && image.tiered_topics().next().is_some() {
         return Some(problem(
             "the restored feature levels do not allow the object store".to_owned(),
             "run `millrace features upgrade`",
@@ -39,12 +43,26 @@ pub fn store_problem(node: &Node, image: &Image) -> Option<TieringProblem> {
             next_step,
         ));
     }
-    let cause = format!(
-        "the object store {} is failing, so segments stay on disk and remote reads wait: {}",
-        remote.url,
-        remote.client.problem()?
-    );
-    Some(problem(cause, CHECK_STORE))
+    if node.wal.with_status(|it| it.ignores_conditions) {
+        let cause = format!(
+            "the object store {} ignores conditional writes, so {effect}",
+            remote.url
+        );
+        return Some(problem(
+            cause,
+            "use a store that supports If-None-Match, and restart the broker",
+        ));
+    }
+    if let Some(why) = remote.client.problem() {
+        let cause = format!(
+            "the object store {} is failing, so {effect} and remote reads wait: {why}",
+            remote.url
+        );
+        return Some(problem(cause, CHECK_STORE));
+    }
+    node.wal.is_backlogged().then(|| problem(
+"it rejects writes to diskless topics, because too many records wait for the object store or for the controllers".to_owned(),
+"check the controller quorum and the store's bandwidth, or add brokers"))
 }
 
 /// Returns the problem of one replica.
@@ -54,6 +72,12 @@ pub fn partition_problem(node: &Node, image: &Image, handle: &PartitionHandle) -
         cause,
         next_step: next_step.to_owned(),
     };
+    if let Some(why) = node.wal.with_status(|it| it.problems.get(&handle.id).cloned()) {
+        return Some(problem(
+            format!("the new leader does not serve, because {why}"),
+            "restore the objects under wal/, or delete the topic",
+        ));
+    }
     if let Some(object) = handle.remote.unreadable(node.now()) {
         return Some(problem(
             object.to_string(),
@@ -74,7 +98,10 @@ pub fn partition_problem(node: &Node, image: &Image, handle: &PartitionHandle) -
     let is_deferred = matches!(view.serving, ServingState::Follower { .. })
         && (state.leader, state.leader_epoch) == (Some(node.id), view.leader_epoch);
     is_deferred.then(|| {
-        let cause = "the leader lacks records that are in the object store, and serves once it has restarted its log there";
+        let cause = match image.is_diskless(handle.id.topic) {
+true => "the new leader serves once it has read the write-ahead log from the object store",
+false => "the leader lacks records that are in the object store, and serves once it has restarted its log there",
+};
         problem(cause.to_owned(), CHECK_STORE)
     })
 }

@@ -15,7 +15,7 @@ use crate::node::Node;
 use crate::storage::partition_handle::PartitionHandle;
 
 /// A lookup that waits for memory in the cache is woken by nothing, so it is repeated at this interval.
-const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
+pub(super) const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Both tiers of a local replica's log.
 #[derive(Clone, Copy)]
@@ -83,7 +83,15 @@ impl TieredLog<'_> {
         {
             return Ok(None);
         }
-        self.try_lookup(|reader| reader.read(from, wanted_bytes))
+        let mut read = self.try_lookup(|reader| reader.read(from, wanted_bytes))?;
+        if let Some(RemoteRead::Batches(batches)) = &mut read
+            && !batches
+                .add_unflushed_aborts(&self.handle.log)
+                .map_err(|fault| errors::code_for_fault(&fault))?
+        {
+            return Ok(None);
+        }
+        Ok(read)
     }
 
     /// Charges remote bytes that a client gets to the fetch quota.

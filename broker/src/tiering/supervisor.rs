@@ -10,7 +10,7 @@ use remote_log::LeaderTask;
 use tokio::task::JoinHandle;
 
 use super::commits::Committer;
-use super::{collector, leader};
+use super::{collector, leader, wal};
 use crate::node::Node;
 use crate::remote::RemoteStorage;
 
@@ -28,6 +28,11 @@ pub async fn run(node: Arc<Node>) {
     let Some(remote) = &node.remote else { return };
     let committer = Arc::new(Committer::default());
     let _collector = OwnedTask(remote.spawn(collector::run(
+        Arc::clone(&node),
+        Arc::clone(remote),
+        Arc::clone(&committer),
+    )));
+    let _wal = OwnedTask(remote.spawn(wal::run(
         Arc::clone(&node),
         Arc::clone(remote),
         Arc::clone(&committer),

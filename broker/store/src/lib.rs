@@ -85,6 +85,17 @@ impl Store {
         after: Option<&str>,
         limit: usize,
     ) -> Result<Vec<String>, StoreError> {
+        let objects = self.list_sizes(prefix, after, limit).await?;
+        Ok(objects.into_iter().map(|(key, _)| key).collect())
+    }
+
+    /// Like [`Store::list`], with the size of each object.
+    pub async fn list_sizes(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<(String, u64)>, StoreError> {
         validate_prefix(prefix)?;
         match &self.0 {
             Backend::Directory(directory) => directory.list(prefix, after, limit).await,

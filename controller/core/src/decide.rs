@@ -4,6 +4,7 @@ use crate::brokers::{assignment, fencing, heartbeat, producer_ids, registration,
 use crate::command::Command;
 use crate::configs::alter_configs;
 use crate::decision::{Decision, DecisionContext};
+use crate::diskless;
 use crate::features::{gate, update_features};
 use crate::leaders::{alter_partition, elect_leaders, preferred, unclean_election};
 use crate::liveness::BrokerLiveness;
@@ -24,7 +25,8 @@ pub fn decide(
     liveness: &BrokerLiveness,
     command: &Command,
 ) -> Result<Decision, Refusal> {
-    let decision = dispatch(context, liveness, command)?;
+    let mut decision = dispatch(context, liveness, command)?;
+    diskless::leaders::add_elections(context.image, &mut decision);
     gate::check_records(context.image, &decision.records)?;
     Ok(decision)
 }
@@ -74,6 +76,7 @@ fn dispatch(
         Command::EndRestartLeases => Ok(expiry::end_leases(context, liveness)),
         Command::SetMaintenance { broker, is_on } => maintenance::set(context, *broker, *is_on),
         Command::EnforceMaintenance => Ok(maintenance::enforce(context)),
+        Command::PlaceDisklessLeaders { balances } => Ok(diskless::leaders::place(context.image, *balances)),
         Command::CommitRemote {
             broker,
             epoch,

@@ -29,6 +29,7 @@ pub struct ElectionConfig {
     /// The ISR size that a write needs, capped by the partition's replica count (R3.20).
     pub min_isr: usize,
     pub unclean: UncleanPolicy,
+    pub is_diskless: bool,
 }
 
 /// Computes each topic's election settings once.
@@ -67,9 +68,11 @@ impl<'a> ElectionConfigCache<'a> {
             _ => self.defaults.clone(),
         };
         let min_isr = usize::try_from(topic_settings.min_isr).unwrap_or(usize::MAX);
+        let is_diskless = self.image.is_diskless(topic.id);
         let config = ElectionConfig {
             min_isr,
-            unclean: match topic_settings.unclean_election {
+            is_diskless,
+            unclean: match topic_settings.unclean_election && !is_diskless {
                 true => UncleanPolicy::Allowed,
                 false => UncleanPolicy::Forbidden,
             },

@@ -19,6 +19,7 @@
 pub mod command;
 pub mod decision;
 mod directories;
+mod diskless;
 pub mod election_config;
 pub mod mutants;
 pub mod mutation_quota;

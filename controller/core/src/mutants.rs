@@ -57,4 +57,8 @@ metadata::define_mutants! {
     RemoteCommitIgnoresEpoch = "remote_commit_ignores_epoch",
     /// A pointer is replaced although the commit is based on an older one.
     RemoteCommitIgnoresVersion = "remote_commit_ignores_version",
+    /// A flush also releases the WALs that were closed after it began.
+    UnknownWalsReleased = "unknown_wals_released",
+    /// A broker may trim its WAL after it was closed.
+    ClosedWalTrimmed = "closed_wal_trimmed",
 }

@@ -290,6 +290,7 @@ fn register_broker(message: v1::Register) -> Result<RegisterBroker, MalformedFie
         features: features?,
         rack: message.rack,
         has_object_store: message.has_object_store,
+        is_ephemeral: message.is_ephemeral,
         static_min_isr: message
             .min_insync_replicas
             .filter(|count| (1..=MIN_ISR_MAX).contains(count)),

@@ -72,6 +72,7 @@ async fn register(inbox: &CommandQueue, node: NodeIndex) -> Option<BrokerEpoch> 
         unserved_incarnations: Vec::new(),
         static_min_isr: Some(1),
         has_object_store: false,
+        is_ephemeral: false,
     };
     match submit(inbox, Command::RegisterBroker(command))
         .await

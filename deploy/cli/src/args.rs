@@ -17,6 +17,7 @@ use crate::commands::features::FeaturesCommand;
 use crate::commands::group::GroupCommand;
 use crate::commands::kubernetes::KubernetesCommand;
 use crate::commands::metadata::MetadataCommand;
+use crate::commands::metadata::restore::cluster::ClusterCommand;
 use crate::commands::options::BootstrapArgs;
 use crate::commands::partition::PartitionCommand;
 use crate::commands::produce::args::ProduceArgs;
@@ -156,6 +157,9 @@ pub enum Command {
         #[command(subcommand)]
         command: MetadataCommand,
     },
+    /// Restore a cluster from its object store.
+    #[command(subcommand)]
+    Cluster(ClusterCommand),
     /// Explain the state of a topic, partition, broker, controller, group or feature, and suggest the least costly next step.
     Explain(ExplainArgs),
     /// Commands that the Helm chart runs inside pods.
@@ -164,7 +168,7 @@ pub enum Command {
         #[command(subcommand)]
         command: KubernetesCommand,
     },
-    /// Check the object store for tiered storage.
+    /// Check the object store for tiered and diskless topics.
     #[command(subcommand)]
     Store(StoreCommand),
     /// Inspect the files of a partition log.

@@ -55,7 +55,15 @@ impl NodeArgs {
             }
             None => default_file.to_owned(),
         };
-        NodeConfig::load(Some(&text), &self.sets, local_sources(&host::env_vars()))
-            .map_err(|errors| errors.iter().map(ToString::to_string).collect())
+        load_config(&text, &self.sets)
     }
+}
+
+/// Merges the text of a configuration file, the environment and the overrides.
+///
+/// # Errors
+/// Returns one message per problem.
+pub fn load_config(text: &str, sets: &[(String, String)]) -> Result<NodeConfig, Vec<String>> {
+    NodeConfig::load(Some(text), sets, local_sources(&host::env_vars()))
+        .map_err(|errors| errors.iter().map(ToString::to_string).collect())
 }

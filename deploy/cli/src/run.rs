@@ -78,6 +78,7 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Controller { command } => controller::run(command, style).await,
         Command::Features { command } => features::run(command, style).await,
         Command::Metadata { command } => metadata::run(command, style).await,
+        Command::Cluster(command) => metadata::restore::cluster::run(command, style).await,
         Command::Explain(args) => explain::run(args, style).await,
         Command::Kubernetes { command } => kubernetes::run(command).await,
         Command::Log {

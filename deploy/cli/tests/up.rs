@@ -709,3 +709,35 @@ async fn tiered_rejects_another_store() {
     position(&lines, "object.store.url cannot be set");
     assert!(!fixture.cluster().exists());
 }
+
+async fn start_and_stop(fixture: &Fixture, args: &[&str]) {
+    let mut up = fixture.up(args);
+    up.ready_line().await;
+    up.terminate();
+    assert_eq!(up.wait_for_exit().await.0, Some(0));
+}
+
+#[tokio::test]
+async fn diskless_is_remembered() {
+    let fixture = Fixture::new();
+    start_and_stop(&fixture, &["--diskless"]).await;
+
+    start_and_stop(&fixture, &[]).await;
+
+    let config =
+        |node: &str| std::fs::read_to_string(fixture.cluster().join(node).join("server.properties")).unwrap();
+    assert!(config("broker-1").contains("log.dirs.ephemeral=true"));
+    assert!(config("broker-1").contains("object.store.url="));
+    assert!(config("controller-101").contains("log.diskless.enable=true"));
+}
+
+#[tokio::test]
+async fn an_existing_cluster_cannot_become_diskless() {
+    let fixture = Fixture::new();
+    start_and_stop(&fixture, &[]).await;
+
+    let (code, lines) = fixture.up(&["--diskless"]).wait_for_exit().await;
+
+    assert_eq!(code, Some(2));
+    position(&lines, "use a new --dir");
+}

@@ -16,6 +16,7 @@ use crate::restart::RestartImage;
 use crate::rollback::{RollbackImage, TermHistory};
 use crate::security::SecurityImage;
 use crate::snapshot::SnapshotHeader;
+use crate::wal::WalImage;
 use ids::{BrokerId, PartitionId, ProducerId, TopicId};
 
 pub use crate::replay::ChangedKeys;
@@ -32,6 +33,8 @@ pub struct Delta {
     pub rollback: Option<RollbackImage>,
     /// The new restart leases and maintenance modes, if any changed.
     pub restarts: Option<RestartImage>,
+    /// The new state of the write-ahead logs, if it changed.
+    pub wal: Option<WalImage>,
     /// The new state of the object store, if it changed.
     pub object_store: Option<Option<AttachedStore>>,
     /// Pointers to remote logs that were set or removed (`None`).
@@ -102,6 +105,7 @@ impl Delta {
                 .changed_since(&before.remote)
                 .map(|id| (id, after.remote.logs.get(&id).copied()))
                 .collect(),
+            wal: (before.wal != after.wal).then(|| after.wal.clone()),
             restarts: (before.restarts != after.restarts).then(|| after.restarts.clone()),
             rollback: (before.rollback != after.rollback).then(|| after.rollback.clone()),
             brokers: changed_values(&touched.brokers, &before.brokers, &after.brokers),
@@ -165,6 +169,7 @@ impl Delta {
             && self.security.is_none()
             && self.rollback.is_none()
             && self.restarts.is_none()
+            && self.wal.is_none()
             && self.object_store.is_none()
             && self.remote_logs.is_empty()
             && self.next_producer_id.is_none()
@@ -176,6 +181,9 @@ impl Delta {
         apply_changes(&mut image.configs, &self.configs);
         apply_changes(&mut image.remote.logs, &self.remote_logs);
         image.remote.store = self.object_store.unwrap_or(image.remote.store);
+        if let Some(wal) = &self.wal {
+            image.wal = wal.clone();
+        }
         if let Some(access) = &self.security {
             image.security = access.clone();
         }

@@ -17,7 +17,9 @@ pub fn can_drain(image: &Image, id: BrokerId) -> bool {
         // A drain cancels a reassignment to the broker, and waits for one away from it.
         let needs_target =
             !partition.adding_replicas.contains(&id) && !partition.removing_replicas.contains(&id);
-        let has_target = targets.iter().any(|target| !partition.replicas.contains(target));
+        let has_target = targets
+            .iter()
+            .any(|target| !partition.replicas.contains(target) && !image.brokers[target].is_ephemeral);
         partition.leader.is_some_and(|leader| leader != id) && (has_target || !needs_target)
     };
     let mut hosted = image

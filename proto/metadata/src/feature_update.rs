@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::diskless::{self, DISKLESS_ENABLE};
 use crate::drain::can_drain;
 use crate::feature::{
     ELIGIBLE_LEADER_REPLICAS, MIN_ISR_CONFIG, RequiredLevel, SupportedFeatures, first_release_features,
@@ -16,6 +17,7 @@ use crate::record::{ConfigResource, LevelRange, Record};
 use crate::remote::{REMOTE_STORAGE_ENABLE, RemoteImage};
 use crate::snapshot::snapshot_records;
 use crate::tiering::pointer_records;
+use crate::wal::WalImage;
 use ids::ControllerId;
 
 /// The features that each controller supports. `None` for a controller that did not respond.
@@ -152,16 +154,22 @@ pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeL
     rest.topics.clear();
     // A lease is temporary, so a downgrade releases it and loses nothing.
     rest.restarts.leases.clear();
-    // Without a tiered topic, every pointer is empty.
-    rest.remote = RemoteImage::default();
+    // Without a tiered topic, every pointer and every WAL is empty.
+    (rest.remote, rest.wal) = (RemoteImage::default(), WalImage::default());
     let mut lost: BTreeMap<RequiredLevel, Vec<Record>> = BTreeMap::new();
-    for topic in image
-        .tiered_topics()
-        .filter(|_| is_dropped(&RequiredLevel::FOR_TIERING))
-    {
-        let resource = ConfigResource::Topic(topic.name.clone());
-        let enabled = config_record(resource, REMOTE_STORAGE_ENABLE, Some(true.to_string()));
-        lost.entry(RequiredLevel::FOR_TIERING).or_default().push(enabled);
+    for topic in image.tiered_topics() {
+        let (requirement, key) = match image.is_diskless(topic.id) {
+            true => (RequiredLevel::FOR_DISKLESS, DISKLESS_ENABLE),
+            false => (RequiredLevel::FOR_TIERING, REMOTE_STORAGE_ENABLE),
+        };
+        if is_dropped(&requirement) {
+            let enabled = config_record(
+                ConfigResource::Topic(topic.name.clone()),
+                key,
+                Some(true.to_string()),
+            );
+            lost.entry(requirement).or_default().push(enabled);
+        }
     }
     for record in snapshot_records(&rest) {
         if let Some(requirement) = RequiredLevel::for_record(&record)
@@ -194,6 +202,9 @@ pub fn feature_update_records(image: &Image, name: &str, level: i16, controller_
             node: *node,
             lease: None,
         }));
+    }
+    if name == RequiredLevel::FOR_DISKLESS.feature && level < RequiredLevel::FOR_DISKLESS.level {
+        records.extend(diskless::removal_records(&image.wal));
     }
     if name == RequiredLevel::FOR_TIERING.feature && level < RequiredLevel::FOR_TIERING.level {
         records.extend(pointer_records(image.remote.logs.keys().map(|id| (*id, None))));

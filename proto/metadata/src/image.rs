@@ -16,6 +16,7 @@ use crate::remote::RemoteImage;
 use crate::restart::RestartImage;
 use crate::rollback::{Counters, Lineage, RollbackImage, TermHistory};
 use crate::security::SecurityImage;
+use crate::wal::WalImage;
 use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, PartitionIndex,
     ProducerId, Term, TopicId,
@@ -37,6 +38,8 @@ pub struct Image {
     pub restarts: RestartImage,
     /// The object store and the remote logs.
     pub remote: RemoteImage,
+    /// The write-ahead logs of diskless topics.
+    pub wal: WalImage,
     /// Registered brokers, fenced ones included.
     pub brokers: OrdMap<BrokerId, Arc<Broker>>,
     /// Topics by ID.
@@ -72,6 +75,8 @@ pub struct Broker {
     pub static_min_isr: Option<u32>,
     /// The broker is configured for tiered storage.
     pub has_object_store: bool,
+    /// `log.dirs.ephemeral`: the broker hosts only diskless partitions.
+    pub is_ephemeral: bool,
     /// Online log directories.
     pub directories: Vec<DirectoryId>,
     /// The directories that get no new replicas, as the broker last reported (R3.83).

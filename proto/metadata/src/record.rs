@@ -7,6 +7,7 @@ use crate::remote::{AttachedStore, RemoteLog};
 use crate::restart::{ClusterNode, RestartLease};
 use crate::rollback::{Counters, ReportedLogs, Rollback, TermHistory};
 use crate::security::{Acl, QuotaEntity, QuotaKey, Rate, ScramCredential, ScramMechanism};
+use crate::wal::WalChange;
 use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, PartitionIndex,
     ProducerId, TopicId,
@@ -121,6 +122,8 @@ pub enum Record {
     RemoteLogsChanged(Vec<(PartitionId, Option<RemoteLog>)>),
     /// The object store was attached, received a newer metadata copy, or was detached.
     ObjectStoreSet(Option<AttachedStore>),
+    /// The state of the write-ahead logs changed.
+    WalChanged(WalChange),
 }
 
 /// A network address under a listener name.
@@ -201,6 +204,8 @@ pub struct BrokerRegistered {
     pub static_min_isr: Option<u32>,
     /// The broker is configured for tiered storage.
     pub has_object_store: bool,
+    /// `log.dirs.ephemeral`: the broker hosts only diskless partitions.
+    pub is_ephemeral: bool,
     /// The log directories that are online.
     pub directories: Vec<DirectoryId>,
     /// New incarnations start fenced (R1.3).

@@ -5,6 +5,11 @@
 use ids::{LeaderEpoch, MetadataOffset, Offset, PartitionId, Uuid};
 use imbl::OrdMap;
 
+use crate::wal::WalRequest;
+
+/// The topic key that makes a topic diskless.
+pub const DISKLESS_ENABLE: &str = "diskless.enable";
+
 /// The topic key that turns tiered storage on.
 pub const REMOTE_STORAGE_ENABLE: &str = "remote.storage.enable";
 
@@ -74,6 +79,7 @@ pub enum RemoteChange {
     },
     /// Attaches the store, or records a newer metadata copy in it.
     Store(AttachedStore),
+    Wal(WalRequest),
 }
 
 impl RemoteImage {

@@ -1,12 +1,13 @@
 //! Conversion between an image and the records of a snapshot.
 //!
 //! The order is: features, brokers, each topic with its partitions and configuration, other configuration, ACLs,
-//! quotas, credentials, producer IDs, tiered storage, the most recent rollback, the term history.
+//! quotas, credentials, producer IDs, tiered storage, write-ahead logs, the most recent rollback, the term history.
 //!
 //! Equal images must give equal snapshots.
 
 use std::collections::BTreeMap;
 
+use crate::diskless::wal_records;
 use crate::image::{Broker, Image, Topic};
 use crate::record::{BrokerRegistered, ConfigResource, PartitionCreated, Record};
 use crate::replay::{ChangedKeys, ReplayError};
@@ -110,6 +111,7 @@ pub fn snapshot_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
         .chain(pointer_records(
             image.remote.logs.iter().map(|(id, log)| (*id, Some(*log))),
         ))
+        .chain(wal_records(&image.wal))
         .chain(restart_records(image))
         .chain(rollback_records(image))
 }
@@ -185,6 +187,7 @@ fn registration_record(id: BrokerId, broker: &Broker) -> Record {
         rack: broker.rack.clone(),
         static_min_isr: broker.static_min_isr,
         has_object_store: broker.has_object_store,
+        is_ephemeral: broker.is_ephemeral,
         directories: broker.directories.clone(),
         fenced: broker.fenced,
         in_controlled_shutdown: broker.in_controlled_shutdown,

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use ids::{PartitionId, TopicId};
+use ids::{MetadataOffset, PartitionId, TopicId};
 
 use crate::image::{Image, Topic};
 use crate::record::{ConfigResource, Record};
-use crate::remote::{COMMIT_CHANGES_MAX, REMOTE_STORAGE_ENABLE, RemoteLog};
+use crate::remote::{COMMIT_CHANGES_MAX, DISKLESS_ENABLE, REMOTE_STORAGE_ENABLE, RemoteLog};
 
-/// The topics that the cluster itself writes. They are never tiered, because coordinators load them from disk.
+/// The topics that the cluster itself writes. They can be diskless, but ignore `remote.storage.enable`.
 pub const INTERNAL_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
 
 /// Returns true if a topic's overrides set a boolean key to true.
@@ -28,16 +28,19 @@ pub fn pointer_records(logs: impl IntoIterator<Item = (PartitionId, Option<Remot
 }
 
 impl Image {
-    /// Returns true if the topic exists and uses tiered storage.
+    /// Returns true if the topic exists and has remote logs. That includes diskless topics.
     #[must_use]
     pub fn is_tiered(&self, topic: TopicId) -> bool {
-        let topic = self
-            .topics
-            .get(&topic)
-            .filter(|topic| !INTERNAL_TOPICS.contains(&topic.name.as_str()));
-        topic
-            .and_then(|topic| self.configs.get(&ConfigResource::Topic(topic.name.clone())))
-            .is_some_and(|overrides| is_enabled(overrides, REMOTE_STORAGE_ENABLE))
+        self.topic_overrides(topic).is_some_and(|overrides| {
+            let is_internal = || INTERNAL_TOPICS.contains(&self.topics[&topic].name.as_str());
+            is_enabled(overrides, DISKLESS_ENABLE)
+                || (is_enabled(overrides, REMOTE_STORAGE_ENABLE) && !is_internal())
+        })
+    }
+
+    pub(crate) fn topic_overrides(&self, topic: TopicId) -> Option<&BTreeMap<String, String>> {
+        let resource = ConfigResource::Topic(self.topics.get(&topic)?.name.clone());
+        self.configs.get(&resource).map(AsRef::as_ref)
     }
 
     /// Returns the topics that use tiered storage.
@@ -52,13 +55,17 @@ impl Image {
     /// newest manifest in the store, and nothing may be concluded from the pointer meanwhile.
     #[must_use]
     pub fn is_remote_log_stale(&self, id: PartitionId) -> bool {
+        self.predates_rollback(id, self.remote.log(id).version)
+    }
+
+    /// Returns true if both the partition and a fact about it, recorded at `offset`, are from before the last rollback.
+    pub(crate) fn predates_rollback(&self, id: PartitionId, offset: MetadataOffset) -> bool {
         self.rollback
             .last
             .zip(self.partition(id))
             .is_some_and(|(rollback, partition)| {
                 // A partition that was created after the rollback has a lower leader epoch.
-                rollback.floor.leader_epoch <= partition.leader_epoch
-                    && self.remote.log(id).version < rollback.floor.next_offset
+                rollback.floor.leader_epoch <= partition.leader_epoch && offset < rollback.floor.next_offset
             })
     }
 }

@@ -99,6 +99,7 @@ fn registered(image: &Image, broker: BrokerId, b: u8) -> Record {
         in_controlled_shutdown: false,
         static_min_isr: None,
         has_object_store: false,
+        is_ephemeral: false,
     })
 }
 

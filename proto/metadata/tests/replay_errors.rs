@@ -47,6 +47,7 @@ fn registered(epoch: i64, incarnation: u128) -> Record {
         in_controlled_shutdown: false,
         static_min_isr: None,
         has_object_store: false,
+        is_ephemeral: false,
     })
 }
 

@@ -52,6 +52,9 @@ struct Arguments {
     /// Give every run tiered topics.
     #[arg(long)]
     tiered: bool,
+    /// Give every run diskless topics.
+    #[arg(long)]
+    diskless: bool,
     /// Enable this mutant. Needs a build with the feature `mutants`.
     #[arg(long)]
     mutant: Option<String>,
@@ -101,6 +104,7 @@ fn parse_limits(arguments: &Arguments) -> Result<Constraints, String> {
         );
     }
     limits.tiered = arguments.tiered;
+    limits.diskless = arguments.diskless;
     limits.benign_faults = arguments.trouble;
     limits.safety_max = arguments.safety_ms.map(Duration::from_millis);
     let extras = arguments.without.iter().map(|name| {

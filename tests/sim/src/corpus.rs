@@ -69,12 +69,28 @@ pub const TIERING_MARKS: &[Mark] = &[
     Mark::RemoteLogRecovered,
 ];
 
+/// Marks for diskless topics, which dedicated runs must reach.
+pub const DISKLESS_MARKS: &[Mark] = &[
+    Mark::WalSealed,
+    Mark::WalWriterFenced,
+    Mark::WalSealRaceLost,
+    Mark::WalReplayed,
+    Mark::WalDeleted,
+    Mark::WalBacklogged,
+    Mark::StoreConflict,
+    Mark::RemoteLogCompacted,
+    Mark::CoordinatorReadRemote,
+    Mark::AllDisksWiped,
+    Mark::ClusterRestored,
+];
+
 /// Marks too rare for the corpus, listed so that they are not mistaken for covered.
 pub const NOT_REQUIRED: &[Mark] = &[
     Mark::TwoQuorumLeaders,
     Mark::TailLost,
     Mark::LogFullyTruncated,
     Mark::IsolatedUntilTimeout,
+    Mark::DisklessTopicLost,
 ];
 
 /// The names of the required marks that were not reached.
@@ -90,6 +106,7 @@ pub fn missing(coverage: &Coverage) -> Vec<&'static str> {
             CONSUMER_GROUP_MARKS,
             SHARE_GROUP_MARKS,
             TIERING_MARKS,
+            DISKLESS_MARKS,
         ]
         .concat()
         .contains(mark)

@@ -208,6 +208,30 @@ marks! {
     RemoteEpochsRestored = "remote_epochs_restored",
     /// A leader found its remote log again after a metadata rollback.
     RemoteLogRecovered = "remote_log_recovered",
+    /// A takeover sealed a write-ahead log (WAL).
+    WalSealed = "wal_sealed",
+    /// The upload of a WAL object met a seal.
+    WalWriterFenced = "wal_writer_fenced",
+    /// The writer of a WAL was faster than a seal.
+    WalSealRaceLost = "wal_seal_race_lost",
+    /// A takeover appended records from a WAL.
+    WalReplayed = "wal_replayed",
+    /// Flushed WAL objects were deleted.
+    WalDeleted = "wal_deleted",
+    /// An append was rejected, because too many bytes waited for the store.
+    WalBacklogged = "wal_backlogged",
+    /// The store rejected a conditional write with status 409.
+    StoreConflict = "store_conflict",
+    /// A leader committed a compacted remote log.
+    RemoteLogCompacted = "remote_log_compacted",
+    /// A coordinator loaded records from the object store.
+    CoordinatorReadRemote = "coordinator_read_remote",
+    /// All brokers lost their disks at once.
+    AllDisksWiped = "all_disks_wiped",
+    /// The cluster continued from the object store alone.
+    ClusterRestored = "cluster_restored",
+    /// A run ended early, because a rollback lost both the creation and the configuration of a diskless topic.
+    DisklessTopicLost = "diskless_topic_lost",
 }
 
 /// Hit counts per mark.

@@ -27,6 +27,14 @@ pub struct Incarnation {
     pub boot: u32,
 }
 
+impl Incarnation {
+    /// The name under which the checkers of compaction know the remote logs.
+    pub const STORE: Self = Self {
+        broker: BrokerId(-1),
+        boot: 0,
+    };
+}
+
 impl std::fmt::Debug for Incarnation {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "broker {} (process {})", self.broker, self.boot)

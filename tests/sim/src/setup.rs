@@ -18,7 +18,7 @@ use partition_log::{CleanupPolicy, LogConfig, RemoteTier};
 use crate::broker::{CLUSTER, Config, CoordinatorConfig, LineageFile};
 use crate::client::HEARTBEAT_INTERVAL;
 use crate::message::LEDGER;
-use crate::plan::{FaultKind, Plan, TieringMode};
+use crate::plan::{FaultKind, Plan, TieringMode, TopicKind};
 use crate::quorum::{ELECTION_TIMEOUT_MAX, ELECTION_TIMEOUT_MIN};
 
 /// `metadata.max.idle.interval.ms`.
@@ -48,8 +48,7 @@ const SHARE_STATE_SEGMENT_BYTES_MIN: u32 = 8 * 1024;
 /// Returns a topic's log configuration: the run's broker defaults with the topic's overrides.
 #[must_use]
 pub fn log_config(config: &Config, image: &Image, partition: PartitionId, topic: &str) -> LogConfig {
-    let compacted = config.compacted_log.as_ref().filter(|_| may_be_compacted(topic));
-    let broker = compacted.unwrap_or(&config.log);
+    let broker = compacted_log_config(config, topic).unwrap_or(&config.log);
     let altered = image.configs.get(&ConfigResource::Topic(topic.to_owned()));
     let number = |key: &str| altered?.get(key)?.trim().parse().ok();
     let mut log = LogConfig {
@@ -65,7 +64,16 @@ pub fn log_config(config: &Config, image: &Image, partition: PartitionId, topic:
     }
     if let Some((plan, settings)) = config.tiering.zip(tiered_topic_settings(config, image, topic)) {
         let millis = |limit: Duration| limit.as_millis() as u64;
-        (log.segment_bytes, log.retention_bytes) = (plan.segment_bytes, settings.retention_bytes);
+        if is_plain(topic) || topic == LEDGER {
+            log.segment_bytes = plan.segment_bytes;
+        }
+        if settings.cleanup.compact && settings.cleanup.delete {
+            log.cleanup = CleanupPolicy::CompactAndDelete;
+        }
+        if settings.is_diskless {
+            log.flush_messages = u64::MAX;
+        }
+        log.retention_bytes = settings.retention_bytes;
         log.retention_ms = settings.retention.map(millis);
         log.remote = settings.tiering.and_then(|tiering| {
             let retention = RemoteTier {
@@ -82,23 +90,38 @@ pub fn log_config(config: &Config, image: &Image, partition: PartitionId, topic:
     log
 }
 
-/// Returns the effective settings of a topic that the run tiers, even while its tiering is off.
-#[must_use]
-pub fn tiered_topic_settings(config: &Config, image: &Image, topic: &str) -> Option<TopicSettings> {
-    (config.tiering.is_some() && may_be_tiered(topic)).then(|| {
-        TopicSettings::effective(&ConfigLayers {
-            topic: &image.configs.get(&ConfigResource::Topic(topic.to_owned())),
-            node_dynamic: &(),
-            cluster: &(),
-            node: &config.node,
-        })
-    })
+fn compacted_log_config<'a>(config: &'a Config, topic: &str) -> Option<&'a LogConfig> {
+    let is_tiered = config
+        .tiering
+        .is_some_and(|plan| plan.kind(topic) == TopicKind::Tiered);
+    config
+        .compacted_log
+        .as_ref()
+        .filter(|_| may_be_compacted(topic) && !is_tiered)
 }
 
-/// Returns true for topics that are tiered when the run enables tiering.
+/// Returns the effective settings of a diskless topic, or of one that the run tiers, even while its tiering is off.
 #[must_use]
-pub fn may_be_tiered(topic: &str) -> bool {
-    is_plain(topic) || topic == LEDGER
+pub fn tiered_topic_settings(config: &Config, image: &Image, topic: &str) -> Option<TopicSettings> {
+    let plan = config
+        .tiering
+        .filter(|plan| plan.kind(topic) != TopicKind::Classic)?;
+    let mut settings = TopicSettings::effective(&ConfigLayers {
+        topic: &image.configs.get(&ConfigResource::Topic(topic.to_owned())),
+        node_dynamic: &(),
+        cluster: &(),
+        node: &config.node,
+    });
+    if let Some(log) = compacted_log_config(config, topic) {
+        // The checkers expect the newest value of each key, except in the transactions' topic.
+        (settings.cleanup.compact, settings.cleanup.delete) = (true, topic == LEDGER);
+        settings.retention = None;
+        settings.retention_bytes.take_if(|_| topic != LEDGER);
+        settings.segment_bytes = plan.segment_bytes;
+        settings.dirty_ppm_min = log.compaction.min_dirty_ppm;
+        settings.compaction_lag_max = log.compaction.max_lag_ms.map(Duration::from_millis);
+    }
+    Some(settings)
 }
 
 /// Returns true for topics that plain producers and consumers use, and that may be deleted.
@@ -240,7 +263,10 @@ pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures, lineage: L
         me: BrokerId(id),
         levels,
         lineage,
-        checks_lineage: plan.faults.iter().any(|fault| fault.kind == FaultKind::Rollback),
+        checks_lineage: plan
+            .faults
+            .iter()
+            .any(|fault| matches!(fault.kind, FaultKind::Rollback | FaultKind::Restore)),
         controllers: controllers.collect(),
         lag_max: plan.lag_max,
         is_witness: plan.witnesses,
@@ -325,8 +351,8 @@ pub fn create_topic_request(plan: &Plan, index: usize, entropy: u128) -> CreateT
             Some("true".to_owned()),
         )
     });
-    let tiering = plan.tiering.filter(|_| may_be_tiered(&name));
-    let tiering = tiering
+    let tiering = plan
+        .tiering
         .map(|plan| plan.topic_configs(index, &name, TieringMode::Enabled))
         .into_iter()
         .flatten();

@@ -353,7 +353,9 @@ pub fn write_outcome_for(wait: WaitOutcome) -> WriteOutcome {
 #[must_use]
 pub fn write_error_for(reason: ProduceRefusal) -> WriteError {
     match reason {
-        ProduceRefusal::NotEnoughReplicas { .. } => WriteError::NotEnoughReplicas,
+        ProduceRefusal::NotEnoughReplicas { .. } | ProduceRefusal::WalBacklog => {
+            WriteError::NotEnoughReplicas
+        }
         ProduceRefusal::NotLeader { .. } | ProduceRefusal::LogOffline => WriteError::NotLeader,
     }
 }

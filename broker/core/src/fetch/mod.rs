@@ -155,7 +155,8 @@ pub fn validate_fetch(
             client_metadata,
             isolation,
         } => {
-            if !is_leader && client_metadata == ClientMetadata::Absent {
+            // The log of a diskless partition is incomplete until its takeover has ended.
+            if !is_leader && (client_metadata == ClientMetadata::Absent || assignment.is_diskless()) {
                 return Err(FetchRefusal::NotLeader { hint });
             }
             Ok(match isolation {

@@ -31,6 +31,8 @@ pub enum ProduceRefusal {
     /// The log cannot be used.
     #[error("the log is offline")]
     LogOffline,
+    #[error("too many records wait for the object store")]
+    WalBacklog,
     /// The ISR is too small for acks=all.
     #[error("the ISR has {isr} replicas, but min.insync.replicas requires {required}")]
     NotEnoughReplicas {

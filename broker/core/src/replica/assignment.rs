@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ids::{BrokerEpoch, BrokerId, PartitionId};
+use ids::{BrokerEpoch, BrokerId, Offset, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::record::ConfigResource;
 
@@ -44,6 +44,8 @@ pub struct ReplicaAssignment {
     pub min_isr: MinIsr,
     /// The registrations of the replicas, including `me`. Unregistered brokers are omitted.
     pub registrations: BTreeMap<BrokerId, ReplicaRegistration>,
+    /// For a diskless partition, the log start offset that its next leader would have. `None` for other partitions.
+    pub stored_log_start: Option<Offset>,
 }
 
 impl ReplicaAssignment {
@@ -75,7 +77,16 @@ impl ReplicaAssignment {
                 state.replicas.len().saturating_sub(state.adding_replicas.len()),
             ),
             registrations: registrations.collect(),
+            stored_log_start: image
+                .is_diskless(partition.topic)
+                .then(|| image.remote.log(partition).start),
         })
+    }
+
+    /// Returns true if the write-ahead log in the object store takes the place of followers.
+    #[must_use]
+    pub fn is_diskless(&self) -> bool {
+        self.stored_log_start.is_some()
     }
 
     /// Returns this assignment without its leader, for an elected replica that cannot serve yet.

@@ -13,6 +13,7 @@
 
 mod assignment;
 mod delete_records;
+mod diskless;
 mod effect;
 mod follower;
 #[cfg(test)]
@@ -159,6 +160,11 @@ impl Replica {
     pub fn remove(self) -> Vec<Effect> {
         match self.role {
             Role::Offline(_) => Vec::new(),
+            // A diskless replica is removed at every change of its leader.
+            Role::Leader(leader_state) if leader_state.assignment().is_diskless() => {
+                let epoch = leader_state.assignment().state.leader_epoch;
+                leader_state.resign(WaitOutcome::NotLeader { leader: None, epoch })
+            }
             Role::Leader(leader_state) => leader_state.resign(WaitOutcome::PartitionRemoved),
             Role::Follower(_) => vec![Effect::StopFetching, Effect::RoleChanged],
         }

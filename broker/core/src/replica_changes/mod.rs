@@ -189,6 +189,13 @@ pub fn stray_reason(image: &Image, topic: &str, index: PartitionIndex, me: Broke
     }
 }
 
+/// Returns the topic's ID if a log found on disk has the name of a diskless partition.
+#[must_use]
+pub fn diskless_topic(image: &Image, topic: &str, index: PartitionIndex) -> Option<ids::TopicId> {
+    let topic = image.topic_by_name(topic)?;
+    (topic.partitions.contains_key(&index) && image.is_diskless(topic.id)).then_some(topic.id)
+}
+
 /// Returns the lane of a partition. A topic's partitions are spread round-robin from a topic-specific first lane,
 /// because most clusters have a few busy topics with many partitions.
 #[must_use]

@@ -61,6 +61,7 @@ impl Controller {
 
     pub fn assignment(&self, me: BrokerId) -> ReplicaAssignment {
         ReplicaAssignment {
+            stored_log_start: None,
             partition: PARTITION,
             me,
             state: Arc::new(self.state.clone()),

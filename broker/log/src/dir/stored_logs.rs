@@ -51,6 +51,15 @@ impl LogDir {
         )
     }
 
+    /// Returns true if the log with this name belongs to the topic.
+    pub fn has_log_of(&self, partition: &TopicPartition, topic: TopicId) -> bool {
+        let text = read_text(
+            &self.host,
+            &self.partition_path(partition).join(PARTITION_METADATA),
+        );
+        matches!(text, Ok(Some(text)) if checkpoint::parse_partition_metadata(&text) == Some(topic))
+    }
+
     /// Recovers a partition's log, which must not be open, and returns its end.
     ///
     /// # Errors

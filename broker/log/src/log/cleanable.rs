@@ -96,7 +96,7 @@ impl Log {
         now: WallMs,
         tombstones: TombstonePolicy,
     ) -> Result<Option<CleanableRange>, LogFault> {
-        if !self.config.cleanup.compacts() {
+        if !self.config.cleanup.compacts() || self.config.is_diskless() {
             return Ok(None);
         }
         let from = self.cleaner_state.first_dirty_offset.max(self.bounds.log_start);

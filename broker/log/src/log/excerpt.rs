@@ -38,7 +38,7 @@ pub struct LogExcerpt {
     pub batches: Bytes,
     /// The segment's age for retention, which applies if the batches have no timestamps.
     pub largest_timestamp: i64,
-    /// Every aborted transaction that overlaps the offsets. The list is final, because they are below the last stable offset.
+    /// Every aborted transaction that overlaps the offsets. A diskless log can abort more of them later.
     pub aborted: Vec<AbortedTxn>,
     pub epochs: LeaderEpochCache,
     /// The producer state after the batches. Empty unless they end their segment.
@@ -103,7 +103,12 @@ impl ReadView {
 impl LogSnapshot {
     fn copyable_end(&self, from: Offset) -> Option<Offset> {
         let end = self.segments.get(self.segment_index(from) + 1)?.base;
-        let stable = self.bounds.last_stable;
+        // An open transaction must not keep a diskless log's records in the write-ahead log.
+        let stable = if self.is_diskless {
+            self.bounds.high_watermark
+        } else {
+            self.bounds.last_stable
+        };
         #[cfg(feature = "mutants")]
         let stable = if crate::mutants::copied_past_last_stable() {
             self.bounds.high_watermark
@@ -127,13 +132,20 @@ impl LogSnapshot {
             largest_timestamp: self.segments[index]
                 .largest_timestamp()
                 .map_err(ScanError::Fault)?,
-            aborted: self.aborted_entries(offsets.start, end)?,
+            aborted: self.committed_aborts(offsets.start, end)?,
             epochs,
             producer_snapshot: match end == offsets.end {
                 true => snapshot::encode(&self.producers_before(index + 1).map_err(ScanError::Fault)?).into(),
                 false => Bytes::new(),
             },
         })
+    }
+
+    /// A marker above the high watermark may still be lost, and then written again at another offset.
+    pub(super) fn committed_aborts(&self, from: Offset, upto: Offset) -> Result<Vec<AbortedTxn>, ScanError> {
+        let mut aborted = self.aborted_entries(from, upto)?;
+        aborted.retain(|it| it.last_offset < self.bounds.high_watermark);
+        Ok(aborted)
     }
 
     /// Returns the producer state at the base offset of a segment. It is rebuilt if a crash has lost that snapshot.
@@ -144,7 +156,7 @@ impl LogSnapshot {
                 .log
                 .path()
                 .with_file_name(file_name(segment.base, ".snapshot"));
-            if let Some(loaded) = read_snapshot(segment.log.disk(), &path)? {
+            if let Some(loaded) = read_snapshot(&**segment.log.disk(), &path)? {
                 (producers, from) = (loaded, segment.base);
                 break;
             }
@@ -156,8 +168,8 @@ impl LogSnapshot {
     }
 }
 
-/// Returns the first batches of `offsets`, which end with the segment, and the offset at which the next read continues.
-fn read_checked(
+/// Returns the first batches of `offsets`, which end within the segment, and the offset at which the next read continues.
+pub(super) fn read_checked(
     segment: &Segment,
     offsets: &Range<Offset>,
     max_bytes: u32,

@@ -16,6 +16,8 @@ use crate::segment::{BatchScanner, ReadAhead, ScanError};
 pub struct FullScan {
     /// The log's offsets when the scan started. The first batches may be below the log start offset.
     pub bounds: LogBounds,
+    /// The scan starts here. Earlier records are in the object store.
+    pub local_start: ids::Offset,
     segments: VecDeque<BatchScanner>,
 }
 
@@ -31,6 +33,7 @@ impl ReadView {
                 .map(|(index, it)| it.scan(0, snapshot.segment_size(index), ReadAhead::Bytes(read_bytes)));
             Ok(FullScan {
                 bounds: snapshot.bounds,
+                local_start: snapshot.local_start(),
                 segments: scanners.collect::<Result<_, _>>().map_err(ScanError::Fault)?,
             })
         })

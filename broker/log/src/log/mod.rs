@@ -12,6 +12,7 @@ mod cleanable;
 mod cleaner_state;
 mod consumer_read;
 mod delete_horizon;
+mod diskless;
 mod excerpt;
 mod file_slice;
 mod full_scan;
@@ -22,6 +23,7 @@ mod retention;
 mod retention_policy;
 mod rewrite_unsynced;
 mod roll;
+mod scratch;
 mod sidecar_files;
 mod sync;
 mod sync_state;
@@ -66,6 +68,7 @@ pub(crate) use self::leader_epoch_checkpoint::write_epochs;
 pub use self::replace::ReplacedFiles;
 pub use self::retention::DeletedSegment;
 pub use self::retention_policy::{DeletionReason, RetentionLimits};
+pub use self::scratch::{ScratchEnvironment, ScratchLog};
 pub(crate) use self::sidecar_files::read_snapshot;
 pub use self::sync::{SyncJob, SyncReceipt};
 pub(crate) use self::sync_state::DirState;
@@ -247,6 +250,7 @@ impl Log {
             end_position,
             epochs: epochs.clone(),
             batch_bytes_max: parts.config.batch_bytes_max(),
+            is_diskless: parts.config.is_diskless(),
             empty_batches_below: Offset::ZERO,
         };
         Log {
@@ -401,6 +405,7 @@ impl Log {
             end_position: self.active_segment().size(),
             epochs: self.epochs.clone(),
             batch_bytes_max: self.config.batch_bytes_max(),
+            is_diskless: self.config.is_diskless(),
             empty_batches_below: self.empty_batches_below,
         }));
     }

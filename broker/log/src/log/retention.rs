@@ -59,6 +59,14 @@ impl Log {
         }
         let copied = self.apply_local_retention(reasons.len(), now)?;
         reasons.extend(std::iter::repeat_n(DeletionReason::LocalRetention, copied));
+        self.delete_first_segments(reasons)
+    }
+
+    /// Deletes one segment for each reason.
+    pub(super) fn delete_first_segments(
+        &mut self,
+        reasons: Vec<DeletionReason>,
+    ) -> Result<Vec<DeletedSegment>, LogFault> {
         if reasons.is_empty() {
             return Ok(Vec::new());
         }

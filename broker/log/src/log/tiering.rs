@@ -117,7 +117,13 @@ impl Log {
     /// # Errors
     /// I/O errors, or an invalid snapshot. The log may then be empty at its log start offset.
     pub fn restart_from_remote(&mut self, point: &RestartPoint) -> Result<SyncAction, LogFault> {
-        let log_start = self.bounds.log_start.max(point.log_start).min(point.offset);
+        // A diskless log may be from an earlier leader epoch, whose log start offset was never committed.
+        let own_start = if self.config.is_diskless() {
+            Offset::ZERO
+        } else {
+            self.bounds.log_start
+        };
+        let log_start = own_start.max(point.log_start).min(point.offset);
         if point.producer_snapshot.is_empty() {
             return self.truncate_fully_and_start_at(log_start);
         }
@@ -151,25 +157,34 @@ impl Log {
         Ok(SyncAction::BeforeResponse)
     }
 
-    /// The snapshot and the epochs are durable before the segment exists, because no local batch can rebuild them.
+    /// The snapshot and the epochs are durable before the segment exists, because no local batch can rebuild them. A
+    /// diskless log is not used again after a crash.
     fn write_restart_files(
         &mut self,
         point: &RestartPoint,
         epochs: &LeaderEpochCache,
     ) -> Result<Segment, LogFault> {
-        self.sync_identity()?;
+        let is_durable = !self.config.is_diskless();
+        if is_durable {
+            self.sync_identity()?;
+        }
         self.remove_segment_files(&self.segments.clone())?;
         let disk = &*self.host.disk;
         let sync_dir = || disk.sync_dir(&self.dir).map_err(LogFault::io("sync", &self.dir));
-        sync_dir()?;
+        if is_durable {
+            sync_dir()?;
+        }
         let snapshot = self.dir.join(file_name(point.offset, ".snapshot"));
         replace_unsynced(disk, &snapshot, &point.producer_snapshot)?;
-        for path in [snapshot, write_epochs(disk, &self.dir, epochs)?] {
-            disk.open(&path, OpenMode::Write)
-                .and_then(|file| file.sync_data())
-                .map_err(LogFault::io("sync", &path))?;
+        let written = [snapshot, write_epochs(disk, &self.dir, epochs)?];
+        if is_durable {
+            for path in written {
+                disk.open(&path, OpenMode::Write)
+                    .and_then(|file| file.sync_data())
+                    .map_err(LogFault::io("sync", &path))?;
+            }
+            sync_dir()?;
         }
-        sync_dir()?;
         Segment::create(&self.host.disk, &self.dir, point.offset)
     }
 

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use super::active::{ActiveSegment, RollTimestamp};
 use super::append::SyncAction;
 use super::sidecar_files::read_snapshot;
-use super::{DirState, Log};
+use super::{DirState, EpochCheckpointState, Log};
 use crate::errors::{LogFault, ReadError};
-use crate::files::{file_name, parse_file_name, remove_if_exists};
+use crate::files::{EPOCH_CHECKPOINT, file_name, parse_file_name, remove_if_exists};
 use crate::leader_epoch_cache::{EpochChange, LeaderEpochCache};
 use crate::producer_state::{ProducerStateTable, replay_from};
 use crate::segment::{Segment, find_max_timestamp};
@@ -104,6 +104,10 @@ impl Log {
         self.truncate_epochs(LeaderEpochCache::default())?;
         // Readers no longer use the files that are removed here.
         self.remove_segment_files(&removed)?;
+        if matches!(self.epoch_checkpoint, EpochCheckpointState::Stale) {
+            // The disk is full. After a restart, the old file would claim that its last epoch reaches up to `start`.
+            remove_if_exists(&*self.host.disk, &self.dir.join(EPOCH_CHECKPOINT))?;
+        }
         for offset in self.snapshot_offsets()? {
             remove_if_exists(&*self.host.disk, &self.dir.join(file_name(offset, ".snapshot")))?;
         }

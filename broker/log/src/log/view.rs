@@ -66,6 +66,7 @@ pub(super) struct LogSnapshot {
     pub end_position: u32,
     pub epochs: Arc<LeaderEpochCache>,
     pub batch_bytes_max: u32,
+    pub is_diskless: bool,
     /// No empty batch is at or above this offset.
     pub empty_batches_below: Offset,
 }

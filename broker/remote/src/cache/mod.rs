@@ -8,6 +8,8 @@ mod pool;
 
 use std::collections::VecDeque;
 
+use std::sync::{Arc, Weak};
+
 use ids::{Moment, Offset, PartitionId};
 
 pub(crate) use self::download::{Block, Part, PartKey, PartKind};
@@ -31,6 +33,8 @@ pub enum RemoteError {
 #[derive(Debug)]
 #[doc(alias = "RemoteIndexCache")]
 pub struct RemoteCache {
+    /// Alive while a partition is being compacted.
+    compaction: Weak<()>,
     pub(crate) settings: RemoteSettings,
     records: Pool,
     /// Separate, so that a scan of records evicts nothing that finds them.
@@ -41,9 +45,17 @@ pub struct RemoteCache {
 }
 
 impl RemoteCache {
+    /// Returns the permit to download a whole remote log for its compaction, unless another partition holds it.
+    pub(crate) fn compaction_permit(&mut self) -> Option<Arc<()>> {
+        let permit = (self.compaction.strong_count() == 0).then(Arc::default)?;
+        self.compaction = Arc::downgrade(&permit);
+        Some(permit)
+    }
+
     /// Creates an empty cache.
     pub fn new(settings: RemoteSettings) -> Self {
         Self {
+            compaction: Weak::new(),
             settings,
             records: Pool::new(settings.record_cache_bytes),
             indexes: Pool::new(settings.index_cache_bytes),

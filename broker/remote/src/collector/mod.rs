@@ -1,5 +1,5 @@
 //! The work on the object store that belongs to no partition: verifying its identity, keeping a copy of the metadata in
-//! it, and deleting old copies and the objects of deleted topics.
+//! it, and deleting old copies, flushed write-ahead logs and the objects of deleted topics.
 //!
 //! Every broker runs this machine. A broker waits longer the higher its ID is, so the first one whose store works
 //! writes each copy, and that broker also cleans up. Two at once do no harm.
@@ -8,19 +8,24 @@ mod context;
 mod identity;
 mod schedule;
 mod topics;
+mod wals;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use ids::{BrokerId, Moment};
+use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::remote::{AttachedStore, RemoteChange};
+use metadata::wal::WalImage;
 
 pub use self::context::{ClusterName, CollectorContext, CollectorStep};
 use self::identity::IdentityCheck;
 use self::schedule::CopySchedule;
 use self::topics::TopicSweep;
+use self::wals::WalSweep;
 use crate::keys::{METADATA, metadata_copy, parse_metadata_copy};
+use crate::mutants::{self, Mutant};
 use crate::settings::RemoteSettings;
 use crate::step::{Outcome, StoreRequest};
 
@@ -36,6 +41,7 @@ enum InFlight {
     Commit,
     OldCopies,
     Topics,
+    Wals,
 }
 
 /// The progress of deleting the metadata copies before the newest.
@@ -63,6 +69,9 @@ pub struct Collector {
     must_commit: bool,
     old_copies: OldCopies,
     topics: Option<TopicSweep>,
+    wals: Option<WalSweep>,
+    /// The WALs in the image of the last sweep. `None` if a sweep is due even without a change.
+    swept_wals: Option<WalImage>,
     sweep_at: Moment,
 }
 
@@ -82,6 +91,8 @@ impl Collector {
             must_commit: false,
             old_copies: OldCopies::Deleted,
             topics: None,
+            wals: None,
+            swept_wals: None,
             sweep_at: Moment::START,
         }
     }
@@ -148,6 +159,11 @@ impl Collector {
             }
             (InFlight::OldCopies, Outcome::Listed(keys)) => self.old_copies = OldCopies::Listed(keys),
             (InFlight::OldCopies, _) => self.old_copies = OldCopies::Deleted,
+            (InFlight::Wals, outcome) => {
+                if let Some(sweep) = &mut self.wals {
+                    sweep.complete(outcome);
+                }
+            }
             (InFlight::Topics, outcome) => {
                 if let Some(sweep) = &mut self.topics {
                     sweep.complete(outcome);
@@ -227,6 +243,9 @@ impl Collector {
         if let Some(request) = self.old_copies_request(store) {
             return Ok((InFlight::OldCopies, CollectorStep::Store(request)));
         }
+        if let Some(request) = self.wals_request(ctx) {
+            return Ok((InFlight::Wals, CollectorStep::Store(request)));
+        }
         let Some(sweep) = &self.topics else {
             return Err(if self.own_copy.is_some() {
                 self.sweep_at
@@ -255,13 +274,33 @@ impl Collector {
             .is_some();
         if has_deleted_topics || self.sweep_at <= now {
             self.sweep_at = now.after(self.settings.sweep_interval.min(SWEEP_INTERVAL_MAX));
-            self.old_copies = OldCopies::Unlisted;
+            (self.old_copies, self.swept_wals) = (OldCopies::Unlisted, None);
             self.topics = Some(TopicSweep::new(
                 image,
                 now.after(self.settings.delete_delay),
                 self.settings.request_keys,
             ));
         }
+    }
+
+    fn wals_request(&mut self, ctx: &CollectorContext<'_>) -> Option<StoreRequest> {
+        if let Some(request) = self.wals.as_ref().and_then(|sweep| sweep.next_request(ctx.image)) {
+            return Some(request);
+        }
+        self.wals = None;
+        let copied = self.own_copy.as_ref()?;
+        let image = if mutants::is_selected(Mutant::WalDeletedBeforeMetadataCopy) {
+            ctx.image
+        } else {
+            copied
+        };
+        if self.swept_wals.as_ref() == Some(&image.wal) || !RequiredLevel::FOR_DISKLESS.is_met(image) {
+            return None;
+        }
+        self.swept_wals = Some(image.wal.clone());
+        self.wals
+            .insert(WalSweep::new(Arc::clone(image), self.settings.request_keys))
+            .next_request(ctx.image)
     }
 
     fn old_copies_request(&mut self, store: AttachedStore) -> Option<StoreRequest> {

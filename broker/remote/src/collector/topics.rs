@@ -94,6 +94,6 @@ impl TopicSweep {
     }
 }
 
-fn rollback_floor(image: &Image) -> Option<MetadataOffset> {
+pub(super) fn rollback_floor(image: &Image) -> Option<MetadataOffset> {
     image.rollback.last.map(|it| it.floor.next_offset)
 }

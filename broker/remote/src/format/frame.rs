@@ -1,14 +1,12 @@
 //! The frame around every part of an object, except for the record batches.
 //!
 //! ```text
-//! magic, 4 bytes | format version u16 = 1 | body | CRC-32C u32 of all that precedes it
+//! magic, 4 bytes | format version u16 | body | CRC-32C u32 of all that precedes it
 //! ```
 //! All numbers are big-endian. A list is a u32 count followed by its items.
 
 use bytes::{Buf, BufMut, Bytes, TryGetError};
 use ids::Offset;
-
-const VERSION: u16 = 1;
 
 /// The reason why bytes from the store cannot be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -30,8 +28,12 @@ impl From<TryGetError> for FormatError {
 pub(super) type Decoded<T> = Result<T, FormatError>;
 
 pub(super) fn encode(magic: &[u8; 4], write_body: impl FnOnce(&mut Vec<u8>)) -> Bytes {
+    encode_version(magic, 1, write_body)
+}
+
+pub(super) fn encode_version(magic: &[u8; 4], version: u16, write_body: impl FnOnce(&mut Vec<u8>)) -> Bytes {
     let mut out = magic.to_vec();
-    out.put_u16(VERSION);
+    out.put_u16(version);
     write_body(&mut out);
     out.put_u32(crc32c::crc32c(&out));
     out.into()
@@ -42,14 +44,23 @@ pub(super) fn decode<T>(
     bytes: &[u8],
     read_body: impl FnOnce(&mut &[u8]) -> Decoded<T>,
 ) -> Decoded<T> {
+    decode_versions(magic, 1, bytes, |_, body| read_body(body))
+}
+
+pub(super) fn decode_versions<T>(
+    magic: &[u8; 4],
+    version_max: u16,
+    bytes: &[u8],
+    read_body: impl FnOnce(u16, &mut &[u8]) -> Decoded<T>,
+) -> Decoded<T> {
     let (checked, crc) = bytes.split_last_chunk().ok_or(FormatError::Damaged)?;
     require(crc32c::crc32c(checked) == u32::from_be_bytes(*crc))?;
     let mut body = checked.strip_prefix(magic).ok_or(FormatError::Damaged)?;
     let version = body.try_get_u16()?;
-    if version != VERSION {
+    if !(1..=version_max).contains(&version) {
         return Err(FormatError::UnknownVersion(version));
     }
-    let decoded = read_body(&mut body)?;
+    let decoded = read_body(version, &mut body)?;
     require(body.is_empty()).map(|()| decoded)
 }
 
@@ -75,4 +86,9 @@ pub(super) fn get_list<T>(body: &mut &[u8], get: impl Fn(&mut &[u8]) -> Decoded<
 pub(super) fn get_offset(body: &mut &[u8]) -> Decoded<Offset> {
     let offset = body.try_get_i64()?;
     require(0 <= offset).map(|()| Offset(offset))
+}
+
+/// Reads a number for which −1 means none.
+pub(super) fn get_optional(body: &mut &[u8]) -> Decoded<Option<i64>> {
+    Ok(Some(body.try_get_i64()?).filter(|it| 0 <= *it))
 }

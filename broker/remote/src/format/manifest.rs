@@ -8,6 +8,8 @@
 //! object ID:     metadata offset i64 | random u64
 //! summary:       start i64 | end i64 | bytes u64 | segments u32 | max timestamp i64 | timestamp for retention i64
 //! ```
+//! Only diskless topics need version 2. It appends one i64 for each entry, [`Summary::aborted_from`], and to a manifest
+//! also the cleaned offset i64 and the delete horizon i64. For each of these, −1 means none.
 
 use std::ops::Range;
 
@@ -16,7 +18,7 @@ use ids::{LeaderEpoch, MetadataOffset, Offset};
 use metadata::remote::{ObjectId, ObjectRef};
 use partition_log::{EpochEntry, LeaderEpochCache};
 
-use super::frame::{self, Decoded, FormatError, get_list, get_offset, put_list, require};
+use super::frame::{self, Decoded, FormatError, get_list, get_offset, get_optional, put_list, require};
 
 const MANIFEST_MAGIC: &[u8; 4] = b"MRMF";
 const PAGE_MAGIC: &[u8; 4] = b"MRPG";
@@ -29,6 +31,16 @@ pub struct Manifest {
     pub pages: Vec<PageEntry>,
     /// The newest segments. The last one has a producer snapshot.
     pub segments: Vec<SegmentEntry>,
+    pub cleaned: Cleaned,
+}
+
+/// The result of the last compaction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Cleaned {
+    /// Below this offset, no key has two records.
+    pub end: Offset,
+    /// The time from which the remaining tombstones and markers may be removed.
+    pub delete_horizon: Option<i64>,
 }
 
 /// Older segments that a manifest does not list itself.
@@ -66,6 +78,8 @@ pub struct Summary {
     pub max_timestamp: i64,
     /// The timestamp for retention: `max_timestamp`, or else the time at which the records were written.
     pub largest_timestamp: i64,
+    /// The lowest first offset of the transactions that are aborted here, and that earlier segments may not list.
+    pub aborted_from: Option<Offset>,
 }
 
 impl Manifest {
@@ -74,7 +88,7 @@ impl Manifest {
         self.summaries().reduce(Summary::followed_by)
     }
 
-    fn summaries(&self) -> impl Iterator<Item = Summary> + Clone {
+    pub(crate) fn summaries(&self) -> impl Iterator<Item = Summary> + Clone {
         self.pages
             .iter()
             .map(|it| it.summary)
@@ -90,13 +104,20 @@ impl Manifest {
             is_contiguous(self.summaries()),
             "a remote segment must start where the previous one ends"
         );
-        frame::encode(MANIFEST_MAGIC, |out| {
+        let is_extended =
+            self.cleaned != Cleaned::default() || self.summaries().any(|it| it.aborted_from.is_some());
+        frame::encode_version(MANIFEST_MAGIC, 1 + u16::from(is_extended), |out| {
             put_list(out, self.epochs.entries(), |entry, out| {
                 out.put_i32(entry.epoch.0);
                 out.put_i64(entry.start.0);
             });
             put_list(out, &self.pages, PageEntry::put);
             put_list(out, &self.segments, SegmentEntry::put);
+            if is_extended {
+                self.summaries().for_each(|it| it.put_extension(out));
+                out.put_i64(self.cleaned.end.0);
+                out.put_i64(self.cleaned.delete_horizon.unwrap_or(-1));
+            }
         })
     }
 
@@ -105,18 +126,33 @@ impl Manifest {
     /// # Errors
     /// It is damaged or has an unknown version.
     pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
-        frame::decode(MANIFEST_MAGIC, bytes, |body| {
+        frame::decode_versions(MANIFEST_MAGIC, 2, bytes, |version, body| {
             let epochs = get_list(body, |body| {
                 Ok(EpochEntry {
                     epoch: LeaderEpoch(body.try_get_i32()?),
                     start: get_offset(body)?,
                 })
             })?;
-            let manifest = Self {
+            let mut manifest = Self {
                 epochs: LeaderEpochCache::from_entries(epochs),
                 pages: get_list(body, PageEntry::get)?,
                 segments: get_list(body, SegmentEntry::get)?,
+                cleaned: Cleaned::default(),
             };
+            if version == 2 {
+                manifest
+                    .pages
+                    .iter_mut()
+                    .try_for_each(|it| it.summary.get_extension(body))?;
+                manifest
+                    .segments
+                    .iter_mut()
+                    .try_for_each(|it| it.summary.get_extension(body))?;
+                manifest.cleaned = Cleaned {
+                    end: get_offset(body)?,
+                    delete_horizon: get_optional(body)?,
+                };
+            }
             require(is_contiguous(manifest.summaries())).map(|()| manifest)
         })
     }
@@ -132,7 +168,13 @@ impl Page {
 
     /// Encodes the page.
     pub fn encode(&self) -> Bytes {
-        frame::encode(PAGE_MAGIC, |out| put_list(out, &self.0, SegmentEntry::put))
+        let is_extended = self.0.iter().any(|it| it.summary.aborted_from.is_some());
+        frame::encode_version(PAGE_MAGIC, 1 + u16::from(is_extended), |out| {
+            put_list(out, &self.0, SegmentEntry::put);
+            if is_extended {
+                self.0.iter().for_each(|it| it.summary.put_extension(out));
+            }
+        })
     }
 
     /// Decodes a page.
@@ -140,7 +182,15 @@ impl Page {
     /// # Errors
     /// It is damaged or has an unknown version.
     pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
-        let segments = frame::decode(PAGE_MAGIC, bytes, |body| get_list(body, SegmentEntry::get))?;
+        let segments = frame::decode_versions(PAGE_MAGIC, 2, bytes, |version, body| {
+            let mut segments = get_list(body, SegmentEntry::get)?;
+            if version == 2 {
+                segments
+                    .iter_mut()
+                    .try_for_each(|it| it.summary.get_extension(body))?;
+            }
+            Ok(segments)
+        })?;
         require(is_contiguous(segments.iter().map(|it| it.summary))).map(|()| Self(segments))
     }
 }
@@ -202,7 +252,7 @@ impl Summary {
         segments.iter().map(|it| it.summary).reduce(Self::followed_by)
     }
 
-    fn followed_by(self, next: Self) -> Self {
+    pub(crate) fn followed_by(self, next: Self) -> Self {
         Self {
             start: self.start,
             end: next.end,
@@ -210,7 +260,17 @@ impl Summary {
             segments: self.segments.saturating_add(next.segments),
             max_timestamp: self.max_timestamp.max(next.max_timestamp),
             largest_timestamp: self.largest_timestamp.max(next.largest_timestamp),
+            aborted_from: self.aborted_from.into_iter().chain(next.aborted_from).min(),
         }
+    }
+
+    fn put_extension(&self, out: &mut Vec<u8>) {
+        out.put_i64(self.aborted_from.map_or(-1, |it| it.0));
+    }
+
+    fn get_extension(&mut self, body: &mut &[u8]) -> Decoded<()> {
+        self.aborted_from = get_optional(body)?.map(Offset);
+        Ok(())
     }
 
     fn put(&self, out: &mut Vec<u8>) {
@@ -230,6 +290,7 @@ impl Summary {
             segments: body.try_get_u32()?,
             max_timestamp: body.try_get_i64()?,
             largest_timestamp: body.try_get_i64()?,
+            aborted_from: None,
         };
         require(summary.start < summary.end).map(|()| summary)
     }

@@ -24,7 +24,7 @@ const SNAPSHOT_MAGIC: &[u8; 4] = b"MRPS";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SegmentIndex {
     pub chunks: Vec<Chunk>,
-    /// Every aborted transaction that overlaps the segment, so a reader never needs another segment's index.
+    /// Every aborted transaction that overlaps the segment, as far as it was known when the segment was written.
     pub aborted: Vec<AbortedTxn>,
 }
 
@@ -49,6 +49,8 @@ pub struct CopyJob {
     /// The second argument of [`partition_log::ReadView::excerpt`].
     pub max_bytes: u32,
     pub chunk_bytes: u32,
+    /// Earlier segments may have been written while a transaction was open.
+    pub is_diskless: bool,
 }
 
 /// A segment that is ready to be added to a manifest.
@@ -68,6 +70,14 @@ impl CopyJob {
     pub fn encode(&self, excerpt: LogExcerpt) -> (Vec<Bytes>, CopiedSegment) {
         let chunks = split_into_chunks(&BatchBuffer(excerpt.batches.clone()), self.chunk_bytes);
         let max_timestamp = chunks.iter().map(|chunk| chunk.max_timestamp).max().unwrap_or(-1);
+        let ended_here = excerpt
+            .aborted
+            .iter()
+            .filter(|it| self.is_diskless && it.last_offset < excerpt.offsets.end);
+        let aborted_from = ended_here
+            .map(|it| it.first_offset)
+            .min()
+            .filter(|it| *it < excerpt.offsets.start);
         let index = SegmentIndex {
             chunks,
             aborted: excerpt.aborted,
@@ -90,6 +100,7 @@ impl CopyJob {
                 } else {
                     excerpt.largest_timestamp
                 },
+                aborted_from,
             },
             index_bytes: index.len() as u32,
             snapshot_bytes: snapshot.len() as u32,

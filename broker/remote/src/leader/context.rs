@@ -5,6 +5,7 @@ use metadata::image::Image;
 use metadata::remote::{ObjectId, RemoteChange, RemoteLog};
 use partition_log::{LeaderEpochCache, RestartPoint};
 
+use super::compaction_step::CompactionStep;
 use crate::cache::RemoteCache;
 use crate::format::CopyJob;
 use crate::keys::partition_prefix;
@@ -47,6 +48,10 @@ pub enum LeaderStep {
     Restart(RestartPoint),
     /// Call [`partition_log::Log::restore_remote_epochs`].
     RestoreEpochs(LeaderEpochCache),
+    /// Call [`CompactionStep::execute`]. The outcome is its result, or `Rejected` after an error.
+    Compact(CompactionStep),
+    /// Execute [`crate::LogCommand::Evict`], because the local log has records that compaction has removed.
+    Evict,
 }
 
 impl LeaderContext<'_> {
@@ -72,6 +77,22 @@ impl LeaderContext<'_> {
         ObjectId {
             written_at: self.image.next_offset,
             random: self.random,
+        }
+    }
+
+    pub(super) fn is_diskless(&self) -> bool {
+        self.image.is_diskless(self.partition.topic)
+    }
+
+    pub(super) fn copy_job(&mut self, from: Offset) -> CopyJob {
+        CopyJob {
+            partition: self.partition,
+            // Each attempt has its own key, because a request that timed out may still arrive.
+            id: self.new_object_id(),
+            from,
+            max_bytes: self.settings().segment_bytes,
+            chunk_bytes: self.settings().chunk_bytes,
+            is_diskless: self.is_diskless(),
         }
     }
 

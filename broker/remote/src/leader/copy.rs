@@ -57,14 +57,7 @@ impl Copier {
         let must_commit = !self.staged.is_empty()
             && (settings.page_segments <= self.staged.len()
                 || COMMIT_AFTER <= ctx.now.since(self.first_staged_at));
-        (self.is_within_segment() || (is_due && !must_commit)).then(|| CopyJob {
-            partition: ctx.partition,
-            // Each attempt has its own key, because a request that timed out may still arrive.
-            id: ctx.new_object_id(),
-            from: self.position(ctx),
-            max_bytes: settings.segment_bytes,
-            chunk_bytes: settings.chunk_bytes,
-        })
+        (self.is_within_segment() || (is_due && !must_commit)).then(|| ctx.copy_job(self.position(ctx)))
     }
 
     pub(super) fn on_copied(&mut self, segment: CopiedSegment, now: Moment) {

@@ -4,17 +4,19 @@
 //!  every task interval:  inspect the log ─► commit the log start that retention requires
 //!                                        ─► upload segments ─► upload a manifest ─► commit the pointer
 //!  in between:           delete dropped objects, sweep for orphans
+//!  diskless partitions:  upload each closed segment at once, and compact the remote log
 //! ```
 //!
 //! The task has one step in flight, and derives the next one from the current image. A commit stays in doubt until the
 //! image has a new version of the pointer.
 
 mod cleanup;
+mod compaction;
+mod compaction_step;
 mod context;
 mod copy;
 mod plan;
 mod recovery;
-
 mod update;
 
 use std::time::Duration;
@@ -26,11 +28,14 @@ use metadata::remote::RemoteLog;
 use metadata::tiering::is_enabled;
 
 use self::cleanup::Cleanup;
+use self::compaction::Compaction;
+pub use self::compaction_step::CompactionStep;
 pub use self::context::{LeaderContext, LeaderStep};
 use self::copy::Copier;
 use self::recovery::Recovery;
 use self::update::Update;
 use crate::cache::{RemoteError, UnreadableObject};
+use crate::replica::LocalLog;
 use crate::settings::RemoteSettings;
 use crate::step::Outcome;
 
@@ -47,6 +52,8 @@ enum InFlight {
     Cleanup,
     Recovery,
     LogRepair,
+    Compaction,
+    Resignation,
 }
 
 /// The state machine of one partition's leader. A process must have only one for each leader epoch.
@@ -69,6 +76,14 @@ pub struct LeaderTask {
     copier: Copier,
     cleanup: Cleanup,
     recovery: Recovery,
+    compaction: Option<Compaction>,
+    is_compaction_due: bool,
+    /// A compaction up to this offset has found nothing to clean.
+    fruitless_end: Offset,
+    must_evict: bool,
+    has_log_failed: bool,
+    /// The number of steps so far.
+    steps: u32,
     problem: Option<UnreadableObject>,
 }
 
@@ -105,6 +120,12 @@ impl LeaderTask {
             copier: Copier::default(),
             cleanup: Cleanup::new(settings, now),
             recovery: Recovery::default(),
+            compaction: None,
+            is_compaction_due: false,
+            fruitless_end: Offset::ZERO,
+            must_evict: false,
+            has_log_failed: false,
+            steps: 0,
             problem: None,
         }
     }
@@ -119,6 +140,11 @@ impl LeaderTask {
         self.cleanup.queued_segments()
     }
 
+    /// Returns true while the task needs its scratch log.
+    pub fn is_compacting(&self) -> bool {
+        self.compaction.is_some()
+    }
+
     /// Returns the next step.
     ///
     /// # Panics
@@ -128,6 +154,12 @@ impl LeaderTask {
             self.in_flight.is_none(),
             "a task must have at most one step in flight"
         );
+        // A recovery finds the newest manifest by its key, also among those that were written at one metadata offset.
+        self.steps = self.steps.wrapping_add(1);
+        ctx.random = (u64::from(self.steps) << 32) | (ctx.random >> 33);
+        if !ctx.is_serving && ctx.is_diskless() {
+            ctx.local = LocalLog::default();
+        }
         self.observe_pointer(ctx.log(), ctx.now);
         if ctx.now < self.paused_until {
             return LeaderStep::Wait(self.paused_until);
@@ -142,6 +174,7 @@ impl LeaderTask {
             Err(RemoteError::Pending) => wait = wait.min(RECHECK_INTERVAL),
             Err(RemoteError::Unreadable(object)) => {
                 (self.problem, self.recovery) = (Some(object), Recovery::default());
+                self.abandon_compaction(ctx.now);
                 self.paused_until = ctx.now.after(wait);
             }
         }
@@ -160,7 +193,12 @@ impl LeaderTask {
         };
         self.is_turn_of_copies &=
             !matches!(outcome, Outcome::Failed | Outcome::Rejected | Outcome::Throttled);
+        self.has_log_failed = matches!(
+            (in_flight, &outcome),
+            (InFlight::Inspection(_) | InFlight::Copy, Outcome::Rejected)
+        );
         match (in_flight, outcome, &mut self.update) {
+            (InFlight::Compaction, outcome, _) => self.continue_compaction(outcome, now),
             (InFlight::Cleanup, outcome, _) => self.cleanup.complete(outcome, now),
             (InFlight::Recovery, outcome, _) => self.recovery.complete(outcome),
             (InFlight::Inspection(from), Outcome::Inspected(tail), _) => {
@@ -206,14 +244,33 @@ impl LeaderTask {
         if log.manifest.is_some() && log.manifest != before.manifest {
             self.copier.staged.clear();
         }
+        if update.is_compaction {
+            (self.compaction, self.must_evict) = (None, true);
+        }
         if update.needs_sweep {
             self.cleanup.request_sweep(now);
         }
         self.cleanup.add(update.dropped, log.version, now);
     }
 
+    fn continue_compaction(&mut self, outcome: Outcome, now: Moment) {
+        match &mut self.compaction {
+            Some(compaction) if compaction.is_fruitless(&outcome) => {
+                (self.fruitless_end, self.compaction) = (compaction.end.offset, None)
+            }
+            Some(compaction) if outcome != Outcome::Rejected => compaction.complete(outcome),
+            _ => self.abandon_compaction(now),
+        }
+    }
+
+    fn abandon_compaction(&mut self, now: Moment) {
+        if self.compaction.take().is_some() {
+            self.cleanup.request_sweep(now);
+        }
+    }
+
     fn abandon_uploads(&mut self, now: Moment) {
-        (self.update, self.copier) = (None, Copier::default());
+        (self.update, self.copier, self.compaction) = (None, Copier::default(), None);
         self.cleanup.request_sweep(now);
     }
 }

@@ -2,8 +2,10 @@
 
 use ids::Offset;
 use metadata::remote::{RemoteChange, RemoteLog};
+use metadata::wal::{LeaderRequest, WalRequest};
 use partition_log::LogTail;
 
+use super::compaction::Compaction;
 use super::context::{LeaderContext, LeaderStep};
 use super::recovery::RecoveryStep;
 use super::update::Update;
@@ -35,11 +37,28 @@ impl LeaderTask {
                 RecoveryStep::Finished(update) => self.continue_update(ctx, update),
             };
         }
+        if ctx.is_diskless() && (!ctx.is_serving || self.has_log_failed) {
+            // The takeover builds the local log. After a failure the next one does, from the write-ahead log.
+            let resign = RemoteChange::Wal(WalRequest::Leader(
+                ctx.partition,
+                self.leader_epoch,
+                LeaderRequest::Resign,
+            ));
+            return Ok(ctx
+                .is_serving
+                .then_some((InFlight::Resignation, LeaderStep::Commit(resign))));
+        }
+        if std::mem::take(&mut self.must_evict) {
+            return Ok(Some((InFlight::LogRepair, LeaderStep::Evict)));
+        }
         if !ctx.is_serving {
             let point = ctx.reader().restart_point(log.end)?;
             return Ok(Some((InFlight::LogRepair, LeaderStep::Restart(point))));
         }
-        if log.manifest.is_some() && log.end <= ctx.local.log_start {
+        // Only the pointer keeps the log start offset of a diskless partition.
+        let has_new_start =
+            log.start < ctx.local.log_start && ctx.is_diskless() && self.copier.staged.is_empty();
+        if has_new_start || (log.manifest.is_some() && log.end <= ctx.local.log_start) {
             return self.continue_update(ctx, Update::for_log_start(log, ctx.local.log_start));
         }
         self.plan_round(ctx)
@@ -67,8 +86,12 @@ impl LeaderTask {
         if self.next_round_at <= ctx.now && !self.is_turn_of_copies {
             self.next_round_at = ctx.now.after(self.settings.task_interval);
             (self.is_retention_due, self.is_turn_of_copies, self.copier.tail) = (true, true, None);
+            self.is_compaction_due = true;
         }
-        let Some((_, tail)) = self.copier.tail.filter(|(from, _)| *from == position) else {
+        let must_flush = position < ctx.local.flushable_end && ctx.is_diskless();
+        let is_current =
+            |(from, tail): &(Offset, LogTail)| *from == position && (tail.closed.is_some() || !must_flush);
+        let Some((_, tail)) = self.copier.tail.filter(is_current) else {
             return Ok(Some((
                 InFlight::Inspection(position),
                 LeaderStep::Inspect(position),
@@ -81,6 +104,7 @@ impl LeaderTask {
             Self::plan_retention,
             Self::plan_cleanup,
             Self::plan_copy,
+            Self::plan_compaction,
         ] {
             match activity(self, ctx, tail) {
                 Ok(Some(step)) => return Ok(Some(step)),
@@ -136,7 +160,8 @@ impl LeaderTask {
         if self.cleanup.is_sweep_due(ctx.now) && ctx.log().version < self.cleanup.required_version {
             return self.continue_update(ctx, Update::for_pointer(ctx.log()));
         }
-        let request = self.cleanup.next_request(ctx, &self.copier.staged);
+        let compacted = self.compaction.as_ref().map_or(&[][..], |it| &it.staged);
+        let request = self.cleanup.next_request(ctx, [&self.copier.staged, compacted]);
         Ok(request.map(|request| (InFlight::Cleanup, LeaderStep::Store(request))))
     }
 
@@ -154,6 +179,32 @@ impl LeaderTask {
         let update = Update::for_manifest(ctx, manifest, &self.copier.staged)?;
         self.is_turn_of_copies = false;
         self.continue_update(ctx, update)
+    }
+
+    fn plan_compaction(&mut self, ctx: &mut LeaderContext<'_>, _: LogTail) -> Planned {
+        require_store(ctx)?;
+        if self.compaction.take_if(|it| it.is_obsolete(ctx)).is_some() {
+            self.cleanup.request_sweep(ctx.now);
+        }
+        if let Some(policy) = ctx
+            .policy
+            .compaction
+            .filter(|_| self.is_compaction_due && self.compaction.is_none())
+        {
+            self.compaction = Compaction::start(ctx, policy, self.fruitless_end)?;
+            self.is_compaction_due = false;
+        }
+        let Some(compaction) = &mut self.compaction else {
+            return Ok(None);
+        };
+        match compaction.next_step(ctx)? {
+            Some(step) => Ok(Some((InFlight::Compaction, step))),
+            None if !self.copier.staged.is_empty() => Err(RemoteError::Pending),
+            None => {
+                let update = compaction.update(ctx)?;
+                self.continue_update(ctx, update)
+            }
+        }
     }
 
     fn has_expired_entries(&mut self, ctx: &mut LeaderContext<'_>) -> Result<bool, RemoteError> {

@@ -49,16 +49,29 @@ impl Recovery {
                         range: 0..MANIFEST_BYTES_MAX,
                     }));
                 }
-                Some(Ok(manifest)) if self.has_pages(&manifest) => return self.finish(ctx, manifest),
+                Some(Ok(manifest)) if self.is_complete(ctx, &manifest) => return self.finish(ctx, manifest),
                 Some(Ok(_)) => FormatError::Damaged,
+                // No local log shows what an older manifest would lose.
+                Some(Err(reason)) if ctx.is_diskless() => {
+                    return Err(RemoteError::Unreadable(UnreadableObject { key, reason }));
+                }
                 Some(Err(reason)) => reason,
             };
             self.skipped.get_or_insert(UnreadableObject { key, reason });
             self.stored.remove(&name);
             self.candidate = None;
         }
-        // An empty pointer has dropped every older segment.
         let log = ctx.log();
+        if ctx.is_diskless() {
+            return match self.skipped.clone() {
+                Some(object) => Err(RemoteError::Unreadable(object)),
+                None => Ok(RecoveryStep::Finished(Update::for_log_start(
+                    log,
+                    log.start.max(log.end),
+                ))),
+            };
+        }
+        // An empty pointer has dropped every older segment.
         let may_be_live = |name: &ObjectName| log.manifest.is_some() || log.version < name.id.written_at;
         if self
             .stored
@@ -105,11 +118,14 @@ impl Recovery {
             .rfind(|name| name.kind == ObjectKind::Manifest && is_current(name))
     }
 
-    fn has_pages(&self, manifest: &Manifest) -> bool {
-        manifest
-            .pages
-            .iter()
-            .all(|page| self.stored.contains(&ObjectKind::Page.named(page.object.id)))
+    /// An uncommitted compaction can lose its oldest segments to a sweep, so a diskless manifest is never used in part.
+    fn is_complete(&self, ctx: &LeaderContext<'_>, manifest: &Manifest) -> bool {
+        let is_stored = |it: &SegmentEntry| self.stored.contains(&ObjectKind::Segment.named(it.id));
+        (!ctx.is_diskless() || manifest.segments.iter().all(is_stored))
+            && manifest
+                .pages
+                .iter()
+                .all(|page| self.stored.contains(&ObjectKind::Page.named(page.object.id)))
     }
 
     fn finish(

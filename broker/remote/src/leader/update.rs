@@ -20,6 +20,7 @@ pub(super) struct Update {
     pub dropped: Vec<ObjectName>,
     /// The update drops more than `dropped` lists.
     pub needs_sweep: bool,
+    pub is_compaction: bool,
     /// The controller has committed it, and the image will show that.
     pub is_accepted: bool,
 }
@@ -32,6 +33,7 @@ impl Update {
             log,
             dropped: Vec::new(),
             needs_sweep: false,
+            is_compaction: false,
             is_accepted: false,
         }
     }

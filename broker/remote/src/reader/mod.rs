@@ -1,5 +1,6 @@
 //! Lookups in one remote log. Each returns [`RemoteError::Pending`] until the cache has what it needs.
 
+mod batches;
 mod records;
 mod retention;
 
@@ -12,7 +13,8 @@ use metadata::image::Image;
 use metadata::remote::{ObjectRef, RemoteLog};
 use partition_log::RestartPoint;
 
-pub use self::records::{RemoteBatches, RemoteRead};
+pub use self::batches::RemoteBatches;
+pub use self::records::RemoteRead;
 pub use self::retention::Expiry;
 use crate::cache::{Download, Part, PartKey, PartKind, RemoteCache, RemoteError};
 use crate::format::{FormatError, Manifest, Page, PageEntry, SegmentEntry, SegmentIndex, Summary};
@@ -26,6 +28,7 @@ pub struct RemoteReader<'a> {
     partition: PartitionId,
     log: RemoteLog,
     is_stale: bool,
+    is_diskless: bool,
     now: Moment,
 }
 
@@ -37,6 +40,7 @@ impl<'a> RemoteReader<'a> {
             partition,
             log: image.remote.log(partition),
             is_stale: image.is_remote_log_stale(partition),
+            is_diskless: image.is_diskless(partition.topic),
             now,
         }
     }
@@ -121,6 +125,24 @@ impl<'a> RemoteReader<'a> {
             }
         }
         Ok(find(&manifest.segments))
+    }
+
+    /// Returns all segments that the condition accepts. It must accept the summaries of their pages too.
+    pub(crate) fn segments(
+        &mut self,
+        is_wanted: impl Fn(&Summary) -> bool,
+    ) -> Result<Vec<SegmentEntry>, RemoteError> {
+        let (manifest, mut found) = (self.manifest()?, Vec::new());
+        for entry in manifest.pages.iter().filter(|entry| is_wanted(&entry.summary)) {
+            found.extend(
+                self.page(entry)?
+                    .live_segments(entry)
+                    .iter()
+                    .filter(|it| is_wanted(&it.summary)),
+            );
+        }
+        found.extend(manifest.segments.iter().filter(|it| is_wanted(&it.summary)));
+        Ok(found)
     }
 
     pub(crate) fn manifest(&mut self) -> Result<Arc<Manifest>, RemoteError> {

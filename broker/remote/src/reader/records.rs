@@ -5,13 +5,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ids::Offset;
-use partition_log::{AbortedTransaction, BatchBuffer};
+use partition_log::BatchBuffer;
 
-use super::RemoteReader;
+use super::{RemoteBatches, RemoteReader};
 use crate::cache::{Block, Part, PartKey, PartKind, RemoteError};
 use crate::format::{Chunk, SegmentEntry, SegmentIndex};
 use crate::keys::ObjectKind;
-use crate::mutants::{self, Mutant};
 
 /// The number of blocks that may be ahead of one reader. It limits the requests when segments are small.
 const BLOCKS_AHEAD_MAX: usize = 4;
@@ -27,31 +26,6 @@ pub enum RemoteRead {
     Deleted,
     /// Earlier compaction left no remote batch at or after the offset. The local log continues at this one.
     ContinuesLocally(Offset),
-}
-
-/// Batches of one remote segment, starting with the one that a reader asked for.
-#[derive(Clone, Debug)]
-pub struct RemoteBatches {
-    pub buffer: BatchBuffer,
-    pub index: Arc<SegmentIndex>,
-}
-
-impl RemoteBatches {
-    /// Returns the aborted transactions that overlap these offsets (F-8).
-    pub fn aborted_transactions(&self, offsets: Range<Offset>) -> Vec<AbortedTransaction> {
-        let aborted = self
-            .index
-            .aborted
-            .iter()
-            .filter(|_| !mutants::is_selected(Mutant::RemoteAbortsOmitted));
-        aborted
-            .filter(|it| offsets.start <= it.last_offset && it.first_offset < offsets.end)
-            .map(|it| AbortedTransaction {
-                producer: it.producer,
-                first_offset: it.first_offset,
-            })
-            .collect()
-    }
 }
 
 /// A chunk of a segment.
@@ -95,6 +69,7 @@ impl RemoteReader<'_> {
             .sequential_window(self.partition, from)
             .and_then(|it| self.affordable(it));
         let block = self.block(&location, window_bytes.unwrap_or(first_window))?;
+        let later_aborts = self.aborts_after(location.segment.summary.end)?;
         let next = location.offset_at(block.position + block.bytes.len() as u64);
         let next_window = block
             .window_bytes
@@ -123,7 +98,11 @@ impl RemoteReader<'_> {
         }
         Ok(RemoteRead::Batches(RemoteBatches {
             buffer,
+            end: next,
+            segment_end: location.segment.summary.end,
             index: location.index,
+            later_aborts,
+            unflushed_from: self.is_diskless.then_some(self.log.end),
         }))
     }
 

@@ -64,6 +64,7 @@ impl RemoteReader<'_> {
             segments: log.segments,
             max_timestamp: log.largest_timestamp,
             largest_timestamp: log.largest_timestamp,
+            aborted_from: None,
         };
         // These cases need no manifest, so they also work while the store is down.
         if expiry.expire(whole_log) || (expiry.excess_bytes == 0 && policy.retention.is_none()) {

@@ -318,6 +318,7 @@ impl Fixture {
                 Record::RemoteLogsChanged(vec![(PARTITION, Some(RemoteLog { version, ..log }))])
             }
             RemoteChange::Store(store) => Record::ObjectStoreSet(Some(store)),
+            RemoteChange::Wal(request) => panic!("the partition is not diskless: {request:?}"),
         });
         Outcome::Done
     }
@@ -347,6 +348,16 @@ impl Fixture {
                         .map(|(key, _)| key.clone())
                         .take_while(|key| key.starts_with(&prefix))
                         .take(limit)
+                        .collect(),
+                );
+            }
+            StoreRequest::ListSizes { prefix, after, limit } => {
+                let Outcome::Listed(keys) = self.execute(StoreRequest::List { prefix, after, limit }) else {
+                    unreachable!()
+                };
+                return Outcome::ListedSizes(
+                    keys.into_iter()
+                        .map(|key| (key.clone(), self.objects[&key].len() as u64))
                         .collect(),
                 );
             }

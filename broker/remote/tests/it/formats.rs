@@ -56,7 +56,7 @@ fn decode(kind: usize, bytes: Vec<u8>) -> Result<(), FormatError> {
     }
 }
 
-fn with_valid_checksum(mut part: Vec<u8>) -> Vec<u8> {
+pub fn with_valid_checksum(mut part: Vec<u8>) -> Vec<u8> {
     part.truncate(part.len() - 4);
     part.extend(crc32c::crc32c(&part).to_be_bytes());
     part
@@ -83,10 +83,10 @@ fn the_golden_bucket_is_read_whole() {
 fn a_newer_format_version_is_named() {
     for (kind, mut part) in parts().into_iter().enumerate() {
         assert_eq!(decode(kind, part.clone()), Ok(()));
-        part[5] = 2;
+        part[5] = 3;
         assert_eq!(
             decode(kind, with_valid_checksum(part)),
-            Err(FormatError::UnknownVersion(2))
+            Err(FormatError::UnknownVersion(3))
         );
     }
 }

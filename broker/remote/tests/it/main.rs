@@ -6,3 +6,4 @@ mod formats;
 mod leader;
 mod limits;
 mod reads;
+mod wal;

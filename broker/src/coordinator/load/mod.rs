@@ -3,6 +3,7 @@
 //! This module must not serve before everything that was read is committed. Records that the previous leader
 //! acknowledged may be above this broker's high watermark.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,9 +15,9 @@ use bytes::Bytes;
 use ids::{LeaderEpoch, Moment, Offset, ProducerId};
 use partition_log::{LogFault, ReadView};
 use tracing::{debug, error, info, warn};
-use wire::batch::{Batch, EndTxnMarker};
+use wire::batch::{Batch, Batches, EndTxnMarker};
 
-use super::event::{CoordinatorHandle, CoordinatorReport};
+use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices, RemoteRuns};
 use crate::convert;
 use crate::storage::delayed_fetch::FetchWatcher;
 use crate::storage::partition_handle::PartitionHandle;
@@ -30,6 +31,9 @@ enum LoadError {
     /// A disk error or a corrupt log.
     #[error(transparent)]
     Log(#[from] LogFault),
+    /// The remote part of a diskless log cannot be read now.
+    #[error("{0}")]
+    Remote(String),
     /// An invalid record.
     #[error("offset {at}: {why}")]
     Record {
@@ -53,12 +57,31 @@ pub struct LoadOptions {
 
 /// Loads the log, waits until it is committed, and reports the result. Reports nothing if leadership was lost
 /// meanwhile.
-pub async fn run(handle: Arc<PartitionHandle>, options: LoadOptions, coordinator_handle: CoordinatorHandle) {
+pub async fn run(
+    handle: Arc<PartitionHandle>,
+    options: LoadOptions,
+    coordinator_handle: CoordinatorHandle,
+    services: Arc<dyn CoordinatorServices>,
+) {
     let (leader_epoch, kind_name) = (coordinator_handle.leader_epoch, options.kind.label());
     let mut was_logged = false;
     let read = loop {
-        let task_handle = Arc::clone(&handle);
-        match tokio::task::spawn_blocking(move || read(&task_handle.log, options)).await {
+        let (log, task_handle, services) = (handle.log.clone(), Arc::clone(&handle), Arc::clone(&services));
+        match tokio::task::spawn_blocking(move || {
+            read(&log, options, |offsets| {
+                services.scan_remote(task_handle, offsets)
+            })
+        })
+        .await
+        {
+            // The files of a diskless partition disappear with its leadership.
+            Ok(Err(_)) if !coordinator::is_leader_in_epoch(&handle.snapshot.load().view, leader_epoch) => {
+                return;
+            }
+            Ok(Err(LoadError::Remote(why))) => {
+                debug!(partition = %handle.name, why, "cannot read the remote log; retrying");
+                tokio::time::sleep(LOAD_RETRY_BACKOFF).await;
+            }
             Ok(Err(LoadError::Log(fault))) if fault.is_retriable() => {
                 if !std::mem::replace(&mut was_logged, true) {
                     warn!(partition = %handle.name, %fault, "out of system resources while loading the {kind_name}s; retrying");
@@ -89,7 +112,11 @@ pub async fn run(handle: Arc<PartitionHandle>, options: LoadOptions, coordinator
     coordinator_handle.report(CoordinatorReport::Loaded(loaded));
 }
 
-fn read(log: &ReadView, options: LoadOptions) -> Result<(Shard, Offset), LoadError> {
+fn read(
+    log: &ReadView,
+    options: LoadOptions,
+    scan_remote: impl FnOnce(Range<Offset>) -> RemoteRuns,
+) -> Result<(Shard, Offset), LoadError> {
     let mut shard = Shard::new(options.kind, options.settings);
     shard.set_batch_limit(BatchLimit::for_log(log.batch_bytes_max()));
     let scan = log.scan_all(options.read_bytes)?;
@@ -97,6 +124,14 @@ fn read(log: &ReadView, options: LoadOptions) -> Result<(Shard, Offset), LoadErr
         scan.bounds.log_start,
         coordinator::load_end_offset(convert::log_offsets(scan.bounds)),
     );
+    for run in scan_remote(start..scan.local_start) {
+        for batch in Batches::new(run.map_err(LoadError::Remote)?) {
+            let batch = batch.map_err(|error| LoadError::Remote(error.to_string()))?;
+            if batch.header.base_offset < scan.local_start.0 {
+                replay(&mut shard, options.kind, &batch, start)?;
+            }
+        }
+    }
     for batch in scan {
         let batch = batch?;
         if end.0 <= batch.header.base_offset {

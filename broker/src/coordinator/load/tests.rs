@@ -168,7 +168,7 @@ fn compacted_log_loads_completely_with_any_read_size() {
             settings: SETTINGS,
             read_bytes,
         };
-        let (mut shard, end) = read(&log.view(), plan).unwrap();
+        let (mut shard, end) = read(&log.view(), plan, |_| Box::new(std::iter::empty())).unwrap();
 
         assert_eq!((end, shard.count()), (Offset(200), 1));
         assert_eq!(committed(&mut shard), [(0, 5), (2, 7)]);

@@ -150,7 +150,7 @@ fn expiring_remote_bytes(
     let policy = TopicPolicy {
         retention: limits.ms.map(Duration::from_millis),
         retention_bytes: limits.bytes,
-        copy_lag: None,
+        ..TopicPolicy::default()
     };
     let lookup = TieredLog { node, handle }.wait_for(|reader| {
         reader.expiry(

@@ -214,6 +214,22 @@ impl LogDirs {
         self.release_name(partition, LogDir::rename_to_stray).map(drop)
     }
 
+    /// Deletes a log that is not open, if it belongs to `topic`. Returns false if it does not.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn discard(&self, partition: &TopicPartition, topic: TopicId) -> Result<bool, LogFault> {
+        let _owners = self.owners.lock();
+        let dir = self.locations.lock().get(partition).copied();
+        if !dir.is_some_and(|dir| self.dirs[dir.0].log_dir.lock().has_log_of(partition, topic)) {
+            return Ok(false);
+        }
+        if let Some((dir, path)) = self.release_name(partition, LogDir::delete_partition)? {
+            self.remove(dir, &path)?;
+        }
+        Ok(true)
+    }
+
     /// Renames a partition's directory, so that its name is free.
     fn release_name(
         &self,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use broker_core::fetch::WakeReason;
 use broker_core::offsets::LogEnd;
-use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
+use broker_core::produce::{ProduceRefusal, WaitOutcome};
 use ids::LeaderEpoch;
 use partition_log::{
     AppendError, AppendInfo, AppendOrigin, AppendOutcome, AppendRefusal, LeaderAppendParams, SyncAction,
@@ -29,7 +29,7 @@ impl LocalPartition {
         delayed: (Arc<DelayedProduce>, usize),
     ) {
         let (acks, start) = (options.acks, shared.clock.now());
-        let leader_epoch = match self.check_append(batch, options) {
+        let leader_epoch = match self.check_append(shared, batch, options) {
             Ok(epoch) => epoch,
             Err(refusal) => {
                 self.handle.traffic.produce_rejected();
@@ -54,6 +54,7 @@ impl LocalPartition {
         match appended {
             Ok(appended) => {
                 self.record_append(appended);
+                self.report_to_wal(shared, batch, appended);
                 let pending = UnsyncedAppend {
                     appended,
                     acks,
@@ -109,8 +110,15 @@ impl LocalPartition {
         }
     }
 
-    fn check_append(&self, batch: &Batch, options: AppendOptions) -> Result<LeaderEpoch, ProduceRefusal> {
+    fn check_append(
+        &self,
+        shared: &LaneContext,
+        batch: &Batch,
+        options: AppendOptions,
+    ) -> Result<LeaderEpoch, ProduceRefusal> {
         let is_duplicate = || options.origin == AppendOrigin::Client && self.log.is_duplicate(batch);
+        self.replica
+            .check_wal_backlog(shared.wal.is_backlogged(), is_duplicate)?;
         match options.leader_epoch {
             Some(leader_epoch) => {
                 self.replica
@@ -166,7 +174,7 @@ impl LocalPartition {
             delayed_produce: (delayed, index),
         } = pending;
         let end = appended.last_offset.next();
-        if acks == Acks::All {
+        if self.replica.must_await_commit(acks) {
             let waiter = shared.new_waiter_id();
             self.waiters
                 .insert(waiter, Waiter::Produce(Arc::clone(&delayed), index));

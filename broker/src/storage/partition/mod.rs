@@ -8,6 +8,7 @@
 mod append_cost;
 mod appending;
 mod cleaning;
+mod diskless;
 mod dispatch;
 mod following;
 mod lifecycle;

@@ -51,6 +51,10 @@ impl LocalPartition {
         let effects = self.replica.on_log_start_moved(start);
         self.apply_effects(shared, effects);
         self.handle.delayed_fetches.wake(WakeReason::StateChanged);
+        if self.replica.assignment().is_diskless() {
+            // The leader's task commits the new offset.
+            self.handle.remote.changed.notify_waiters();
+        }
     }
 
     /// Returns the low watermark across the live replicas.

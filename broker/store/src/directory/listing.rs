@@ -7,8 +7,8 @@ use std::path::Path;
 
 use super::files::{TEMPORARY_SUFFIX, remove_empty_parents, remove_if_abandoned};
 
-/// Returns the first `limit` keys after `after`. Each level of the tree holds at most `limit` names in memory.
-pub(super) fn keys(root: &Path, prefix: &str, after: &str, limit: usize) -> io::Result<Vec<String>> {
+/// Returns the first `limit` keys after `after`, with their sizes. Each level of the tree holds at most `limit` names in memory.
+pub(super) fn keys(root: &Path, prefix: &str, after: &str, limit: usize) -> io::Result<Vec<(String, u64)>> {
     let mut found = Vec::new();
     let mut last_entry = String::new();
     // A subfolder may contribute no key, so one pass over the folder is not always enough.
@@ -28,7 +28,10 @@ pub(super) fn keys(root: &Path, prefix: &str, after: &str, limit: usize) -> io::
             if entry.ends_with('/') {
                 found.extend(keys(root, &entry, after, limit - found.len())?);
             } else if found.len() < limit {
-                found.push(entry.clone());
+                match fs::metadata(root.join(&entry)) {
+                    Err(error) if error.kind() == ErrorKind::NotFound => {}
+                    file => found.push((entry.clone(), file?.len())),
+                }
             }
             last_entry = entry;
         }

@@ -71,7 +71,7 @@ impl Directory {
         prefix: &str,
         after: Option<&str>,
         limit: usize,
-    ) -> Result<Vec<String>, StoreError> {
+    ) -> Result<Vec<(String, u64)>, StoreError> {
         let after = after.unwrap_or_default().to_owned();
         self.run(prefix, 0, move |root, prefix| {
             listing::keys(root, prefix, &after, limit)

@@ -133,7 +133,7 @@ proptest! {
             fs::create_dir_all(root.path().join(folder)).unwrap();
         }
         let matching = keys.into_iter().filter(|key| key.starts_with(&prefix) && after < *key);
-        let expected: Vec<_> = matching.take(limit).collect();
+        let expected: Vec<_> = matching.take(limit).map(|key| (key, 0)).collect();
         prop_assert_eq!(listing::keys(root.path(), &prefix, &after, limit).unwrap(), expected);
     }
 }

@@ -124,7 +124,7 @@ impl Bucket {
         prefix: &str,
         after: Option<&str>,
         limit: usize,
-    ) -> Result<Vec<String>, StoreError> {
+    ) -> Result<Vec<(String, u64)>, StoreError> {
         let mut keys = Vec::new();
         let mut options = PaginatedListOptions {
             offset: after.map(|after| format!("{}{after}", self.prefix)),
@@ -138,7 +138,7 @@ impl Bucket {
                 let key = object.location.as_ref().strip_prefix(&self.prefix);
                 // Web consoles create marker objects for folders, which the library reports without their final slash.
                 let key = key.filter(|key| key.starts_with(prefix) && after < Some(*key));
-                keys.extend(key.map(str::to_owned));
+                keys.extend(key.map(|key| (key.to_owned(), object.size)));
             }
             options.page_token = page.page_token;
             if options.page_token.is_none() {

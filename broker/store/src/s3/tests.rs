@@ -173,7 +173,14 @@ async fn list_continues_after_a_short_page_and_stops_at_the_limit() {
     let server = Recorder::new(&[(200, &page("p/a/2", "next")), (200, &page("p/a/3", "more"))]);
 
     assert_eq!(
-        server.bucket().list("a/", Some("a/1"), 2).await.unwrap(),
+        server
+            .bucket()
+            .list("a/", Some("a/1"), 2)
+            .await
+            .unwrap()
+            .into_iter()
+            .map(|(key, _)| key)
+            .collect::<Vec<_>>(),
         ["a/2", "a/3"]
     );
     assert!(server.urls()[0].ends_with("prefix=p%2Fa%2F&start-after=p%2Fa%2F1&max-keys=2"));

@@ -230,6 +230,7 @@ fn registration_record(command: &RegisterBroker, epoch: BrokerEpoch) -> BrokerRe
         rack: command.rack.clone(),
         static_min_isr: command.static_min_isr,
         has_object_store: command.has_object_store,
+        is_ephemeral: command.is_ephemeral,
         directories: command.directories.clone(),
         fenced: true,
         in_controlled_shutdown: false,

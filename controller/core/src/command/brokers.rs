@@ -24,6 +24,8 @@ pub struct RegisterBroker {
     pub static_min_isr: Option<u32>,
     /// The broker is configured for tiered storage.
     pub has_object_store: bool,
+    /// `log.dirs.ephemeral`: the broker hosts only diskless partitions.
+    pub is_ephemeral: bool,
     /// The broker's online log directories.
     pub directories: Vec<DirectoryId>,
     /// The epoch in the broker's clean shutdown marker; `None` after an unclean shutdown (R1.15).

@@ -123,6 +123,8 @@ pub enum Command {
     EndRestartLeases,
     /// Moves leadership away from the brokers in maintenance mode.
     EnforceMaintenance,
+    /// Elects and moves the leaders of diskless partitions, and evens out their numbers if `balances` is set.
+    PlaceDisklessLeaders { balances: bool },
     /// Commits what a broker has written to the object store.
     CommitRemote {
         broker: BrokerId,

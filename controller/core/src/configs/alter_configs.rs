@@ -8,6 +8,7 @@ use metadata::config::{
     Scope, SubscriptionRefusal, ValueType, catalogue, validate_group, validate_override,
     validate_subscription, validate_topic,
 };
+use metadata::diskless::DISKLESS_ENABLE;
 use metadata::feature::{MIN_ISR_CONFIG, RequiredLevel};
 use metadata::image::Image;
 use metadata::reassignment_keys::{ALL, CORDONED_LOG_DIRS};
@@ -72,7 +73,15 @@ fn alter_one(context: &DecisionContext<'_>, alteration: &ConfigAlteration) -> Re
     authorize(context, resource)?;
     let none = Arc::default();
     let before: &Overrides = context.image.configs.get(resource).unwrap_or(&none);
-    let after = apply_change(resource, before, &alteration.change)?;
+    let mut after = apply_change(resource, before, &alteration.change)?;
+    if metadata::tiering::is_enabled(before, DISKLESS_ENABLE)
+        && !matches!(alteration.change, ConfigChange::Incremental(_))
+    {
+        // A client that replaces all overrides may not know the one that the controller has added.
+        after
+            .entry(DISKLESS_ENABLE.to_owned())
+            .or_insert_with(|| true.to_string());
+    }
     let changed: BTreeMap<&String, Option<&String>> = before
         .keys()
         .chain(after.keys())

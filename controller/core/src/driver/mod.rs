@@ -96,6 +96,8 @@ pub struct Driver {
     deferred_changed_at: Moment,
     deferred_tried_at: Moment,
     restarts_checked_at: Moment,
+    /// The image in which diskless leaders were last placed, and the brokers that were ready for them.
+    diskless_placed: ((Term, MetadataOffset), Vec<BrokerId>),
     last_tick: Option<Moment>,
     clock_baseline: ClockBaseline,
     /// Set when the log cannot be replayed. Nothing is applied or decided after that.
@@ -171,6 +173,7 @@ impl Driver {
             deferred_changed_at: Moment::default(),
             deferred_tried_at: Moment::default(),
             restarts_checked_at: Moment::default(),
+            diskless_placed: Default::default(),
             last_tick: None,
             clock_baseline: ClockBaseline::default(),
             quarantine: None,
@@ -334,6 +337,7 @@ impl Driver {
             self.elect_unclean_leaders(now, effects);
         }
         self.check_restarts(now, effects);
+        self.place_diskless_leaders(now, effects);
         self.elect_preferred_leaders(now, effects);
         let is_idle = |interval| now.at.since(self.last_proposal) >= interval;
         if self.role.stage() == Some(Stage::Active) && self.settings.idle_interval.is_some_and(is_idle) {

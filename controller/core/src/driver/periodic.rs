@@ -10,6 +10,7 @@ use super::Driver;
 use super::event::Effect;
 use crate::command::{Command, Reply};
 use crate::decision::Decision;
+use crate::diskless::placement::ready_brokers;
 use crate::leaders::preferred::ELECTIONS_MAX;
 use crate::liveness::FenceCause;
 use crate::mutation_quota::MutationQuota;
@@ -114,6 +115,29 @@ impl Driver {
         }
         if !self.decided.restarts.maintenance.is_empty() {
             self.run_internal_command(now, &Command::EnforceMaintenance, String::new(), effects);
+        }
+    }
+
+    /// Places diskless leaders after each change of the metadata, and balances them when another broker is ready.
+    pub(super) fn place_diskless_leaders(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        let image = &self.decided;
+        let position = (image.last_term, image.next_offset);
+        if self.diskless_placed.0 == position || !image.brokers.values().any(|it| it.has_object_store) {
+            return;
+        }
+        let ready = ready_brokers(image);
+        let balances = ready.iter().any(|id| !self.diskless_placed.1.contains(id));
+        if image.diskless_topics().next().is_none()
+            || self
+                .run_internal_command(
+                    now,
+                    &Command::PlaceDisklessLeaders { balances },
+                    String::new(),
+                    effects,
+                )
+                .is_some()
+        {
+            self.diskless_placed = (position, ready);
         }
     }
 

@@ -181,6 +181,9 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// Returns the change record, or `None` if nothing changes.
     #[must_use]
     pub fn build(mut self) -> Option<PartitionChanged> {
+        if self.config.is_diskless {
+            return self.build_diskless();
+        }
         self.maybe_complete_reassignment();
         self.recompute_elr();
         let elected = self.elect_leader();
@@ -208,6 +211,20 @@ impl<'a> PartitionChangeBuilder<'a> {
         record.last_known_leader = self.last_known_leader(leader);
         self.write_assignment(&mut record);
         record.recovery = (self.recovery != self.before.recovery).then_some(self.recovery);
+        (!record.is_empty()).then_some(record)
+    }
+
+    /// Only takes the leader away. The successor need not be a replica, so `diskless::leaders` elects it.
+    fn build_diskless(self) -> Option<PartitionChanged> {
+        let mut record = PartitionChanged::new(self.id);
+        if self
+            .before
+            .leader
+            .is_some_and(|leader| !self.is_valid_leader(leader))
+        {
+            (record.leader, record.isr) = (Some(LeaderChange::Nobody), Some(Vec::new()));
+        }
+        self.write_assignment(&mut record);
         (!record.is_empty()).then_some(record)
     }
 

@@ -101,7 +101,8 @@ fn keeps_min_isr_without(broker: BrokerId, image: &Image, settings: &Settings) -
             return true;
         };
         let remaining = partition.isr.iter().filter(|member| **member != broker).count();
-        remaining >= config.for_topic(topic).min_isr.max(1)
+        let config = config.for_topic(topic);
+        config.is_diskless || remaining >= config.min_isr.max(1)
     })
 }
 

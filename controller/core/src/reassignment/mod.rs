@@ -11,13 +11,14 @@ use metadata::security::Operation;
 use crate::command::{AlterPartitionReassignments, Reassignment, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::directories::DirectoryAssigner;
+use crate::diskless::leaders::election;
 use crate::election_config::{
     ElectionConfig, ElectionConfigCache, UNCLEAN_LEADER_ELECTION_ENABLE, UncleanPolicy, is_elr_enabled,
 };
 use crate::leaders::election::PartitionChangeBuilder;
 use crate::refusal::{PartitionName, Refusal};
 use crate::time::check_timeout;
-use crate::topics::replicas::invalid_replicas_reason;
+use crate::topics::replicas::{diskless_leader, invalid_replicas_reason};
 
 /// Starts and cancels reassignments.
 ///
@@ -80,6 +81,13 @@ impl ReassignmentPlanner<'_> {
         let changed = match &reassignment.target {
             None if !current.is_reassigning() => return Err(Refusal::NoReassignmentInProgress(named())),
             None => cancel(id, current, &self.after, config)?,
+            Some(target) if config.is_diskless => {
+                // A broker keeps a replica offline whose directory has failed.
+                let mut usable = target.to_vec();
+                usable.retain(|broker| self.after.is_replica_online(current, *broker));
+                let leader = diskless_leader(&self.after, &usable)?;
+                (current.leader != Some(leader)).then(|| election(id, current, leader, &mut self.directories))
+            }
             Some(target) => {
                 self.validate_target(current, target)?;
                 // An empty replica must not be elected just because it was added.

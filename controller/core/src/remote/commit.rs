@@ -7,9 +7,11 @@ use metadata::image::Image;
 use metadata::record::Record;
 use metadata::remote::{AttachedStore, COMMIT_CHANGES_MAX, RemoteChange, RemoteLog};
 use metadata::tiering::pointer_records;
+use metadata::wal::WalRequest;
 
 use crate::command::Reply;
 use crate::decision::{Decision, check_broker_epoch};
+use crate::diskless::wal::WalCommit;
 use crate::mutants::{self, Mutant};
 use crate::refusal::Refusal;
 
@@ -30,7 +32,10 @@ pub fn commit(
         )));
     }
     let (mut logs, mut store) = (BTreeMap::new(), image.remote.store);
+    let mut wal = WalCommit::default();
     let mut accept = |change: &RemoteChange| match *change {
+        RemoteChange::Wal(WalRequest::Leader(id, epoch, _)) if !is_leader(image, id, broker, epoch) => false,
+        RemoteChange::Wal(request) => wal.accept(image, broker, request),
         RemoteChange::Log {
             partition,
             leader_epoch,
@@ -57,6 +62,7 @@ pub fn commit(
     let reply = Reply::RemoteCommitted(changes.iter().map(&mut accept).collect());
     let mut records = pointer_records(logs);
     records.extend((store != image.remote.store).then_some(Record::ObjectStoreSet(store)));
+    records.extend(wal.into_records(image, broker));
     Ok(Decision {
         records,
         ..Decision::new(reply)

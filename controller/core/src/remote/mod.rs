@@ -4,4 +4,4 @@ mod commit;
 mod topic_config;
 
 pub use self::commit::commit;
-pub use self::topic_config::{alter_topic, check_available};
+pub use self::topic_config::{alter_topic, apply_diskless_default, check_available};

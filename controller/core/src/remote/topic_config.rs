@@ -1,8 +1,10 @@
-//! Decides whether tiered storage may be turned on or off for a topic.
+//! Decides whether tiered storage may be turned on or off for a topic, and whether a new topic is diskless.
 
 use std::collections::BTreeMap;
 
 use ids::PartitionId;
+use metadata::config::NodeConfig;
+use metadata::diskless::DISKLESS_ENABLE;
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::record::Record;
@@ -14,24 +16,38 @@ use crate::refusal::Refusal;
 
 const DELETE_ON_DISABLE: &str = "remote.log.delete.on.disable";
 
+/// Stores the default as an override of a new topic, so that the topic keeps its kind when the default changes.
+pub fn apply_diskless_default(image: &Image, node: &NodeConfig, overrides: &mut BTreeMap<String, String>) {
+    let has_no_disks = !image.brokers.is_empty() && image.brokers.values().all(|it| it.is_ephemeral);
+    if (node.boolean("log.diskless.enable") || has_no_disks) && !is_enabled(overrides, REMOTE_STORAGE_ENABLE)
+    {
+        overrides
+            .entry(DISKLESS_ENABLE.to_owned())
+            .or_insert_with(|| true.to_string());
+    }
+}
+
 /// Checks that the cluster has tiered storage, if these topic overrides ask for it.
 ///
 /// # Errors
 /// An unfenced broker has no object store, or the feature level is too low.
 pub fn check_available(image: &Image, overrides: &BTreeMap<String, String>) -> Result<(), Refusal> {
-    if !is_enabled(overrides, REMOTE_STORAGE_ENABLE) {
+    let kinds = [
+        (DISKLESS_ENABLE, RequiredLevel::FOR_DISKLESS),
+        (REMOTE_STORAGE_ENABLE, RequiredLevel::FOR_TIERING),
+    ];
+    let Some((key, level)) = kinds.into_iter().find(|(key, _)| is_enabled(overrides, key)) else {
         return Ok(());
-    }
+    };
     let none_has_store = image.brokers.values().all(|broker| !broker.has_object_store);
     let mut brokers = image.brokers.iter();
     if let Some((id, _)) = brokers.find(|(_, it)| !it.has_object_store && (none_has_store || !it.fenced)) {
         return Err(Refusal::InvalidConfig(format!(
-            "{REMOTE_STORAGE_ENABLE}=true: tiered storage is disabled on broker {id}; restart every broker with \
+            "{key}=true: tiered storage is disabled on broker {id}; restart every broker with \
              remote.log.storage.system.enable=true and object.store.url"
         )));
     }
-    gate::require_levels(image, &[RequiredLevel::FOR_TIERING])
-        .map_err(|refusal| Refusal::InvalidConfig(refusal.to_string()))
+    gate::require_levels(image, &[level]).map_err(|refusal| Refusal::InvalidConfig(refusal.to_string()))
 }
 
 /// Validates a change of a topic's overrides, and returns the records that must commit with it.
@@ -44,9 +60,14 @@ pub fn alter_topic(
     before: &BTreeMap<String, String>,
     after: &BTreeMap<String, String>,
 ) -> Result<Vec<Record>, Refusal> {
+    if is_enabled(before, DISKLESS_ENABLE) != is_enabled(after, DISKLESS_ENABLE) {
+        return Err(Refusal::InvalidConfig(format!(
+            "{DISKLESS_ENABLE} cannot be changed; create a new topic and copy the records"
+        )));
+    }
     match [before, after].map(|overrides| is_enabled(overrides, REMOTE_STORAGE_ENABLE)) {
-        [false, _] => check_available(image, after).map(|()| Vec::new()),
-        [true, true] => Ok(Vec::new()),
+        [false, true] => check_available(image, after).map(|()| Vec::new()),
+        [false, false] | [true, true] => Ok(Vec::new()),
         [true, false] if is_enabled(after, DELETE_ON_DISABLE) => Ok(empty_pointers(image, name)),
         [true, false] => Err(Refusal::InvalidConfig(format!(
             "turning {REMOTE_STORAGE_ENABLE} off deletes the topic's remote records: confirm that with \

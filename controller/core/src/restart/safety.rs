@@ -8,6 +8,7 @@ use metadata::image::{Image, Partition};
 use metadata::record::ConfigResource;
 
 use crate::command::VoterHealth;
+use crate::diskless::placement::can_lead;
 use crate::mutants::{self, Mutant};
 
 /// The maximum number of partitions that a message names.
@@ -33,6 +34,7 @@ pub fn broker_impact(
 ) -> RestartImpact {
     let by_broker: BTreeMap<_, _> = metadata::min_isr::by_broker(image).collect();
     let mut by_topic = BTreeMap::new();
+    let has_successor = staying.iter().any(|id| *id != broker && can_lead(image, *id));
     let mut impact = RestartImpact::default();
     for id in image
         .lookup()
@@ -42,6 +44,9 @@ pub fn broker_impact(
         let Some(partition) = image.partition(id) else {
             continue;
         };
+        if has_successor && image.is_diskless(id.topic) {
+            continue;
+        }
         let of_topic = *by_topic
             .entry(id.topic)
             .or_insert_with(|| topic_min_isr(image, id));

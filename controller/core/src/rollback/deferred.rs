@@ -35,11 +35,7 @@ pub(super) fn elect_if_all_rejoined(settings: &Settings, draft: &mut Draft) {
 }
 
 fn all_brokers_rejoined(image: &Image) -> bool {
-    let since = image.rollback.last.map(|last| last.offset).unwrap_or_default();
-    image
-        .brokers
-        .values()
-        .all(|broker| !broker.fenced || since <= broker.registered_at)
+    image.brokers_yet_to_rejoin().next().is_none()
 }
 
 fn elect_in(settings: &Settings, draft: &mut Draft) {
@@ -48,7 +44,7 @@ fn elect_in(settings: &Settings, draft: &mut Draft) {
     let all_rejoined = all_brokers_rejoined(image);
     let min_isr_changed = image.rollback.last.is_some_and(|last| last.min_isr_changed);
     let records = image.rollback.deferred.iter().filter_map(|(id, reported)| {
-        let state = image.partition(*id)?;
+        let state = image.partition(*id).filter(|_| !image.is_diskless(id.topic))?;
         let min_isr = match min_isr_changed {
             true => 1,
             false => config.for_topic(image.topics.get(&id.topic)?).min_isr,

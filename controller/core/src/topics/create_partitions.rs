@@ -6,11 +6,12 @@ use metadata::image::{Image, Topic};
 use metadata::record::{PartitionCreated, Record};
 use metadata::security::Operation;
 
-use super::replicas::{initial_partition_state, place, validate_manual_assignment};
+use super::replicas::{initial_partition_state, place, place_diskless, validate_manual_assignment};
 use super::request::{split_duplicates, too_many_partitions};
 use crate::command::{CreatePartitions, CreatePartitionsOutcome, NewPartitions, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::directories::DirectoryAssigner;
+use crate::diskless::placement::LeaderPlacer;
 use crate::mutation_quota::QuotaUsage;
 use crate::refusal::Refusal;
 use crate::rng::SeededRng;
@@ -107,10 +108,12 @@ fn add_partitions(
             given: requested.count,
             reason: format!("the topic already has {current} partitions, and the count can only increase"),
         })?;
-    let factor = replication_factor(topic);
     let replicas = match &requested.assignments {
-        None => place(image, additional, factor, rng)?,
-        Some(manual) => manual_assignment(image, manual, current, additional, factor)?,
+        None if image.is_diskless(topic.id) => {
+            place_diskless(&mut LeaderPlacer::new(image), topic.id, additional)?
+        }
+        None => place(image, additional, replication_factor(topic), rng)?,
+        Some(manual) => manual_assignment(image, manual, current, additional, topic)?,
     };
     // Acquire the quota last, so that only logged changes are charged and a retry gets the same result.
     usage.acquire(additional)?;
@@ -136,7 +139,7 @@ fn manual_assignment(
     manual: &[Vec<BrokerId>],
     current: i32,
     additional: usize,
-    factor: usize,
+    topic: &Topic,
 ) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     if manual.len() != additional {
         let reason = format!(
@@ -145,8 +148,10 @@ fn manual_assignment(
         );
         return Err(Refusal::InvalidReplicaAssignment(reason));
     }
-    for (replicas, index) in manual.iter().zip(current..) {
-        validate_manual_assignment(image, index, replicas, factor)?;
-    }
-    Ok(manual.to_vec())
+    let (factor, is_diskless) = (replication_factor(topic), image.is_diskless(topic.id));
+    manual
+        .iter()
+        .zip(current..)
+        .map(|(replicas, index)| validate_manual_assignment(image, index, replicas, factor, is_diskless))
+        .collect()
 }

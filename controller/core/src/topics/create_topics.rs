@@ -2,19 +2,22 @@
 
 use ids::{BrokerId, PartitionId, PartitionIndex, TopicId, Uuid};
 use metadata::config::validate_topic;
+use metadata::diskless::DISKLESS_ENABLE;
 use metadata::image::Image;
 use metadata::record::{ConfigResource, PartitionCreated, Record};
 use metadata::security::Operation;
+use metadata::tiering::is_enabled;
 
 use super::names::{NormalisedNames, validate_name};
 use super::placement::PlacementError;
 use super::replicas::{
-    initial_partition_state, invalid_replication_factor, place, validate_manual_assignment,
+    initial_partition_state, invalid_replication_factor, place, place_diskless, validate_manual_assignment,
 };
 use super::request::{split_duplicates, too_many_partitions};
 use crate::command::{CreateTopicResult, CreateTopics, CreatedTopic, NewTopic, ReplicaAssignment, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::directories::DirectoryAssigner;
+use crate::diskless::placement::LeaderPlacer;
 use crate::mutation_quota::QuotaUsage;
 use crate::refusal::Refusal;
 use crate::remote;
@@ -31,7 +34,7 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 pub fn create(context: &DecisionContext<'_>, command: &CreateTopics) -> Result<Decision, Refusal> {
     check_timeout(command.timeout_ms)?;
     let mut rng = SeededRng::from_seed(command.entropy);
-    let mut directories = DirectoryAssigner::new(context.image);
+    let (mut directories, mut placer) = (DirectoryAssigner::new(context.image), None);
     let normalised = NormalisedNames::from_image(context.image);
     let (unique, repeated) = split_duplicates(&command.topics, |topic| &topic.name);
     let can_create_any = context.authorize_cluster(Operation::Create).is_ok();
@@ -70,7 +73,7 @@ pub fn create(context: &DecisionContext<'_>, command: &CreateTopics) -> Result<D
                 topic,
                 &normalised,
                 &mut rng,
-                &mut directories,
+                (&mut directories, &mut placer),
                 &mut usage,
             ),
         };
@@ -105,12 +108,12 @@ fn check_total_partitions(context: &DecisionContext<'_>, topics: &[&NewTopic]) -
 }
 
 /// Checks the rows of R2.3 in order, and returns the records for one topic.
-fn create_one(
-    context: &DecisionContext<'_>,
+fn create_one<'a>(
+    context: &DecisionContext<'a>,
     topic: &NewTopic,
     normalised: &NormalisedNames,
     rng: &mut SeededRng,
-    directories: &mut DirectoryAssigner<'_>,
+    (directories, placer): (&mut DirectoryAssigner<'_>, &mut Option<LeaderPlacer<'a>>),
     usage: &mut QuotaUsage,
 ) -> Result<(CreatedTopic, Vec<Record>), Refusal> {
     let image = context.image;
@@ -121,16 +124,26 @@ fn create_one(
     }
     validate_name(&topic.name)?;
     normalised.check_collision(&topic.name)?;
-    let configs = validate_topic(&topic.configs, &context.settings.node)
+    let mut configs = validate_topic(&topic.configs, &context.settings.node)
         .map_err(|refusal| Refusal::InvalidConfig(refusal.to_string()))?;
+    remote::apply_diskless_default(image, &context.settings.node, &mut configs);
     remote::check_available(image, &configs)?;
+    let diskless_id = is_enabled(&configs, DISKLESS_ENABLE).then(|| new_topic_id(image, rng));
     let replicas = if topic.assignments.is_empty() {
-        automatic_assignment(context, topic, rng)?
+        let (partitions, factor) = requested_size(context, topic)?;
+        match diskless_id {
+            Some(id) => place_diskless(
+                placer.get_or_insert_with(|| LeaderPlacer::new(image)),
+                id,
+                partitions,
+            )?,
+            None => place(image, partitions, factor, rng)?,
+        }
     } else {
-        manual_assignment(image, topic)?
+        manual_assignment(image, topic, diskless_id.is_some())?
     };
     usage.acquire(replicas.len())?;
-    let id = new_topic_id(image, rng);
+    let id = diskless_id.unwrap_or_else(|| new_topic_id(image, rng));
     let result = CreatedTopic {
         topic: id,
         partitions: count_as_i32(replicas.len()),
@@ -172,12 +185,8 @@ fn new_topic_id(image: &Image, rng: &mut SeededRng) -> TopicId {
     }
 }
 
-/// Returns a replica assignment chosen by the controller.
-fn automatic_assignment(
-    context: &DecisionContext<'_>,
-    topic: &NewTopic,
-    rng: &mut SeededRng,
-) -> Result<Vec<Vec<BrokerId>>, Refusal> {
+/// Returns the number of partitions and the replication factor.
+fn requested_size(context: &DecisionContext<'_>, topic: &NewTopic) -> Result<(usize, usize), Refusal> {
     let default_factor = i32::from(context.settings.topics.replication_factor);
     let factor = topic.replication_factor.unwrap_or(default_factor);
     if factor <= 0 {
@@ -196,11 +205,15 @@ fn automatic_assignment(
         });
     };
     let factor = usize::try_from(factor).expect("the replication factor must be positive");
-    place(context.image, requested, factor, rng)
+    Ok((requested, factor))
 }
 
 /// Validates and returns the caller's replica assignment.
-fn manual_assignment(image: &Image, topic: &NewTopic) -> Result<Vec<Vec<BrokerId>>, Refusal> {
+fn manual_assignment(
+    image: &Image,
+    topic: &NewTopic,
+    is_diskless: bool,
+) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     if topic.replication_factor.is_some() || topic.partitions.is_some() {
         return Err(Refusal::InvalidRequest(
             "a manual replica assignment cannot be combined with a partition count or a replication factor"
@@ -210,6 +223,7 @@ fn manual_assignment(image: &Image, topic: &NewTopic) -> Result<Vec<Vec<BrokerId
     let mut by_index: Vec<&ReplicaAssignment> = topic.assignments.iter().collect();
     by_index.sort_by_key(|assignment| assignment.partition);
     let factor = topic.assignments[0].replicas.len();
+    let mut replicas = Vec::new();
     for (assignment, expected) in by_index.iter().zip(0..) {
         let given = assignment.partition;
         if given != expected {
@@ -218,10 +232,13 @@ fn manual_assignment(image: &Image, topic: &NewTopic) -> Result<Vec<Vec<BrokerId
             );
             return Err(Refusal::InvalidReplicaAssignment(reason));
         }
-        validate_manual_assignment(image, given, &assignment.replicas, factor)?;
+        replicas.push(validate_manual_assignment(
+            image,
+            given,
+            &assignment.replicas,
+            factor,
+            is_diskless,
+        )?);
     }
-    Ok(by_index
-        .into_iter()
-        .map(|assignment| assignment.replicas.clone())
-        .collect())
+    Ok(replicas)
 }

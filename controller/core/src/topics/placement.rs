@@ -55,7 +55,9 @@ impl ReplicaPlacer {
     pub fn from_image(image: &Image) -> Self {
         let mut candidates = Self::default();
         let staying = image.brokers.iter().filter(|(id, broker)| {
-            (broker.fenced || !broker.in_controlled_shutdown) && !image.is_cordoned(**id)
+            (broker.fenced || !broker.in_controlled_shutdown)
+                && !image.is_cordoned(**id)
+                && !broker.is_ephemeral
         });
         for (id, broker) in staying {
             let rack = candidates.racks.entry(broker.rack.clone()).or_default();

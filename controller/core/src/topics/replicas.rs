@@ -1,11 +1,12 @@
 //! The replicas of new partitions, assigned automatically or manually, and their initial state.
 
-use ids::{BrokerId, LeaderEpoch, PartitionEpoch};
+use ids::{BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
 use metadata::image::{Image, Partition};
 use metadata::record::LeaderRecovery;
 
 use super::placement::ReplicaPlacer;
 use crate::directories::DirectoryAssigner;
+use crate::diskless::placement::{LeaderPlacer, can_lead};
 use crate::refusal::Refusal;
 use crate::rng::SeededRng;
 
@@ -17,9 +18,13 @@ pub(super) fn place(
     rng: &mut SeededRng,
 ) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     let given = i32::try_from(factor).unwrap_or(i32::MAX);
+    let hint = match image.brokers.values().any(|it| it.is_ephemeral) {
+        true => "; ephemeral brokers host only topics with diskless.enable=true",
+        false => "",
+    };
     let replicas = ReplicaPlacer::from_image(image)
         .place(partitions, factor, rng)
-        .map_err(|reason| invalid_replication_factor(given, reason.to_string()))?;
+        .map_err(|reason| invalid_replication_factor(given, format!("{reason}{hint}")))?;
     let has_active = |replicas: &Vec<BrokerId>| replicas.iter().any(|id| is_active(image, *id));
     if !replicas.iter().all(has_active) {
         return Err(invalid_replication_factor(
@@ -30,17 +35,46 @@ pub(super) fn place(
     Ok(replicas)
 }
 
+/// Chooses the only replica of each new partition of a diskless topic.
+pub(super) fn place_diskless(
+    placer: &mut LeaderPlacer<'_>,
+    topic: TopicId,
+    partitions: usize,
+) -> Result<Vec<Vec<BrokerId>>, Refusal> {
+    let replicas = (0..partitions).map(|_| placer.place(topic).map(|leader| vec![leader]));
+    replicas
+        .collect::<Option<_>>()
+        .ok_or_else(|| invalid_replication_factor(1, "no broker with an object store is active".to_owned()))
+}
+
+/// Returns the first broker of a manual assignment that can lead a diskless partition.
+pub(crate) fn diskless_leader(image: &Image, replicas: &[BrokerId]) -> Result<BrokerId, Refusal> {
+    let leader = replicas
+        .iter()
+        .copied()
+        .find(|id| can_lead(image, *id) && !image.is_cordoned(*id));
+    leader.ok_or_else(|| {
+        Refusal::InvalidReplicaAssignment(
+            "a diskless partition needs an active, uncordoned broker with an object store".to_owned(),
+        )
+    })
+}
+
 pub(super) fn invalid_replication_factor(given: i32, reason: String) -> Refusal {
     Refusal::InvalidReplicationFactor { given, reason }
 }
 
-/// Validates the manual assignment of a new partition.
+/// Validates the manual assignment of a new partition, and returns its replicas.
 pub(super) fn validate_manual_assignment(
     image: &Image,
     partition: i32,
     replicas: &[BrokerId],
     factor: usize,
-) -> Result<(), Refusal> {
+    is_diskless: bool,
+) -> Result<Vec<BrokerId>, Refusal> {
+    if is_diskless {
+        return Ok(vec![diskless_leader(image, replicas)?]);
+    }
     let invalid = |reason: &str| {
         let reason = format!("partition {partition}: {reason}");
         Err(Refusal::InvalidReplicaAssignment(reason))
@@ -54,7 +88,7 @@ pub(super) fn validate_manual_assignment(
     if !replicas.iter().any(|id| is_active(image, *id)) {
         return invalid("none of its brokers is active");
     }
-    Ok(())
+    Ok(replicas.to_vec())
 }
 
 /// Returns the reason why a partition with the `current` replicas cannot be assigned `replicas`, if there is one.
@@ -69,6 +103,9 @@ pub(crate) fn invalid_replicas_reason(
         }
         if replicas[..at].contains(id) {
             return Some(format!("broker {id} is listed twice"));
+        }
+        if !current.contains(id) && image.brokers[id].is_ephemeral {
+            return Some(format!("broker {id} is ephemeral and hosts only diskless topics"));
         }
         if !current.contains(id) && image.is_cordoned(*id) {
             return Some(format!("broker {id} is cordoned"));

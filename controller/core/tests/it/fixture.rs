@@ -334,6 +334,7 @@ impl Fixture {
             unserved_incarnations: Vec::new(),
             static_min_isr: Some(1),
             has_object_store: false,
+            is_ephemeral: false,
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod authorization;
 mod directories;
+mod diskless;
 mod driver;
 mod fixture;
 mod initial_credentials;

@@ -80,7 +80,7 @@ fn commit(cluster: &mut Fixture, change: RemoteChange) -> bool {
         == Reply::RemoteCommitted(vec![true])
 }
 
-fn configure(cluster: &mut Fixture, pairs: &[(&str, &str)]) -> Option<String> {
+pub fn configure(cluster: &mut Fixture, pairs: &[(&str, &str)]) -> Option<String> {
     let change = ConfigChange::Replace(
         pairs
             .iter()
@@ -100,7 +100,7 @@ fn configure(cluster: &mut Fixture, pairs: &[(&str, &str)]) -> Option<String> {
     }
 }
 
-fn downgrade(cluster: &mut Fixture) -> Result<Reply, Refusal> {
+pub fn downgrade(cluster: &mut Fixture) -> Result<Reply, Refusal> {
     let updates = vec![FeatureUpdate {
         name: "millrace.version".into(),
         level: 4,

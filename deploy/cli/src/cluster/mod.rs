@@ -20,6 +20,7 @@ pub mod controller_set;
 pub mod controllers;
 pub mod coordinator;
 pub mod describe;
+pub mod diskless;
 pub mod errors;
 pub mod fan_out;
 pub mod following;

@@ -35,21 +35,22 @@ struct BrokerLoad {
 impl<'a> Balancer<'a> {
     /// Starts from the current load, without the `leaving` brokers.
     pub fn new(state: &'a ClusterState, leaving: &[i32]) -> Self {
-        let bytes: u64 = state.partitions.values().map(Placement::size).sum();
+        let classic = || state.partitions.values().filter(|it| !it.is_diskless);
+        let bytes: u64 = classic().map(Placement::size).sum();
         let mut balancer = Balancer {
             state,
-            small_bytes: bytes / state.partitions.len().max(1) as u64 / SMALL_DIVISOR,
+            small_bytes: bytes / classic().count().max(1) as u64 / SMALL_DIVISOR,
             loads: BTreeMap::new(),
         };
         for (id, broker) in state
             .brokers
             .iter()
-            .filter(|(id, broker)| broker.accepts_replicas && !leaving.contains(id))
+            .filter(|(id, broker)| broker.accepts_replicas && !broker.is_ephemeral && !leaving.contains(id))
         {
             balancer.loads.entry(*id).or_default().free_bytes =
                 broker.free_bytes - broker.free_bytes / HEADROOM_DIVISOR;
         }
-        for placement in state.partitions.values() {
+        for placement in classic() {
             for (index, id) in placement.target.iter().enumerate() {
                 balancer.add_replica(placement, *id, index == 0);
             }
@@ -152,6 +153,10 @@ impl<'a> Balancer<'a> {
     pub fn no_placement_reason(&self, placement: &Placement, replicas: &[i32]) -> String {
         let candidates = self.brokers();
         match candidates.iter().all(|id| replicas.contains(id)) {
+            true if candidates.is_empty() => {
+                "is not diskless, but all remaining brokers are ephemeral; start a broker with a disk"
+                    .to_owned()
+            }
             true => format!(
                 "has {} replicas, but the only remaining brokers are {}; start another broker, or \
                  reduce its replication factor",

@@ -13,6 +13,7 @@ use super::markers::Marker;
 use crate::cluster::client::Client;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::describe::{self, BrokerView, CHANGE_TIMEOUT_MS};
+use crate::cluster::diskless;
 use crate::cluster::errors::check_error;
 use crate::error::CliError;
 
@@ -47,6 +48,8 @@ pub struct BrokerState {
     pub accepts_replicas: bool,
     /// True if the broker reports no usable log directory without a cordon.
     pub is_cordoned: bool,
+    /// True if the broker can only lead diskless partitions.
+    pub is_ephemeral: bool,
     /// The total free space of its disks, in bytes.
     pub free_bytes: u64,
 }
@@ -62,7 +65,9 @@ pub struct Placement {
     pub removing_replicas: Vec<i32>,
     pub leader: Option<i32>,
     pub isr: Vec<i32>,
-    /// The log size in bytes on each broker that reports it.
+    /// True if the controller places the partition. Only [`ClusterState::fetch`] sets this.
+    pub is_diskless: bool,
+    /// The log size in bytes on each broker that reports it. A diskless partition has nothing to copy, and no sizes.
     pub sizes: BTreeMap<i32, u64>,
 }
 
@@ -109,6 +114,7 @@ impl ClusterState {
     /// Fails if that broker does not respond or rejects a request.
     pub async fn fetch(client: &mut Client) -> Result<ClusterState, CliError> {
         let mut state = ClusterState::fetch_partitions(client).await?;
+        state.mark_diskless(client).await?;
         let brokers = describe::describe_cluster(client).await?.brokers;
         let disks = join_all(
             brokers
@@ -117,8 +123,10 @@ impl ClusterState {
         )
         .await;
         for (broker, reported) in brokers.into_iter().zip(disks) {
-            let (conn_config, disks) = reported.unzip();
-            let disks = disks.unwrap_or_default();
+            let (conn_config, disks, is_ephemeral) = match reported {
+                Some((own, disks, is_ephemeral)) => (Some(own), disks, is_ephemeral),
+                None => (None, Vec::new(), false),
+            };
             let has_open_disk = disks
                 .iter()
                 .any(|disk| !disk.is_cordoned && !disk.error_code.is_error());
@@ -127,6 +135,7 @@ impl ClusterState {
                 conn_config,
                 accepts_replicas: has_open_disk && !state.is_draining(broker.id),
                 is_cordoned: !has_open_disk && !disks.is_empty(),
+                is_ephemeral,
                 free_bytes: disks.iter().map(|disk| non_negative(disk.usable_bytes)).sum(),
             };
             state.brokers.insert(broker.id, broker_state);
@@ -136,6 +145,7 @@ impl ClusterState {
                         .partitions
                         .get_mut(&(topic.name.clone(), item.partition_index))
                     {
+                        Some(placement) if placement.is_diskless => {}
                         Some(placement) => drop(
                             placement
                                 .sizes
@@ -147,6 +157,21 @@ impl ClusterState {
             }
         }
         Ok(state)
+    }
+
+    async fn mark_diskless(&mut self, client: &mut Client) -> Result<(), CliError> {
+        let candidates = self.select(|name, placement| name.1 == 0 && placement.target.len() == 1);
+        let names = candidates.into_iter().map(|(topic, _)| topic).collect();
+        let topics = diskless::diskless_topics(client, names).await?;
+        for ((topic, _), placement) in &mut self.partitions {
+            placement.is_diskless = topics.contains(topic);
+        }
+        Ok(())
+    }
+
+    /// Returns the diskless partitions that these brokers lead.
+    pub fn diskless_led_by(&self, brokers: &[i32]) -> Vec<PartitionKey> {
+        self.select(|_, it| it.is_diskless && it.leader.is_some_and(|id| brokers.contains(&id)))
     }
 
     /// Fetches the state without the brokers and the log sizes, so that it does not wait for an unresponsive broker.
@@ -311,10 +336,11 @@ async fn fetch_placements(client: &mut Client) -> Result<BTreeMap<PartitionKey, 
     Ok(all)
 }
 
+/// Returns the connection settings of a broker, its log directories, and true if they are ephemeral.
 async fn describe_log_dirs(
     broker: &BrokerView,
     conn_config: &ConnectionConfig,
-) -> Option<(ConnectionConfig, Vec<DescribeLogDirsResult>)> {
+) -> Option<(ConnectionConfig, Vec<DescribeLogDirsResult>, bool)> {
     let own = conn_config.with_brokers(vec![broker.endpoint.parse().ok().filter(|_| !broker.fenced)?]);
     let mut client = Client::connect(&own).await.ok()?;
     client.set_request_timeout(DESCRIBE_TIMEOUT);
@@ -328,7 +354,8 @@ async fn describe_log_dirs(
         )
         .await
         .ok()?;
-    Some((own, response.results))
+    let is_ephemeral = diskless::is_ephemeral(&mut client, broker.id).await.ok()?;
+    Some((own, response.results, is_ephemeral))
 }
 
 fn non_negative(reported: i64) -> u64 {

@@ -59,6 +59,12 @@ pub async fn validate(
              partitions; the drain moves those too",
         );
     }
+    if let count @ 1.. = state.diskless_led_by(leaving).len() {
+        eprint(&format!(
+            "in this drain, the controller moves {} without copying records",
+            pluralize(count, "diskless partition")
+        ));
+    }
     Ok(ValidatedDrain { plan, can_cordon })
 }
 
@@ -254,6 +260,15 @@ impl Drain<'_> {
         }
         if let Some(topic) = &state.hidden_topic {
             return Err(hidden_topic_error(topic));
+        }
+        // A cordon makes the controller move diskless partitions. Without cordons, the unregistration does.
+        if self.can_cordon
+            && let Some((topic, index)) = state.diskless_led_by(&registered).first()
+        {
+            return Err(CliError::Failed(format!(
+                "no other broker has taken over the diskless partition {topic}-{index}; run `millrace status` to check \
+                 their object store"
+            )));
         }
         for broker_id in registered {
             let (_, response) = client.call(0, &UnregisterBrokerRequest { broker_id }).await?;

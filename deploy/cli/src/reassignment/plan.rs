@@ -10,13 +10,17 @@ use crate::terminal::table::{format_ids, pluralize};
 /// The target replicas of each partition that changes, with the preferred leader first.
 pub type TargetAssignments = BTreeMap<PartitionKey, Vec<i32>>;
 
-/// Moves every replica off these brokers, except for partitions that are already being reassigned.
+/// Moves every replica off these brokers, except for partitions that are diskless or already being reassigned.
 ///
 /// # Errors
 /// Names the first partition that the other brokers cannot hold.
 pub fn drain(state: &ClusterState, leaving: &[i32]) -> Result<TargetAssignments, String> {
     let mut balancer = Balancer::new(state, leaving);
-    if balancer.brokers().is_empty() {
+    if !state
+        .brokers
+        .iter()
+        .any(|(id, broker)| broker.accepts_replicas && !leaving.contains(id))
+    {
         return Err("no other broker accepts replicas; run `millrace status` to list the brokers".to_owned());
     }
     let mut all = largest_first(state);
@@ -64,7 +68,12 @@ pub fn move_partition(
     target: &[i32],
 ) -> Result<TargetAssignments, String> {
     let ((topic, index), placement) = (name, &state.partitions[name]);
-    if placement.target != target {
+    if placement.is_diskless && target.len() != 1 {
+        return Err(format!(
+            "{topic}-{index} is diskless, so list only its new leader"
+        ));
+    }
+    if placement.target != target && !placement.is_diskless {
         require_idle(name, placement)?;
         require_leader(name, placement)?;
     }
@@ -86,6 +95,8 @@ pub fn move_partition(
             Some(_) if state.is_draining(*id) => "is being drained",
             Some(broker) if broker.is_cordoned => "is cordoned",
             Some(broker) if !broker.accepts_replicas => "is not responding",
+            Some(_) if placement.is_diskless => continue,
+            Some(broker) if broker.is_ephemeral => "is ephemeral and holds only diskless partitions",
             Some(_) => "has too little free disk space",
         };
         return Err(format!(
@@ -107,6 +118,11 @@ pub fn replication_factor(
 ) -> Result<TargetAssignments, String> {
     let (mut balancer, mut targets) = (Balancer::new(state, &[]), TargetAssignments::new());
     for (name, placement) in state.partitions.iter().filter(|(name, _)| name.0 == topic) {
+        if placement.is_diskless {
+            return Err(format!(
+                "{topic} is diskless, so its records are in the object store and it needs no replicas"
+            ));
+        }
         let mut replicas = placement.target.clone();
         if replicas.len() != factor {
             require_idle(name, placement)?;
@@ -158,7 +174,7 @@ fn largest_first(state: &ClusterState) -> Planned<'_> {
     let idle = state
         .partitions
         .iter()
-        .filter(|(_, placement)| !placement.is_reassigning());
+        .filter(|(_, placement)| !placement.is_reassigning() && !placement.is_diskless);
     let mut all: Planned<'_> = idle
         .map(|(name, placement)| (name, placement, placement.target.clone()))
         .collect();

@@ -206,3 +206,38 @@ fn a_move_that_cannot_complete_is_rejected() {
         assert!(reason.contains(words), "{reason}");
     }
 }
+
+fn with_ephemeral_brokers(mut state: ClusterState, first: i32) -> ClusterState {
+    for (_, broker) in state.brokers.range_mut(first..) {
+        broker.is_ephemeral = true;
+    }
+    state
+}
+
+#[test]
+fn an_ephemeral_broker_gets_no_classic_replica() {
+    let state = with_ephemeral_brokers(cluster(4, [100; 12]), 3);
+    assert!(balance(&state).values().all(|target| !target.contains(&3)));
+    assert!(drain(&state, &[0]).is_err());
+    assert!(replication_factor(&state, "t", 4).is_err());
+    let moved = move_partition(&state, &("t".to_owned(), 0), &[0, 1, 3]);
+    assert!(moved.unwrap_err().contains("ephemeral"));
+}
+
+#[test]
+fn only_an_explicit_move_reassigns_a_diskless_partition() {
+    let mut state = cluster(3, [0; 12]);
+    for placement in state.partitions.values_mut() {
+        (placement.is_diskless, placement.target) = (true, vec![0]);
+    }
+    assert!(balance(&state).is_empty());
+    let state = with_ephemeral_brokers(state, 0);
+    assert!(drain(&state, &[0]).unwrap().is_empty());
+    assert!(drain(&state, &[0, 1, 2]).is_err());
+    assert!(
+        replication_factor(&state, "t", 2)
+            .unwrap_err()
+            .contains("diskless")
+    );
+    assert!(move_partition(&state, &("t".to_owned(), 0), &[2]).is_ok());
+}

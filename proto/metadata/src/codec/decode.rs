@@ -7,7 +7,7 @@ use super::encoded::RecordType;
 use super::error::{DecodeError, malformed};
 use super::fields::FieldReader;
 use super::messages;
-use super::{remote, restart, rollback, security};
+use super::{remote, restart, rollback, security, wal};
 use crate::image::Partition;
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, Endpoint, LeaderChange, LeaderRecovery,
@@ -70,9 +70,8 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
         }
         RecordType::EligibleReplicasCleared => {
             let it: messages::EligibleReplicasCleared = decode_message(bytes)?;
-            Record::EligibleReplicasCleared {
-                topic: it.topic.map(|topic| fields.topic(&topic)).transpose()?,
-            }
+            let topic = it.topic.map(|topic| fields.topic(&topic)).transpose()?;
+            Record::EligibleReplicasCleared { topic }
         }
         RecordType::AclAdded => Record::AclAdded(security::decode_acl(fields, decode_message(bytes)?)?),
         RecordType::AclRemoved => Record::AclRemoved(security::decode_acl(fields, decode_message(bytes)?)?),
@@ -85,6 +84,7 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
         RecordType::MaintenanceSet => restart::decode_maintenance(&decode_message(bytes)?),
         RecordType::RemoteLogsChanged => remote::decode_logs(&decode_message(bytes)?)?,
         RecordType::ObjectStoreSet => Record::ObjectStoreSet(remote::decode_store(&decode_message(bytes)?)?),
+        RecordType::WalChanged => Record::WalChanged(wal::decode_change(&decode_message(bytes)?)?),
         RecordType::RollbackSet => rollback::decode_rollback(fields, &decode_message(bytes)?)?,
         RecordType::ElectionDeferred => rollback::decode_deferred(fields, &decode_message(bytes)?)?,
     })
@@ -215,6 +215,7 @@ impl FieldReader {
             rack: it.rack,
             static_min_isr: it.static_min_isr,
             has_object_store: it.has_object_store,
+            is_ephemeral: it.is_ephemeral,
             directories: self.directories(&it.directories)?,
             fenced: it.fenced,
             in_controlled_shutdown: it.in_controlled_shutdown,

@@ -5,7 +5,7 @@ use prost::Message;
 
 use super::encoded::RecordType;
 use super::messages;
-use super::{remote, restart, rollback, security};
+use super::{remote, restart, rollback, security, wal};
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, LeaderChange, LeaderRecovery,
     PartitionChanged, PartitionCreated, Record, SecurityProtocol,
@@ -75,6 +75,7 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
         Record::MaintenanceSet { broker, is_on } => restart::encode_maintenance(*broker, *is_on),
         Record::RemoteLogsChanged(logs) => typed(Type::RemoteLogsChanged, &remote::encode_logs(logs)),
         Record::ObjectStoreSet(store) => typed(Type::ObjectStoreSet, &remote::encode_store(*store)),
+        Record::WalChanged(change) => typed(Type::WalChanged, &wal::encode_change(change)),
         Record::RollbackSet(last) => typed(Type::RollbackSet, &rollback::encode_rollback(last.as_ref())),
         Record::ElectionDeferred { partition, logs } => typed(
             Type::ElectionDeferred,
@@ -191,6 +192,7 @@ fn broker_registered(it: &BrokerRegistered) -> messages::BrokerRegistered {
         rack: it.rack.clone(),
         static_min_isr: it.static_min_isr,
         has_object_store: it.has_object_store,
+        is_ephemeral: it.is_ephemeral,
         directories: directories(&it.directories),
         fenced: it.fenced,
         in_controlled_shutdown: it.in_controlled_shutdown,

@@ -37,10 +37,11 @@ pub(super) enum RecordType {
     /// Kafka keeps the state of tiered storage in a topic.
     RemoteLogsChanged = 1007,
     ObjectStoreSet = 1008,
+    WalChanged = 1009,
 }
 
 impl RecordType {
-    pub const ALL: [Self; 25] = [
+    pub const ALL: [Self; 26] = [
         Self::BrokerRegistered,
         Self::BrokerUnregistered,
         Self::TopicCreated,
@@ -66,6 +67,7 @@ impl RecordType {
         Self::MaintenanceSet,
         Self::RemoteLogsChanged,
         Self::ObjectStoreSet,
+        Self::WalChanged,
     ];
 
     /// Returns the stored number of this type.

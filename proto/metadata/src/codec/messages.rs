@@ -132,6 +132,9 @@ pub(super) struct BrokerRegistered {
     /// Older releases skip this field.
     #[prost(bool, tag = "26")]
     pub has_object_store: bool,
+    /// Older releases skip this field.
+    #[prost(bool, tag = "27")]
+    pub is_ephemeral: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -17,6 +17,7 @@ mod rollback;
 mod security;
 #[cfg(test)]
 mod tests;
+mod wal;
 
 use bytes::Bytes;
 use prost::Message;

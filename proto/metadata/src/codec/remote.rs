@@ -7,6 +7,7 @@ use prost::Message;
 use super::encoded::RecordType;
 use super::error::{DecodeError, malformed};
 use super::fields::FieldReader;
+use super::wal;
 use crate::record::Record;
 use crate::remote::{AttachedStore, ObjectId, ObjectRef, RemoteChange, RemoteLog};
 
@@ -72,7 +73,7 @@ pub(super) struct ObjectStoreSet {
     copied_offset: i64,
 }
 
-/// Either `log` or `store` is set.
+/// One of `log`, `store` and `wal` is set.
 #[derive(Clone, PartialEq, Message)]
 struct Change {
     #[prost(message, optional, tag = "1")]
@@ -81,6 +82,8 @@ struct Change {
     leader_epoch: i32,
     #[prost(message, optional, tag = "3")]
     store: Option<ObjectStoreSet>,
+    #[prost(message, optional, tag = "4")]
+    wal: Option<wal::Request>,
 }
 
 impl RemoteChange {
@@ -95,7 +98,11 @@ impl RemoteChange {
             } => Change {
                 log: Some(encode_log(partition, Some(log))),
                 leader_epoch: leader_epoch.0,
-                store: None,
+                ..Change::default()
+            },
+            Self::Wal(request) => Change {
+                wal: Some(wal::encode_request(request)),
+                ..Change::default()
             },
             Self::Store(store) => Change {
                 store: Some(encode_store(Some(store))),
@@ -111,6 +118,9 @@ impl RemoteChange {
     /// The bytes are malformed, or a field is invalid.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let change = Change::decode(bytes).map_err(malformed)?;
+        if let Some(request) = &change.wal {
+            return wal::decode_request(request).map(Self::Wal);
+        }
         if let Some(store) = &change.store {
             return decode_store(store)?
                 .map(Self::Store)

@@ -10,6 +10,7 @@ use crate::security::{
     Acl, EntityName, Operation, PatternType, Permission, QuotaEntity, QuotaKey, Rate, ResourceType,
     ScramCredential, ScramMechanism,
 };
+use crate::wal::{StoreReport, Wal, WalChange, WalId};
 use ids::Uuid;
 use ids::*;
 
@@ -43,6 +44,7 @@ fn registered() -> BrokerRegistered {
         in_controlled_shutdown: true,
         static_min_isr: None,
         has_object_store: false,
+        is_ephemeral: false,
     }
 }
 
@@ -652,5 +654,34 @@ fn remote_records() -> Vec<(Record, &'static str)> {
             "08f00710011a140a10000000000000000000000000000000091002",
         ),
         (Record::ObjectStoreSet(None), "08f0071001"),
+        (
+            Record::WalChanged(WalChange::Set(
+                WalId {
+                    opened_at: ids::MetadataOffset(1),
+                    writer: 2,
+                },
+                Some(Wal {
+                    broker: BrokerId(3),
+                    first_live: 4,
+                    closed_at: Some(ids::MetadataOffset(5)),
+                    pending: imbl::OrdSet::unit(partition),
+                }),
+            )),
+            "08f10710011a2b0a0b0801110200000000000000121c08031004180522140a10000000000000000000000000000000091001",
+        ),
+        (
+            Record::WalChanged(WalChange::Released(vec![(partition, ids::MetadataOffset(6))])),
+            "08f10710011a182a160a100000000000000000000000000000000910011806",
+        ),
+        (
+            Record::WalChanged(WalChange::Reported(
+                BrokerId(3),
+                Some(StoreReport {
+                    is_working: true,
+                    checked_at: ids::MetadataOffset(7),
+                }),
+            )),
+            "08f10710011a081803220408011007",
+        ),
     ]
 }

@@ -112,6 +112,11 @@ pub(super) fn enabled_store(
             .map_err(|found| errors.extend(found))
             .ok();
     }
+    if config.boolean("log.dirs.ephemeral") {
+        let next_step =
+            format!("such a broker hosts only diskless topics; set {SYSTEM_ENABLE}=true and {URL}");
+        errors.push(ConfigError::conflict("log.dirs.ephemeral", "true", next_step));
+    }
     // DescribeConfigs also shows unused URLs, so they must not contain credentials either.
     parse_url(config, URL, parse_store_url, errors);
     parse_url(config, ENDPOINT, parse_endpoint, errors);

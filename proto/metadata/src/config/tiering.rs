@@ -8,6 +8,9 @@ use super::node::NodeConfig;
 use super::topic_reader::TopicConfigReader;
 
 const ENABLE: &str = "remote.storage.enable";
+const DISKLESS: &str = "diskless.enable";
+/// A diskless partition keeps flushed segments on disk for at most this long, which limits their number.
+const DISKLESS_LOCAL_RETENTION: Duration = Duration::from_secs(15 * 60);
 const COPY_DISABLE: &str = "remote.log.copy.disable";
 
 /// The value of `local.retention.*` that stands for `retention.*`.
@@ -59,6 +62,14 @@ impl CopyLag {
 
 impl TieringSettings {
     pub(super) fn effective(reader: &TopicConfigReader<'_>) -> Option<Self> {
+        if reader.boolean(DISKLESS) {
+            return Some(Self {
+                local_retention: Some(DISKLESS_LOCAL_RETENTION),
+                local_retention_bytes: None,
+                is_copy_disabled: false,
+                copy_lag: CopyLag::default(),
+            });
+        }
         reader.boolean(ENABLE).then(|| {
             let [size, time] = Limits::read(reader);
             let unless_max = |limit: &u64| *limit != i64::MAX.unsigned_abs();
@@ -98,6 +109,10 @@ pub(super) fn check_tiered_topic(layers: &ConfigLayers<'_>) -> Result<(), Config
     let reader = TopicConfigReader { layers };
     if !reader.boolean(ENABLE) {
         return Ok(());
+    }
+    if reader.boolean(DISKLESS) {
+        let next_step = "a diskless topic is already in the object store; remove this key";
+        return Err(ConfigError::conflict(ENABLE, "true", next_step));
     }
     if reader.cleanup().compact {
         let next_step =

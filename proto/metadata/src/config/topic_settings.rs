@@ -59,8 +59,10 @@ pub struct TopicSettings {
     pub compaction_lag_max: Option<Duration>,
     /// `min.cleanable.dirty.ratio`, in millionths.
     pub dirty_ppm_min: u32,
-    /// `None` unless `remote.storage.enable` is true.
+    /// `None` unless `remote.storage.enable` or `diskless.enable` is true.
     pub tiering: Option<TieringSettings>,
+    /// `diskless.enable`.
+    pub is_diskless: bool,
 }
 
 /// The compression of stored batches.
@@ -136,6 +138,7 @@ impl TopicSettings {
             compaction_lag_max: reader.limit("max.compaction.lag.ms").map(Duration::from_millis),
             dirty_ppm_min: reader.ppm("min.cleanable.dirty.ratio"),
             tiering: TieringSettings::effective(&reader),
+            is_diskless: reader.boolean("diskless.enable"),
         }
     }
 }

@@ -151,6 +151,7 @@ mod tests {
             rack: None,
             static_min_isr: None,
             has_object_store: false,
+            is_ephemeral: false,
             directories: Vec::new(),
             fenced: true,
             in_controlled_shutdown: false,

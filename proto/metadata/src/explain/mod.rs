@@ -6,6 +6,7 @@
 mod broker;
 mod cluster;
 mod deferred_election;
+mod diskless;
 mod event_index;
 mod explanation;
 mod feature;

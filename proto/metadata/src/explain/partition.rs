@@ -1,8 +1,8 @@
 //! Explains why a partition has no leader, rejects writes or is otherwise unhealthy.
 
-use super::deferred_election;
 use super::event_index::{Event, EventIndex};
 use super::explanation::{Explanation, Finding, Health, format_list};
+use super::{deferred_election, diskless};
 use crate::feature::MIN_ISR_CONFIG;
 use crate::image::{Image, Partition, Topic};
 use crate::record::ConfigResource;
@@ -27,6 +27,9 @@ pub fn partition(
         state: topic.partitions.get(&index)?,
         name: format!("{}-{index}", topic.name),
     };
+    if let Some(explanation) = diskless::explain(image, explainer.id, &explainer.name, explainer.state) {
+        return Some(explanation);
+    }
     Some(match explainer.state.leader {
         None => match image.rollback.deferred.get(&explainer.id) {
             Some(reported) => deferred_election::explain(image, &explainer.name, explainer.state, reported),
@@ -40,6 +43,8 @@ pub fn partition(
 pub(super) fn health(image: &Image, topic: &Topic, state: &Partition) -> Health {
     if state.leader.is_none() {
         Health::Down
+    } else if diskless::has_failing_store(image, topic.id, state) {
+        Health::ReadOnly
     } else if state.isr.len() == state.replicas.len() {
         Health::Healthy
     } else if state.isr.len() < effective_min_isr(image, topic, state).0 {

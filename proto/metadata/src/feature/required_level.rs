@@ -37,12 +37,13 @@ const DIRECTORY_CORDONS: RequiredLevel =
 const ROLLBACKS: RequiredLevel = required_level("records of a metadata rollback", MILLRACE_VERSION, 3);
 const RESTARTS: RequiredLevel = required_level("brokers in maintenance mode", MILLRACE_VERSION, 4);
 const TIERING: RequiredLevel = required_level("tiered topics", MILLRACE_VERSION, 5);
+const DISKLESS: RequiredLevel = required_level("diskless topics", MILLRACE_VERSION, 6);
 const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
 const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
     /// All requirements.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         ACLS,
         QUOTAS,
         CREDENTIALS,
@@ -51,6 +52,7 @@ impl RequiredLevel {
         ROLLBACKS,
         RESTARTS,
         TIERING,
+        DISKLESS,
         CORDONS,
         CIDR_ACLS,
     ];
@@ -65,6 +67,8 @@ impl RequiredLevel {
 
     /// The requirement of tiered storage.
     pub const FOR_TIERING: Self = TIERING;
+    /// The requirement of diskless topics.
+    pub const FOR_DISKLESS: Self = DISKLESS;
     /// The requirements of an ACL whose host is a CIDR range (R4.51).
     pub const FOR_CIDR_ACLS: &[Self] = &[CIDR_ACLS, ACLS];
 
@@ -83,6 +87,7 @@ impl RequiredLevel {
             }
             Record::RestartLeaseSet { .. } | Record::MaintenanceSet { .. } => &[RESTARTS],
             Record::RemoteLogsChanged(_) | Record::ObjectStoreSet(_) => &[TIERING],
+            Record::WalChanged(_) => &[DISKLESS],
             Record::NoOp
             | Record::TermsListed(_)
             | Record::BrokerRegistered(_)

@@ -181,6 +181,7 @@ impl<'a> LeafCollector<'a> {
         );
         self.put_list(at.join("rack"), &broker.rack);
         self.put_list(at.join("object-store"), broker.has_object_store.then_some(true));
+        self.put_list(at.join("ephemeral"), broker.is_ephemeral.then_some(true));
         self.put_list(at.join("directories"), &broker.directories);
         self.put_list(at.join("cordoned"), &broker.cordoned);
         let features = broker.features.iter();

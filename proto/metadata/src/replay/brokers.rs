@@ -59,12 +59,14 @@ impl Image {
             rack: it.rack.clone(),
             static_min_isr: it.static_min_isr,
             has_object_store: it.has_object_store,
+            is_ephemeral: it.is_ephemeral,
             directories: it.directories.clone(),
             cordoned: (self.brokers.get(&it.broker))
                 .map_or_else(Vec::new, |existing| existing.cordoned.clone()),
             fenced: it.fenced,
             in_controlled_shutdown: it.in_controlled_shutdown,
         };
+        self.end_wal_session(it.broker);
         self.brokers.insert(it.broker, Arc::new(broker));
         touched.brokers.insert(it.broker);
         Ok(())
@@ -93,6 +95,9 @@ impl Image {
         let mut broker = Broker::clone(self.registration_with_epoch(it.broker, it.epoch)?);
         broker.fenced = it.fenced.unwrap_or(broker.fenced);
         broker.in_controlled_shutdown = it.in_controlled_shutdown.unwrap_or(broker.in_controlled_shutdown);
+        if broker.fenced {
+            self.end_wal_session(it.broker);
+        }
         if let Some(directories) = &it.directories {
             broker.directories.clone_from(directories);
         }

@@ -11,6 +11,7 @@ mod error;
 mod rollback;
 mod security;
 mod topics;
+mod wal;
 
 use std::sync::Arc;
 
@@ -159,6 +160,7 @@ impl Image {
             Record::BrokerUnregistered { broker, epoch } => {
                 self.registration_with_epoch(*broker, *epoch)?;
                 self.brokers.remove(broker);
+                self.end_wal_session(*broker);
                 touched.brokers.insert(*broker);
                 Ok(())
             }
@@ -206,6 +208,7 @@ impl Image {
                 Ok(())
             }
             Record::RemoteLogsChanged(logs) => self.replay_remote_logs(logs),
+            Record::WalChanged(change) => self.replay_wal_changed(change),
             Record::ObjectStoreSet(store) => {
                 self.remote.store = *store;
                 Ok(())

@@ -17,6 +17,10 @@ impl Image {
         distrusted: &[BrokerId],
         touched: &mut ChangedKeys,
     ) {
+        // Every WAL from before the rollback is going to be sealed.
+        for broker in self.brokers.clone().keys() {
+            self.end_wal_session(*broker);
+        }
         let partitions: Vec<_> = self
             .partitions()
             .map(|(id, state)| (id, Arc::clone(state)))
@@ -44,6 +48,15 @@ impl Image {
         self.next_producer_id = self.next_producer_id.max(floor.next_producer_id);
         touched.producer_ids = true;
         self.next_offset = self.next_offset.max(floor.next_offset);
+    }
+
+    /// Returns the brokers that are fenced and have not registered since the last rollback.
+    pub fn brokers_yet_to_rejoin(&self) -> impl Iterator<Item = BrokerId> {
+        let since = self.rollback.last.map(|last| last.offset).unwrap_or_default();
+        self.brokers
+            .iter()
+            .filter(move |(_, it)| it.fenced && it.registered_at < since)
+            .map(|(id, _)| *id)
     }
 
     /// Returns true if `distrusted` includes every registered broker that the metadata credits with the partition's data.

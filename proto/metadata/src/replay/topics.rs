@@ -44,6 +44,8 @@ impl Image {
             self.lookup.replace(partition_id, Some(partition.as_ref()), None);
             self.rollback.deferred.remove(&partition_id);
             self.remote.logs.remove(&partition_id);
+            self.wal.release(partition_id, self.next_offset);
+            self.wal.released.remove(&partition_id);
         }
         self.topic_names.remove(&topic.name);
         let resource = ConfigResource::Topic(topic.name.clone());
@@ -98,6 +100,7 @@ impl Image {
     }
 
     pub(super) fn replace_partition(&mut self, id: PartitionId, after: Partition, touched: &mut ChangedKeys) {
+        self.close_wal_of_deposed_leader(id, &after);
         let topic = self
             .topics
             .get_mut(&id.topic)

@@ -166,9 +166,17 @@ fn to_result(
 /// topic yet.
 fn configs(ctx: &impl AdminContext, topic: Option<&CreatableTopic>) -> Vec<CreatableTopicConfigs> {
     let provided = topic.into_iter().flat_map(|topic| &topic.configs);
-    let overrides: BTreeMap<String, String> = provided
+    let mut overrides: BTreeMap<String, String> = provided
         .filter_map(|config| Some((config.name.clone(), config.value.clone()?)))
         .collect();
+    let image = ctx.latest_image();
+    let created = topic.and_then(|topic| image.topic_by_name(&topic.name));
+    if created.is_some_and(|topic| image.is_diskless(topic.id)) {
+        // The controller may have applied its default.
+        overrides
+            .entry(metadata::diskless::DISKLESS_ENABLE.to_owned())
+            .or_insert_with(|| true.to_string());
+    }
     let dynamic = |resource| ctx.image().configs.get(&resource).map(AsRef::as_ref);
     let (node_dynamic, cluster) = (
         dynamic(ConfigResource::Broker(ctx.node().id)),

@@ -136,12 +136,12 @@ impl Broker {
         out.extend(self.compacted_log(partition).map(Output::Observe));
     }
 
-    /// Returns the contents of a log, or `None` if it is not compacted.
+    /// Returns the contents of a log, or `None` if it is not compacted on this disk.
     pub fn compacted_log(&self, partition: PartitionId) -> Option<Observation> {
         let local = self
             .partitions
             .get(&partition)
-            .filter(|local| local.is_compacted())?;
+            .filter(|local| local.is_compacted() && !local.log.config().is_diskless())?;
         let (batches, is_complete) = local.keyed_batches();
         Some(Observation::CompactedLog {
             by: self.incarnation,

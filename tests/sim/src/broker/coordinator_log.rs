@@ -2,6 +2,8 @@
 //!
 //! This module must not append, or decide.
 
+use std::sync::Arc;
+
 use broker_core::coordinator::{self, CoordinatorType, Record, Settings, Shard, WriteEntry};
 use broker_core::group::OffsetValue;
 use broker_core::offsets::{LogEnd, LogOffsets, LogStart};
@@ -9,13 +11,15 @@ use broker_core::shard::WriteId;
 use broker_core::transaction::{TransactionVersion, TxnMarker, TxnResult};
 use bytes::Bytes;
 use ids::{PartitionId, PartitionIndex, ProducerId};
-use partition_log::{EpochPolicy, LogFault, TxnAppend, VerificationGuard};
+use metadata::image::Image;
+use partition_log::{EpochPolicy, FullScan, LogFault, TxnAppend, VerificationGuard};
 use wire::batch::{Batch, BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
 use super::coordinator_state::{LoadedShard, WriteBatch};
 use super::partition::LocalPartition;
 use super::stored_members::StoredMembers;
+use super::tiering::RemoteScan;
 use crate::observation::OffsetKey;
 
 /// Far above the size of any decompressed batch in the simulation.
@@ -138,13 +142,27 @@ impl From<LogFault> for LoadError {
     }
 }
 
+/// Starts to read both parts of a log. Only a diskless log has a remote part.
+pub(super) fn start_scan(
+    local: &LocalPartition,
+    image: &Arc<Image>,
+) -> Result<(RemoteScan, FullScan), LoadError> {
+    let scan = local.log.view().scan_all(READ_BYTES)?;
+    let remote = RemoteScan {
+        image: Arc::clone(image),
+        offsets: scan.bounds.log_start..scan.local_start,
+        batches: Vec::new(),
+    };
+    Ok((remote, scan))
+}
+
 /// Replays a coordinator partition up to the offset that must be committed before it serves.
 pub(super) fn load(
     local: &LocalPartition,
     kind: CoordinatorType,
     settings: Settings,
+    (remote, scan): (RemoteScan, FullScan),
 ) -> Result<LoadedShard, LoadError> {
-    let scan = local.log.view().scan_all(READ_BYTES)?;
     let bounds = scan.bounds;
     let end = coordinator::load_end_offset(LogOffsets {
         start: LogStart(bounds.log_start),
@@ -156,7 +174,7 @@ pub(super) fn load(
         stored_members: StoredMembers::default(),
         end,
     };
-    for batch in scan {
+    for batch in remote.batches.into_iter().map(Ok).chain(scan) {
         let batch = batch?;
         if end.0 <= batch.header.base_offset {
             break;

@@ -13,11 +13,12 @@ use broker_core::shard::{BatchLimit, ReplyId, WriteId};
 use broker_core::share::ShareConfig;
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::image::Image;
-use partition_log::TxnAppend;
+use partition_log::{FullScan, TxnAppend};
 use wire::batch::Batch;
 
 use super::pending::RequestKey;
 use super::stored_members::StoredMembers;
+use super::tiering::RemoteScan;
 use crate::message::CallKey;
 use crate::observation::OffsetKey;
 use crate::plan::ConsumerGroupPlan;
@@ -60,6 +61,8 @@ pub(super) struct Coordinators {
 pub(super) struct CoordinatorRuntime {
     pub kind: CoordinatorType,
     pub context: CoordinatorContext,
+    /// A load that waits for the object store.
+    pub scan: Option<(RemoteScan, FullScan)>,
     pub loading: Option<LoadedShard>,
     pub waiting: BTreeMap<ReplyId, WaitingRequest>,
     /// Writes waiting to be appended.

@@ -24,6 +24,7 @@ use super::coordinator_log::{self, LoadError};
 use super::coordinator_state::{
     Caller, CoordinatorRuntime, PendingAppend, ReplyAudit, WaitingRequest, WriteBatch,
 };
+use super::tiering::ScanProgress;
 use super::{Broker, Task, overdue_requests};
 use crate::coverage::Mark;
 use crate::message::{NodeResponse, ResponseBody};
@@ -32,6 +33,8 @@ use crate::observation::{Incarnation, Observation};
 
 /// Maximum delay before a scheduled task starts.
 const SCHEDULE_DELAY_MAX: Duration = Duration::from_millis(2);
+/// The interval at which a load looks for its downloads.
+const LOAD_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Maximum interval between ticks.
 const TICK_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -124,6 +127,7 @@ impl Broker {
         let slot = CoordinatorRuntime {
             kind,
             context: CoordinatorContext::new(leader_epoch, Arc::clone(image)),
+            scan: None,
             loading: None,
             waiting: BTreeMap::new(),
             outgoing: Vec::new(),
@@ -163,7 +167,29 @@ impl Broker {
         let Some(slot) = coordinators.runtime_at(partition, leader_epoch) else {
             return;
         };
-        match coordinator_log::load(local, slot.kind, settings) {
+        let mut scan = slot
+            .scan
+            .take()
+            .map_or_else(|| coordinator_log::start_scan(local, self.loader.published()), Ok);
+        if let Ok((remote, _)) = &mut scan {
+            let progress = self.tiering.continue_scan(partition, remote, now.now);
+            if !matches!(progress, ScanProgress::Finished) {
+                slot.scan = scan
+                    .ok()
+                    .filter(|_| matches!(progress, ScanProgress::Downloading));
+                return self.tasks.schedule(
+                    at.elapsed + LOAD_POLL_INTERVAL,
+                    Task::LoadCoordinator(partition, leader_epoch),
+                );
+            }
+            out.extend(
+                remote
+                    .batches
+                    .first()
+                    .map(|_| Output::Mark(Mark::CoordinatorReadRemote)),
+            );
+        }
+        match scan.and_then(|scan| coordinator_log::load(local, slot.kind, settings, scan)) {
             Ok(loading) => {
                 slot.loading = Some(loading);
                 self.check_pending_commits(at, partition, out);
@@ -384,7 +410,10 @@ impl Broker {
                 .validate_append_in_epoch(leader_epoch, Acks::All, || false),
             None => local.replica.validate_append(Acks::All, || false),
         };
-        let epoch = admitted.map_err(coordinator::write_error_for)?;
+        let backlog = local
+            .replica
+            .check_wal_backlog(self.tiering.is_wal_backlogged(), || false);
+        let epoch = backlog.and(admitted).map_err(coordinator::write_error_for)?;
         let append = LeaderAppendParams {
             leader_epoch: epoch,
             now: Self::wall(at),
@@ -392,6 +421,7 @@ impl Broker {
         };
         match local.log.append_as_leader(transaction, batch, append) {
             Ok(appended) => {
+                self.report_to_wal((partition, epoch), batch, appended, out);
                 self.sync_as_needed(at, partition, appended.sync, out);
                 let (by, end) = (self.incarnation, appended.last_offset.next());
                 out.push(Output::Observe(Observation::Appended {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use broker_core::{lifecycle, metadata_loader, witness};
 use ids::PartitionId;
+use remote_log::Outcome;
 
 use super::coordinator_state::Coordinators;
 use super::partition::LocalPartition;
@@ -44,6 +45,12 @@ impl Broker {
                 self.append_marker(at, call, partition, marker, out)
             }
             Task::MarkerResult(owner, marker_result) => self.on_marker_result(at, owner, marker_result, out),
+            Task::EncodeWal(ticket, job) => {
+                self.complete_wal_step(at, ticket, Outcome::Encoded(job.run()), out)
+            }
+            Task::LogCommand(ticket, leadership, command) => {
+                self.on_log_command(at, ticket, leadership, command, out)
+            }
             Task::Share(task) => self.run_share_task(at, task, out),
             Task::WriteTimeout(waiter) => self.on_write_timeout(at, waiter, out),
         }

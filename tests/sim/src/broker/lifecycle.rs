@@ -153,6 +153,11 @@ impl Broker {
             unserved_incarnations: found.map(|shutdown| shutdown.unserved).unwrap_or_default(),
             static_min_isr: Some(1),
             has_object_store: self.config.tiering.is_some(),
+            is_ephemeral: self
+                .config
+                .tiering
+                .and_then(|it| it.diskless)
+                .is_some_and(|it| it.is_exclusive()),
         }
     }
 

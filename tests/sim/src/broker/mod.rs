@@ -35,7 +35,7 @@ mod transactions;
 mod witness_probe;
 
 pub use self::lineage_file::LineageFile;
-pub use self::partition::log_end_position;
+pub use self::partition::{keyed_batch, log_end_position};
 pub use self::share_state::{list_batches, list_remote_batches};
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -64,6 +64,7 @@ use partition_log::{
     CleanerLimits, CleaningPass, DirOwner, LogConfig, LogDirError, SegmentReplacement, SyncJob,
     TopicPartition, VerificationGuard,
 };
+use remote_log::{EncodeJob, LogCommand, WalTicket};
 
 pub use self::coordinator_state::CoordinatorConfig;
 use self::coordinator_state::{Coordinators, WriteBatch};
@@ -157,6 +158,10 @@ enum Task {
     /// Notifies a coordinator of markers that were not sent to any broker.
     MarkerResult((PartitionId, LeaderEpoch), MarkerResult),
     Share(ShareTask),
+    /// The next object of the write-ahead log is read from the logs.
+    EncodeWal(WalTicket, EncodeJob),
+    /// A command reaches the log of a diskless partition.
+    LogCommand(WalTicket, (PartitionId, LeaderEpoch), LogCommand),
 }
 
 /// A broker's process.
@@ -294,7 +299,7 @@ impl Broker {
             held_produces: Vec::new(),
             delayed_fetches: VecDeque::new(),
             share: ShareState::default(),
-            tiering: Tiering::new(config.me, config.tiering),
+            tiering: Tiering::new(config.me, config.tiering, &mut rng),
             moves: LogMoves::default(),
             cleaner_run: None,
             cleaner_paused: false,

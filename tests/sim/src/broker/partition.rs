@@ -183,7 +183,8 @@ impl LocalPartition {
 }
 
 /// Decodes a batch for the checkers, or returns `None` if it is corrupt.
-fn keyed_batch(batch: &Batch) -> Option<KeyedBatch> {
+#[must_use]
+pub fn keyed_batch(batch: &Batch) -> Option<KeyedBatch> {
     let header = &batch.header;
     let body = batch.check().and_then(|()| batch.body(usize::MAX)).ok()?;
     // Compaction of transactional batches is checked by their readers.

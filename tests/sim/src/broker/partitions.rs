@@ -170,6 +170,9 @@ impl Broker {
     /// Renames and keeps logs that the cluster does not assign to this broker (L-22).
     pub(super) fn rename_strays(&mut self, image: &Image, out: &mut Vec<Output>) {
         for name in self.dirs.partitions() {
+            if self.discard_diskless_log(image, &name) {
+                continue;
+            }
             let index = PartitionIndex(name.partition);
             if replica_changes::stray_reason(image, &name.topic, index, self.config.me).is_some() {
                 out.push(Output::Mark(Mark::StrayFound));

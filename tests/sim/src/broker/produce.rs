@@ -10,14 +10,17 @@ use broker_core::pipeline::{
     Effect, Event, Pipeline, PipelineLimits, Pipelining, RequestKind, RequestOutcome,
 };
 use broker_core::produce::{Acks, PendingProduce, ProduceRefusal, ProduceStatus, WaitOutcome, WaiterId};
-use ids::{Moment, Offset, PartitionId};
+use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use partition_log::{
     AppendError, AppendOrigin, AppendOutcome, AppendRefusal, LeaderAppendParams, ProduceVersionLimits,
     TxnAppend, VerificationGuard, check_payload,
 };
+use wire::batch::Batch;
 
 use super::coordinator_state::{Caller, ReplyAudit};
+use super::partition::LocalPartition;
 use super::pending::{Connection, HeldProduce, RequestKey};
+use super::tiering::Tiering;
 use super::{Broker, Task};
 use crate::coverage::Mark;
 use crate::message::{self, ClientError, ClientRequest, RequestBody, ResponseBody, StreamKey, StreamMessage};
@@ -356,10 +359,7 @@ impl Broker {
                 return self.reject_produce(at, handle, ClientError::Refused(refusal.to_string()), out);
             }
         };
-        let leader_epoch = match local
-            .replica
-            .validate_append(Acks::All, || local.log.is_duplicate(&batch))
-        {
+        let leader_epoch = match admit(local, &batch, &self.tiering) {
             Ok(epoch) => epoch,
             Err(refusal) => return self.reject_produce(at, handle, produce_error(&refusal, out), out),
         };
@@ -386,6 +386,7 @@ impl Broker {
                 return self.reject_produce(at, handle, ClientError::Retriable("the disk"), out);
             }
         };
+        self.report_to_wal((partition, leader_epoch), &batch, appended, out);
         let required = appended.last_offset.next();
         match appended.outcome {
             AppendOutcome::Duplicate => out.push(Output::Mark(Mark::DuplicateRecognised)),
@@ -512,10 +513,22 @@ impl Broker {
     }
 }
 
+fn admit(local: &LocalPartition, batch: &Batch, tiering: &Tiering) -> Result<LeaderEpoch, ProduceRefusal> {
+    let is_duplicate = || local.log.is_duplicate(batch);
+    local
+        .replica
+        .check_wal_backlog(tiering.is_wal_backlogged(), is_duplicate)?;
+    local.replica.validate_append(Acks::All, is_duplicate)
+}
+
 fn produce_error(refusal: &ProduceRefusal, out: &mut Vec<Output>) -> ClientError {
     match refusal {
         ProduceRefusal::NotLeader { .. } => ClientError::NotLeader,
         ProduceRefusal::LogOffline => ClientError::Retriable("the log is offline"),
+        ProduceRefusal::WalBacklog => {
+            out.push(Output::Mark(Mark::WalBacklogged));
+            ClientError::Retriable("too many records wait for the object store")
+        }
         ProduceRefusal::NotEnoughReplicas { .. } => {
             out.push(Output::Mark(Mark::NotEnoughReplicas));
             ClientError::Retriable("not enough replicas")

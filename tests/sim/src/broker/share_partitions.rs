@@ -21,6 +21,7 @@ use crate::message::{CallKey, NodeId, NodeRequest, SHARE_GROUP};
 use crate::node::{Output, SimTime};
 use crate::observation::Observation;
 use crate::share_event::ShareEvent;
+use crate::store::TieringEvent;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
@@ -307,9 +308,13 @@ impl Broker {
         let Some(local) = self.partitions.get_mut(&id) else {
             return;
         };
-        if let Ok(start) = local.replica.validate_delete_records(before.0)
-            && local.log.increment_log_start(start.0).is_ok()
-        {
+        let Ok(start) = local.replica.validate_delete_records(before.0) else {
+            return;
+        };
+        // The log start offset also moves if the disk then fails.
+        let event = TieringEvent::RecordsDeleted(id, start.0);
+        out.push(Output::Observe(Observation::Tiering(event)));
+        if local.log.increment_log_start(start.0).is_ok() {
             out.push(Output::Mark(Mark::ShareStatePruned));
             let effects = local.replica.on_log_start_moved(start);
             self.apply_effects(at, id, effects, out);

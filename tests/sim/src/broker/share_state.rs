@@ -7,8 +7,7 @@ use std::time::Duration;
 use broker_core::group::{MemberId, ShareStateResult};
 use broker_core::share::{ChangeId, DeadLetters, LogBatch, LogBatches, SharePartition, ShareSessions};
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
-use partition_log::{BatchList, FirstBatch, ListLimits, ReadView};
-use remote_log::RemoteBatches;
+use partition_log::{AbortedTxn, BatchBuffer, BatchList, FirstBatch, ListLimits, ReadView};
 
 use super::pending::RequestKey;
 use super::share_calls::ShareCall;
@@ -105,9 +104,14 @@ pub fn list_batches(log: &ReadView, offsets: Range<Offset>, offsets_max: i64) ->
 
 /// Like [`list_batches`], for batches from the object store.
 #[must_use]
-pub fn list_remote_batches(remote: &RemoteBatches, offsets: Range<Offset>, offsets_max: i64) -> LogBatches {
-    let list = remote.buffer.list_batches(offsets.clone(), limits(offsets_max));
-    log_batches(offsets.start, &list, list.aborted_by(&remote.index.aborted))
+pub fn list_remote_batches(
+    buffer: &BatchBuffer,
+    aborted: &[AbortedTxn],
+    offsets: Range<Offset>,
+    offsets_max: i64,
+) -> LogBatches {
+    let list = buffer.list_batches(offsets.clone(), limits(offsets_max));
+    log_batches(offsets.start, &list, list.aborted_by(aborted))
 }
 
 fn limits(offsets_max: i64) -> ListLimits {

@@ -71,6 +71,7 @@ mod tests {
             in_controlled_shutdown: false,
             static_min_isr: None,
             has_object_store: false,
+            is_ephemeral: false,
         };
         let mut image = Image::default();
         image.brokers.insert(BrokerId(1), broker.into());

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ids::{BrokerId, Offset, PartitionId};
 
 use super::Invariant;
-use crate::observation::{KeyedBatch, KeyedRecord, Observation};
+use crate::observation::{Incarnation, KeyedBatch, KeyedRecord, Observation};
 
 /// Tracks the records committed to each compacted partition.
 #[derive(Default)]
@@ -137,6 +137,10 @@ impl CompactedState {
             if self.newest_transactional.get(key) < Some(newest) {
                 self.check_latest(broker, &self.records[newest], existing.get(&key[..]).copied())?;
             }
+        }
+        if broker == Incarnation::STORE.broker {
+            // A remote log has no empty batches. Its producers are in the snapshot at its end.
+            return Ok(());
         }
         let mut last_batches = self.last_batches.iter().filter(|(_, last)| **last < below);
         match last_batches.find(|(_, last)| batches().all(|batch| batch.last != **last)) {

@@ -9,6 +9,7 @@ mod brokers_support_features;
 mod committed_is_readable;
 mod committed_prefix_agrees;
 mod corruption_not_replicated;
+mod diskless_records_are_stored;
 mod epochs_monotonic;
 mod every_record_handled;
 mod fenced_not_in_isr;
@@ -49,6 +50,8 @@ mod responses_in_order;
 mod restarted_has_acknowledged;
 mod retention_respected;
 mod tiering_within_limits;
+mod wal_end_is_final;
+mod wal_within_limits;
 
 #[cfg(test)]
 mod negative_tests;
@@ -106,5 +109,8 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<retention_respected::RetentionRespected>::default(),
         Box::<no_orphan_after_healing::NoOrphanAfterHealing>::default(),
         Box::<tiering_within_limits::TieringWithinLimits>::default(),
+        Box::<diskless_records_are_stored::DisklessRecordsAreStored>::default(),
+        Box::<wal_end_is_final::WalEndIsFinal>::default(),
+        Box::<wal_within_limits::WalWithinLimits>::default(),
     ]
 }

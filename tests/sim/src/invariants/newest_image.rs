@@ -29,6 +29,11 @@ impl NewestImage {
         }
     }
 
+    /// Returns true if a rollback may have lost write-ahead logs of a partition, whether or not the controllers have noticed.
+    pub fn has_lost_wals(&self, partition: PartitionId) -> bool {
+        self.image.wal.released_below(partition) < self.rolled_back_to || self.image.has_lost_wals(partition)
+    }
+
     /// Returns true if a rollback has brought back the pointer in `image`, whether or not the controllers have noticed.
     pub fn is_rolled_back(&self, image: &Image, partition: PartitionId) -> bool {
         image.remote.log(partition).version < self.rolled_back_to

@@ -1,4 +1,5 @@
-//! After healing, the store holds only its identity, one metadata copy, and the objects to which the pointers lead.
+//! After healing, the store holds only its identity, one metadata copy, and the objects to which the pointers lead. With
+//! diskless topics, it also holds the probe, the live objects of the write-ahead logs in the image, and seals.
 
 use super::Invariant;
 use crate::observation::Observation;

@@ -1,30 +1,35 @@
 //! A remote log has committed batches only, without an overlap or a gap. It never shrinks while its topic is tiered, and
-//! every later leader has all of it, even after an unclean election.
+//! every later leader has all of it, even after an unclean election. Compaction may remove records, and
+//! `LatestValueRetained` checks which ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use ids::{LeaderEpoch, Offset, PartitionId};
 use metadata::remote::RemoteLog;
-use wire::batch::Batches;
+use wire::batch::{Batch, Batches};
 
 use super::Invariant;
 use super::newest_image::NewestImage;
 use crate::observation::Observation;
-use crate::store::{Bucket, TieringEvent};
+use crate::store::{Bucket, ResolvedLog, TieringEvent};
 
 /// Tracks the store, the pointers and the committed batches.
 #[derive(Default)]
 pub struct RemoteLogIsCommitted {
     bucket: Bucket,
     newest: NewestImage,
-    committed: BTreeMap<PartitionId, BTreeSet<Bytes>>,
+    committed: BTreeMap<(PartitionId, Offset), BTreeSet<Bytes>>,
 }
 
 impl RemoteLogIsCommitted {
     fn check_contents(&self, id: PartitionId, log: &RemoteLog) -> Result<(), String> {
         // `PointersResolve` reports missing objects.
-        let segments = self.bucket.resolve(id, log).unwrap_or_default().segments;
+        let ResolvedLog {
+            segments,
+            is_compacted,
+            ..
+        } = self.bucket.resolve(id, log).unwrap_or_default();
         let Some((first, _)) = segments.first() else {
             return Ok(());
         };
@@ -34,21 +39,18 @@ impl RemoteLogIsCommitted {
             {
                 // The log start offset can be within the first batch.
                 let base = Offset(batch.header.base_offset);
-                if next < base || (base < next && 0 < size_bytes) {
+                if (next < base && !is_compacted) || (base < next && 0 < size_bytes) {
                     return Err(format!("{id} has a batch at {base} where {next} is expected"));
                 }
-                if !self
-                    .committed
-                    .get(&id)
-                    .is_some_and(|all| all.contains(&batch.bytes))
-                {
+                let mut originals = self.committed.get(&(id, base)).into_iter().flatten();
+                if !originals.any(|it| *it == batch.bytes || (is_compacted && is_cleaned_from(&batch, it))) {
                     return Err(format!("no replica has committed the batch of {id} at {base}"));
                 }
                 next = Offset(batch.header.last_offset()).next();
                 size_bytes += batch.bytes.len() as u64;
                 last_epoch = Some(LeaderEpoch(batch.header.partition_leader_epoch));
             }
-            if next != entry.summary.end {
+            if entry.summary.end < next || (next < entry.summary.end && !is_compacted) {
                 return Err(format!("the batches of {id} end at {next} in {entry:?}"));
             }
         }
@@ -92,10 +94,12 @@ impl Invariant for RemoteLogIsCommitted {
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {
         match observation {
             Observation::Tiering(TieringEvent::Committed(id, batches)) => {
-                self.committed
-                    .entry(*id)
-                    .or_default()
-                    .extend(batches.iter().map(|it| it.bytes.clone()));
+                for batch in batches {
+                    self.committed
+                        .entry((*id, Offset(batch.header.base_offset)))
+                        .or_default()
+                        .insert(batch.bytes.clone());
+                }
             }
             Observation::Tiering(event) => self.bucket.apply(event),
             Observation::BecameLeader {
@@ -122,4 +126,33 @@ impl Invariant for RemoteLogIsCommitted {
         }
         Ok(())
     }
+}
+
+/// Returns true if a batch differs from the original only by records that it lacks.
+fn is_cleaned_from(batch: &Batch, original: &Bytes) -> bool {
+    let contents = |batch: &Batch| {
+        let (header, body) = (
+            batch.header,
+            batch.check().and_then(|()| batch.body(usize::MAX)).ok()?,
+        );
+        let records = batch.records(&body).map_while(Result::ok).map(|it| {
+            (
+                it.offset_delta,
+                [it.key, it.value].map(|part| part.map(<[u8]>::to_vec)),
+            )
+        });
+        let records: BTreeSet<_> = records.collect();
+        Some((
+            (
+                header.last_offset(),
+                header.partition_leader_epoch,
+                header.producer_id,
+            ),
+            records,
+        ))
+    };
+    let original = Batch::parse(original).ok().and_then(|it| contents(&it));
+    contents(batch)
+        .zip(original)
+        .is_some_and(|(is, was)| is.0 == was.0 && is.1.is_subset(&was.1))
 }

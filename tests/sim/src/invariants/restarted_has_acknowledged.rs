@@ -1,4 +1,5 @@
-//! A restarted broker that is in the ISR or ELR has every acknowledged record, because it may be elected.
+//! A restarted broker that is in the ISR or ELR has every acknowledged record, because it may be elected. A diskless
+//! leader starts with an empty log, and `LeaderCompleteness` checks it after its takeover.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -55,6 +56,7 @@ impl Invariant for RestartedHasAcknowledged {
                 if let Some(end) = self.acknowledged.get(partition)
                     && is_same_incarnation
                     && may_lead
+                    && !self.newest.is_diskless(partition.topic)
                     && log_end < end
                 {
                     return Err(format!(

@@ -1,5 +1,5 @@
 //! The log start offset of a tiered partition, on a replica or in the pointer, passes only records that are beyond
-//! `retention.bytes` or `retention.ms`, or that were remote when tiering was turned off.
+//! `retention.bytes` or `retention.ms`, that a coordinator has deleted, or that were remote when tiering was turned off.
 
 use std::collections::BTreeMap;
 
@@ -99,6 +99,10 @@ impl Invariant for RetentionRespected {
             TieringEvent::Committed(id, batches) => {
                 let log = self.logs.entry(*id).or_default();
                 batches.iter().for_each(|batch| log.add(batch.header));
+            }
+            TieringEvent::RecordsDeleted(id, below) => {
+                let log = self.logs.entry(*id).or_default();
+                log.deletable_below = log.deletable_below.max(*below);
             }
             TieringEvent::RetentionChecked(check) => {
                 self.logs.entry(check.partition).or_default().expire(check)

@@ -1,6 +1,7 @@
 //! The cache, the remote segments and the delete requests stay within their configured sizes.
 //!
-//! A single batch or part may exceed a limit in the product, but none is that large in a run.
+//! A single batch or part may exceed a limit in the product, but only a coordinator writes one that large in a run. A
+//! compaction may also add one batch to a full segment. So with diskless topics, the last batch of a segment does not count.
 
 use remote_log::RemoteSettings;
 use wire::batch::Batches;
@@ -11,9 +12,12 @@ use crate::store::TieringEvent;
 
 /// Holds the limits of the run.
 #[derive(Default)]
-pub struct TieringWithinLimits(RemoteSettings);
+pub struct TieringWithinLimits {
+    settings: RemoteSettings,
+    has_diskless_topics: bool,
+}
 
-fn check(subject: &str, size: u64, limit: u64) -> Result<(), String> {
+pub(super) fn check(subject: &str, size: u64, limit: u64) -> Result<(), String> {
     match size <= limit {
         true => Ok(()),
         false => Err(format!("{subject} has the size {size}, and the limit is {limit}")),
@@ -34,27 +38,32 @@ impl Invariant for TieringWithinLimits {
             return Ok(());
         };
         match event {
-            TieringEvent::Configured(settings) => self.0 = *settings,
+            TieringEvent::Configured(settings) => self.settings = *settings,
+            TieringEvent::WalConfigured(_) => self.has_diskless_topics = true,
             TieringEvent::CacheUsed {
                 record_bytes,
                 index_bytes,
             } => {
-                check("the record cache", *record_bytes, self.0.record_cache_bytes)?;
-                check("the index cache", *index_bytes, self.0.index_cache_bytes)?;
+                check(
+                    "the record cache",
+                    *record_bytes,
+                    self.settings.record_cache_bytes,
+                )?;
+                check("the index cache", *index_bytes, self.settings.index_cache_bytes)?;
             }
             TieringEvent::Written { key, bytes } if key.ends_with(".segment") => {
                 let batches = Batches::new(bytes.clone())
                     .map_while(Result::ok)
                     .take_while(|it| it.check().is_ok());
-                check(
-                    key,
-                    batches.map(|it| it.bytes.len() as u64).sum(),
-                    self.0.segment_bytes.into(),
-                )?;
+                let mut sizes: Vec<_> = batches.map(|it| it.bytes.len() as u64).collect();
+                sizes.pop_if(|_| self.has_diskless_topics);
+                check(key, sizes.iter().sum(), self.settings.segment_bytes.into())?;
             }
-            TieringEvent::Deleted(keys) => {
-                check("a delete request", keys.len() as u64, self.0.request_keys as u64)?
-            }
+            TieringEvent::Deleted(keys) => check(
+                "a delete request",
+                keys.len() as u64,
+                self.settings.request_keys as u64,
+            )?,
             _ => {}
         }
         Ok(())

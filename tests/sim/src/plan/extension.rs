@@ -45,6 +45,8 @@ pub enum Extension {
     ShareGroups,
     /// Tiered topics and their object store.
     Tiering,
+    /// Diskless topics. They need [`Self::Tiering`].
+    Diskless,
 }
 
 impl Extension {
@@ -71,6 +73,7 @@ impl Extension {
         Self::ConsumerProtocol,
         Self::ShareGroups,
         Self::Tiering,
+        Self::Diskless,
     ];
 
     /// The name on the command line.
@@ -98,6 +101,7 @@ impl Extension {
             Self::ConsumerProtocol => "consumer-protocol",
             Self::ShareGroups => "share-groups",
             Self::Tiering => "tiering",
+            Self::Diskless => "diskless",
         }
     }
 

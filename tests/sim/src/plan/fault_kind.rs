@@ -85,6 +85,12 @@ pub enum FaultKind {
     DamageObjects,
     /// A topic stops copying or turns tiering off, and usually resumes later.
     AlterTiering,
+    /// All brokers are killed at once and come back with empty disks, if every topic is diskless.
+    WipeAll,
+    /// A diskless leader is paused until its successor has flushed its records and its write-ahead log is deleted.
+    PauseLeader,
+    /// All disks are lost, and the controllers continue from the newest metadata copy in the object store.
+    Restore,
 }
 
 impl FaultKind {
@@ -130,6 +136,9 @@ impl FaultKind {
         Self::FlakyStore,
         Self::DamageObjects,
         Self::AlterTiering,
+        Self::WipeAll,
+        Self::PauseLeader,
+        Self::Restore,
     ];
 
     /// Returns true for an operator's action. These are selected from their own random stream.
@@ -157,6 +166,7 @@ impl FaultKind {
             Self::StoreOutage | Self::FlakyStore | Self::DamageObjects | Self::AlterTiering => {
                 Some(Extension::Tiering)
             }
+            Self::WipeAll | Self::PauseLeader | Self::Restore => Some(Extension::Diskless),
             Self::LoseIsr => Some(Extension::Unclean),
             Self::PartitionHosts | Self::BusyController | Self::RestartHalf => Some(Extension::Witnesses),
             _ => None,
@@ -207,6 +217,9 @@ impl FaultKind {
             Self::FlakyStore => "flaky-store",
             Self::DamageObjects => "damage-objects",
             Self::AlterTiering => "alter-tiering",
+            Self::WipeAll => "wipe-all",
+            Self::PauseLeader => "pause-leader",
+            Self::Restore => "restore",
         }
     }
 

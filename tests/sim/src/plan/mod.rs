@@ -3,6 +3,7 @@
 
 mod benign_faults;
 mod consumer_group;
+mod diskless;
 mod extension;
 mod fault_kind;
 mod retention;
@@ -10,6 +11,7 @@ mod share_group;
 mod tiering;
 
 pub use self::consumer_group::ConsumerGroupPlan;
+pub use self::diskless::{DisklessPlan, TopicKind};
 pub use self::extension::Extension;
 pub use self::fault_kind::FaultKind;
 pub use self::retention::RetentionPlan;
@@ -18,6 +20,7 @@ pub use self::tiering::{TieringMode, TieringPlan};
 
 use std::time::Duration;
 
+use broker_core::shard::BatchLimit;
 use broker_core::transaction::TransactionVersion;
 use controller_core::feed;
 use partition_log::{CleanerLimits, OffsetMapSize};
@@ -28,6 +31,8 @@ use crate::rng::Rng;
 
 /// The corpus and the mutants rely on the plans of lower seeds, which are therefore tiered only on request.
 const FIRST_TIERED_SEED: u64 = 1000;
+/// The same for diskless topics.
+const FIRST_DISKLESS_SEED: u64 = 15_900_000;
 
 /// A scheduled fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,6 +105,8 @@ pub struct Constraints {
     pub benign_faults: bool,
     /// Give every run tiered topics.
     pub tiered: bool,
+    /// Give every run diskless topics.
+    pub diskless: bool,
 }
 
 /// The plan of a whole run.
@@ -226,9 +233,7 @@ impl Plan {
         if is_enabled(seed, limits, FaultKind::LoseIsr, 60) {
             plan.allow_unclean();
         }
-        if is_tiered(seed, limits) {
-            plan.add_tiering();
-        }
+        plan.add_object_store(limits);
         match limits.benign_faults {
             true => plan.generate_benign_faults(limits),
             false => plan.generate_faults(seed, limits),
@@ -246,6 +251,39 @@ impl Plan {
     #[must_use]
     pub fn share_group(&self) -> Option<ShareGroupPlan> {
         self.groups.as_ref()?.share_group
+    }
+
+    /// Returns the plan of the diskless topics, if the run has any.
+    #[must_use]
+    pub fn diskless(&self) -> Option<DisklessPlan> {
+        self.tiering?.diskless
+    }
+
+    fn add_object_store(&mut self, limits: &Constraints) {
+        if is_diskless(self.seed, limits) {
+            self.add_diskless();
+        } else if is_tiered(self.seed, limits) {
+            self.add_tiering();
+        }
+    }
+
+    /// Makes some or all topics diskless. Unlike tiered topics, they can be compacted or internal.
+    fn add_diskless(&mut self) {
+        let compaction = self.compaction;
+        self.add_tiering();
+        self.compaction = compaction;
+        self.produce_interval /= 2;
+        if let Some(tiering) = &mut self.tiering {
+            tiering.diskless = Some(DisklessPlan::generate(self.seed));
+        }
+        if let Some(groups) = &mut self.groups {
+            // The flushes of the offsets topic must be able to keep up too.
+            groups.member_config.commit_interval += Duration::from_millis(300);
+            if let Some(group) = &mut groups.consumer_group {
+                // A coordinator writes one batch at a time. With tiny batches, a rebalance would outlast the tiny sessions.
+                group.batch_limit = BatchLimit::default();
+            }
+        }
     }
 
     fn restricted(mut self, limits: &Constraints) -> Self {
@@ -329,6 +367,7 @@ impl Plan {
             let mut rng = Rng::new(seed, kind.name());
             let is_selected = match kind {
                 _ if extension == Extension::Tiering && self.tiering.is_none() => false,
+                _ if extension == Extension::Diskless => self.diskless().is_some() && rng.per_mille(300),
                 FaultKind::CleanerCrash => self.compaction.is_some(),
                 FaultKind::LoseCheckpoints => self.retention.is_some(),
                 FaultKind::MoveLogs => 1 < self.directories && rng.per_mille(500),
@@ -387,7 +426,11 @@ impl Plan {
             self.compaction.map_or("", |_| ", compacted"),
             self.transactions.as_ref().map_or("", |_| ", transactions"),
             self.retention.map_or("", |_| ", retention"),
-            self.tiering.map_or("", |_| ", tiered"),
+            match self.diskless() {
+                Some(plan) if plan.is_exclusive() => ", diskless",
+                Some(_) => ", partly diskless",
+                None => self.tiering.map_or("", |_| ", tiered"),
+            },
             self.idempotent,
             self.non_idempotent,
             self.consumers,
@@ -429,6 +472,22 @@ fn is_tiered(seed: u64, limits: &Constraints) -> bool {
         }
     };
     (limits.tiered || is_selected) && !limits.without.contains(&Extension::Tiering)
+}
+
+fn is_diskless(seed: u64, limits: &Constraints) -> bool {
+    let is_selected = match &limits.only {
+        Some(only) => only
+            .iter()
+            .any(|kind| kind.extension() == Some(Extension::Diskless)),
+        None => {
+            FIRST_DISKLESS_SEED <= seed
+                && !limits.benign_faults
+                && !limits.tiered
+                && Rng::new(seed, "with diskless").per_mille(250)
+        }
+    };
+    let is_left_out = |it: &Extension| matches!(it, Extension::Tiering | Extension::Diskless);
+    (limits.diskless || is_selected) && !limits.without.iter().any(is_left_out)
 }
 
 fn has_retention(seed: u64, limits: &Constraints) -> bool {

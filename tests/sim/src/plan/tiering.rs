@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
+use metadata::diskless::DISKLESS_ENABLE;
+use metadata::tiering::INTERNAL_TOPICS;
 use remote_log::RemoteSettings;
 
+use super::diskless::{DisklessPlan, TopicKind};
 use crate::message::LEDGER;
 use crate::rng::Rng;
 
@@ -28,6 +31,8 @@ pub struct TieringPlan {
     pub late_reader_percent: u32,
     /// If set, the plain topics may have a total retention or turn tiering off. The transactions' topic always may.
     pub deletes_plain_records: bool,
+    /// Set if some topics are diskless.
+    pub diskless: Option<DisklessPlan>,
     topics: [TieredTopicPlan; TOPICS_MAX],
 }
 
@@ -76,13 +81,24 @@ impl TieringPlan {
             late_reader_percent: *rng.pick(&[50, 75, 100]),
             topics: std::array::from_fn(|_| TieredTopicPlan::generate(&mut rng)),
             deletes_plain_records: rng.per_mille(500),
+            diskless: None,
+        }
+    }
+
+    /// Returns where a topic keeps its records. A tiered topic counts as such even while its tiering is off.
+    #[must_use]
+    pub fn kind(&self, topic: &str) -> TopicKind {
+        match self.diskless {
+            Some(plan) => plan.kind(topic),
+            None if INTERNAL_TOPICS.contains(&topic) => TopicKind::Classic,
+            None => TopicKind::Tiered,
         }
     }
 
     /// Returns true if the log start offset of a topic may move.
     #[must_use]
     pub fn may_delete_records(&self, topic: &str) -> bool {
-        self.deletes_plain_records || topic == LEDGER
+        (self.deletes_plain_records && !INTERNAL_TOPICS.contains(&topic)) || topic == LEDGER
     }
 
     /// Returns the overrides that put the topic with this index and name into a mode.
@@ -109,7 +125,15 @@ impl TieringPlan {
             ),
             ("local.retention.ms", local(topic.local_retention_ms).to_string()),
         ];
-        configs.map(|(key, value)| (key.to_owned(), value)).into()
+        let configs = configs.into_iter().map(|(key, value)| (key.to_owned(), value));
+        match self.kind(name) {
+            TopicKind::Classic => Vec::new(),
+            TopicKind::Tiered => configs.collect(),
+            TopicKind::Diskless => configs
+                .filter(|(key, _)| key.starts_with("retention."))
+                .chain([(DISKLESS_ENABLE.to_owned(), true.to_string())])
+                .collect(),
+        }
     }
 }
 

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ids::PartitionId;
+use ids::{Offset, PartitionId};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
-use metadata::remote::{REMOTE_STORAGE_ENABLE, RemoteLog};
-use remote_log::format::{Manifest, Page, SegmentEntry};
+use metadata::remote::{ObjectRef, REMOTE_STORAGE_ENABLE, RemoteLog};
+use remote_log::format::{Cleaned, Manifest, Page, SegmentEntry};
 use remote_log::keys::{self, ObjectKind, ObjectName};
 
 use super::event::TieringEvent;
@@ -27,6 +27,8 @@ pub struct ResolvedLog {
     pub keys: Vec<String>,
     /// Each segment with its whole object, oldest first.
     pub segments: Vec<(SegmentEntry, Bytes)>,
+    /// The cleaner has rewritten segments.
+    pub is_compacted: bool,
 }
 
 impl Bucket {
@@ -83,6 +85,7 @@ impl Bucket {
         };
         let invalid = |error| format!("the manifest of {partition} or one of its pages {error}");
         let manifest = Manifest::decode(&get(ObjectKind::Manifest.named(object.id))?).map_err(invalid)?;
+        resolved.is_compacted = manifest.cleaned != Cleaned::default();
         let mut entries = Vec::new();
         for entry in &manifest.pages {
             let page = Page::decode(&get(ObjectKind::Page.named(entry.object.id))?).map_err(invalid)?;
@@ -96,6 +99,26 @@ impl Bucket {
         Ok(resolved)
     }
 
+    /// Returns the highest end offset of a partition's manifests whose objects all exist.
+    #[must_use]
+    pub fn recoverable_end(&self, partition: PartitionId) -> Offset {
+        let prefix = keys::partition_prefix(partition);
+        let names = self.keys_under(&prefix).filter_map(|key| ObjectName::parse(key));
+        let ends = names
+            .filter(|name| name.kind == ObjectKind::Manifest)
+            .filter_map(|name| {
+                let log = RemoteLog {
+                    manifest: Some(ObjectRef {
+                        id: name.id,
+                        size_bytes: 0,
+                    }),
+                    ..RemoteLog::default()
+                };
+                Some(self.resolve(partition, &log).ok()?.segments.last()?.0.summary.end)
+            });
+        ends.max().unwrap_or_default()
+    }
+
     /// Returns the key of an object that the image does not name, and that the brokers must therefore delete.
     #[must_use]
     pub fn find_orphan(&self, image: &Image) -> Option<&String> {
@@ -105,7 +128,17 @@ impl Bucket {
             .iter()
             .filter_map(|(id, log)| self.resolve(*id, log).ok());
         let mut named: BTreeSet<String> = logs.flat_map(|log| log.keys).collect();
-        named.insert(keys::IDENTITY.to_owned());
+        named.extend([keys::IDENTITY, keys::PROBE].map(str::to_owned));
+        let is_live = |(id, number)| {
+            image
+                .wal
+                .logs
+                .get(&id)
+                .is_some_and(|wal| wal.first_live <= number)
+        };
+        let is_needed =
+            |key: &&String| self.objects[*key].is_empty() || keys::parse_wal_object(key).is_some_and(is_live);
+        named.extend(self.keys_under(keys::WAL).filter(is_needed).cloned());
         named.extend(
             image
                 .remote
@@ -132,6 +165,7 @@ fn is_kept_after_rollback(key: &str, image: &Image) -> bool {
             image
                 .config(&ConfigResource::Topic(it.name.clone()), REMOTE_STORAGE_ENABLE)
                 .is_some()
+                || image.is_diskless(it.id)
         });
         (is_older && !is_known) || (image.remote.store.is_none() && image.tiered_topics().next().is_none())
     })

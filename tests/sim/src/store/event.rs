@@ -7,7 +7,9 @@ use ids::{Offset, PartitionId};
 use metadata::image::Image;
 use metadata::remote::RemoteChange;
 use partition_log::RetentionLimits;
-use remote_log::RemoteSettings;
+use remote_log::format::WalDirectory;
+use remote_log::keys::WAL;
+use remote_log::{RemoteSettings, WalSettings, WalStatus};
 use wire::batch::Batch;
 
 /// Something that happened to the store, or to a partition that is tiered at some time of the run.
@@ -15,6 +17,14 @@ use wire::batch::Batch;
 pub enum TieringEvent {
     /// The brokers of this run have these limits.
     Configured(RemoteSettings),
+    /// The write-ahead logs (WALs) of this run have these limits.
+    WalConfigured(WalSettings),
+    /// A diskless leader has accepted a batch while its WAL was in this state.
+    AppendAdmitted(WalStatus),
+    /// A leader was asked to delete the records below this offset.
+    RecordsDeleted(PartitionId, Offset),
+    /// A step of a remote log's compaction has failed for this reason.
+    CompactionFailed(PartitionId, String),
     Written {
         key: String,
         bytes: Bytes,
@@ -61,6 +71,17 @@ impl TieringEvent {
     #[must_use]
     pub fn trace_line(&self) -> Option<String> {
         Some(match self {
+            Self::Written { key, bytes } if key.starts_with(WAL) => {
+                let slices = WalDirectory::decode(bytes).map(|it| it.0).unwrap_or_default();
+                let parts = slices
+                    .iter()
+                    .map(|(it, _)| format!("{} {}..{}", it.partition, it.offsets.start, it.offsets.end));
+                format!(
+                    "the store writes {key} [{}]",
+                    parts.collect::<Vec<_>>().join(", ")
+                )
+            }
+            Self::CompactionFailed(id, reason) => format!("the compaction of {id} fails: {reason}"),
             Self::Written { key, .. } | Self::MetadataCopied { key, .. } => format!("the store writes {key}"),
             Self::Deleted(keys) => format!("the store deletes {}", keys.join(" ")),
             Self::StartMoved {

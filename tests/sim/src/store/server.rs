@@ -77,7 +77,7 @@ impl ObjectStore {
                     bytes: parts.concat().into(),
                 },
                 StoreRequest::Create { key, .. } if self.bucket.objects.contains_key(&key) => {
-                    return (Outcome::Done, None);
+                    return (Outcome::Exists, None);
                 }
                 StoreRequest::Create { key, bytes } => TieringEvent::Written { key, bytes },
                 StoreRequest::Delete { keys } => TieringEvent::Deleted(keys),
@@ -91,6 +91,15 @@ impl ObjectStore {
                         Outcome::Listed(keys.filter(is_listed).take(limit).cloned().collect()),
                         None,
                     );
+                }
+                StoreRequest::ListSizes { prefix, after, limit } => {
+                    let keys = self
+                        .bucket
+                        .keys_under(&prefix)
+                        .filter(|key| after.as_ref() < Some(*key));
+                    let with_size = |key: &String| (key.clone(), self.bucket.objects[key].len() as u64);
+                    let listed = keys.filter(is_listed).take(limit).map(with_size);
+                    return (Outcome::ListedSizes(listed.collect()), None);
                 }
                 StoreRequest::ListFolders { prefix } => {
                     let keys = self.bucket.keys_under(&prefix).filter(is_listed);

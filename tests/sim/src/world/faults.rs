@@ -98,6 +98,9 @@ impl World {
             FaultKind::StoreOutage | FaultKind::FlakyStore => Some(self.disturb_store(fault)),
             FaultKind::DamageObjects => self.damage_objects(fault),
             FaultKind::AlterTiering => self.disable_tiering(fault),
+            FaultKind::WipeAll => self.wipe_all(fault),
+            FaultKind::PauseLeader => self.pause_leader(fault),
+            FaultKind::Restore => self.restore_from_store(fault),
             FaultKind::LoseCheckpoints => self.lose_checkpoints(broker, fault),
         }
     }
@@ -302,12 +305,16 @@ impl World {
     /// such brokers. Only an ISR member, an ELR member or the last known leader can lead, so the last of these must
     /// keep its data.
     pub(super) fn may_lose_data(&self, broker: i32) -> bool {
+        if self.needs_no_disks() {
+            return self.unaccepted_rollback.is_none();
+        }
         let others = self.lost_data.keys().filter(|id| **id != broker).count();
         let me = BrokerId(broker);
         let mut states = self
             .latest_image
             .topics
             .values()
+            .filter(|topic| !self.latest_image.is_diskless(topic.id))
             .flat_map(|topic| topic.partitions.values());
         let is_needed = states.any(|state| {
             let may_lead = state.isr.iter().chain(&state.elr);
@@ -338,7 +345,7 @@ impl World {
     /// Returns true if a broker may be killed. A controller cannot tell a kill from a power loss, and could prefer a
     /// broker that lost data over one that did not.
     pub(super) fn may_kill(&self, broker: i32) -> bool {
-        self.lost_data.keys().all(|id| *id == broker)
+        self.needs_no_disks() || self.lost_data.keys().all(|id| *id == broker)
     }
 
     pub(super) fn lose_power(&mut self, broker: i32, fault: Fault) -> Option<String> {
@@ -388,7 +395,7 @@ impl World {
         false
     }
 
-    fn pause(&mut self, node: NodeId, until: Duration) {
+    pub(super) fn pause(&mut self, node: NodeId, until: Duration) {
         match node {
             NodeId::Controller(id) => {
                 if let Some(slot) = self.controllers.get_mut(&id) {
@@ -531,6 +538,7 @@ impl World {
         self.track_adoption(&before, image);
         self.track_unclean(&before, image);
         self.track_pointers(&before, image);
+        self.track_diskless(&before, image);
         if before
             .topics
             .keys()

@@ -93,7 +93,10 @@ impl World {
 
     pub(super) fn check_convergence(&mut self) {
         self.restart_for_failed_dirs();
-        let missing = self.unconverged();
+        let mut brokers = self.brokers.values().filter_map(|slot| slot.process.as_ref());
+        let missing = brokers
+            .find_map(Broker::failed_takeover)
+            .or_else(|| self.unconverged());
         let has_orphan = || {
             self.tiering
                 .store

@@ -7,6 +7,7 @@ mod bit_rot;
 mod checkpoint_loss;
 mod cleaner_crash;
 mod config_changes;
+mod diskless;
 mod disks;
 mod faults;
 mod final_checks;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use remote_log::Outcome;
+use remote_log::{Outcome, StoreRequest};
 
 use super::tiering_state::StoreArrival;
 use super::{World, WorldEvent};
@@ -52,6 +52,11 @@ impl World {
             Handling::Throttled | Handling::RequestLost | Handling::Delayed => {}
         }
         match handling {
+            // Status 409 says that another write of the key is in progress, which may yet fail.
+            Handling::Throttled if self.is_conflict(&call) => {
+                self.coverage.hit(Mark::StoreConflict);
+                self.respond_from_store(key, Ok(Outcome::Exists));
+            }
             Handling::Throttled => self.respond_from_store(key, Err(StoreError::Throttled)),
             Handling::FailedAfterEffect => self.respond_from_store(key, Err(StoreError::Failed)),
             Handling::Delayed | Handling::Repeated => {
@@ -64,6 +69,7 @@ impl World {
     }
 
     pub(super) fn on_store_arrival(&mut self, arrival: StoreArrival) {
+        self.track_wal_request(&arrival.call);
         let tiering = &mut self.tiering;
         let (outcome, change) =
             tiering
@@ -145,6 +151,11 @@ impl World {
             &[Handling::Served]
         };
         *self.tiering.rng.pick(choices)
+    }
+
+    fn is_conflict(&mut self, call: &StoreCall) -> bool {
+        let is_conditional = matches!(call, StoreCall::Request(StoreRequest::Create { .. }));
+        is_conditional && self.plan.diskless().is_some() && self.tiering.rng.per_mille(300)
     }
 
     fn store_latency(&mut self) -> Duration {

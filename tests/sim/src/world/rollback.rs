@@ -36,27 +36,77 @@ struct Point {
 impl World {
     pub(super) fn roll_back(&mut self, fault: Fault) -> Option<String> {
         // With a replica that has lost data, no set of logs is known to be complete.
-        if self.unaccepted_rollback.is_some() || !self.lost_data.is_empty() {
+        if self.unaccepted_rollback.is_some() || !(self.lost_data.is_empty() || self.needs_no_disks()) {
             return None;
         }
         let mut rng = Rng::new(fault.entropy, "rollback");
         let mut points = self.earlier_points();
+        if self.needs_no_disks() && 0 < self.coverage.count(Mark::DiskWiped) {
+            points.retain(|it| self.has_last_recovery(&it.image));
+        }
+        // Most rollbacks keep the diskless topics, because the loss of one can end the run.
+        if !fault.entropy.is_multiple_of(3) {
+            points.retain(|it| self.diskless_topics_missing_in(&it.image).is_empty());
+        }
         let index = usize::try_from(rng.below(points.len().max(1) as u64)).expect("few");
-        let Point {
-            position,
-            term,
-            image,
-        } = (index < points.len()).then(|| points.swap_remove(index))?;
+        let point = (index < points.len()).then(|| points.swap_remove(index))?;
         // Only a broker that has seen the lost metadata can reveal a restored volume, so every broker must have.
         let is_noticed = self
             .lineages
             .values()
-            .all(|it| image.next_offset < it.get().lineage.next_offset);
+            .all(|it| point.image.next_offset < it.get().lineage.next_offset);
         let is_restored_volume = is_noticed && rng.per_mille(500);
-        let term = match is_restored_volume {
-            true => term,
-            false => recovery_term(term, self.sim_time(0).wall_ms),
+        let (mark, how, term) = match is_restored_volume {
+            true => (Mark::VolumeRestored, "a restored volume", point.term),
+            false => (
+                Mark::QuorumRecovered,
+                "a recovery",
+                recovery_term(point.term, self.sim_time(0).wall_ms),
+            ),
         };
+        let offset = self.continue_from(Point { term, ..point }, fault, &mut rng);
+        self.coverage.hit(mark);
+        Some(format!("{how} rolls the metadata back to offset {offset}"))
+    }
+
+    /// Does what `millrace cluster restore` does after the loss of every disk.
+    pub(super) fn restore_from_store(&mut self, fault: Fault) -> Option<String> {
+        let copied = self.tiering.store.bucket.newest_copy()?.lineage();
+        let point = self
+            .earlier_points()
+            .into_iter()
+            .find(|it| it.image.lineage() == copied)?;
+        if !self.has_last_recovery(&point.image) || !self.diskless_topics_missing_in(&point.image).is_empty()
+        {
+            return None;
+        }
+        self.wipe_all(fault)?;
+        let term = recovery_term(point.term, self.sim_time(0).wall_ms);
+        let offset = self.continue_from(
+            Point { term, ..point },
+            fault,
+            &mut Rng::new(fault.entropy, "restore"),
+        );
+        self.coverage.hit(Mark::ClusterRestored);
+        Some(format!(
+            "all disks are lost, and the metadata copy {offset} is restored"
+        ))
+    }
+
+    /// Without the brokers' disks, only the clock keeps two recoveries from choosing the same epochs, and a run is too short
+    /// for that.
+    fn has_last_recovery(&self, image: &Image) -> bool {
+        let floor = |image: &Image| image.rollback.last.map(|it| it.floor.next_offset);
+        floor(image) == floor(&self.latest_image)
+    }
+
+    /// Restarts the controllers from a point, and returns its offset.
+    fn continue_from(&mut self, point: Point, fault: Fault, rng: &mut Rng) -> MetadataOffset {
+        let Point {
+            position,
+            term,
+            image,
+        } = point;
         for id in self.controllers.keys().copied().collect::<Vec<_>>() {
             self.crash(
                 NodeId::Controller(id),
@@ -67,17 +117,13 @@ impl World {
             .retain(|_, (_, covered)| *covered <= position as u64);
         self.quorum.roll_back(position, term);
         self.upgrade_all_brokers();
+        self.tiering.rolled_back_topics = self.diskless_topics_missing_in(&image);
         let offset = image.next_offset;
         (self.latest_image, self.unaccepted_rollback) = (Arc::new(image), Some(offset));
         self.observe(&Observation::RolledBack(Arc::clone(&self.latest_image)));
         self.queue
             .schedule(self.now + fault.duration, WorldEvent::AcceptRollback);
-        let (mark, how) = match is_restored_volume {
-            true => (Mark::VolumeRestored, "a restored volume"),
-            false => (Mark::QuorumRecovered, "a recovery"),
-        };
-        self.coverage.hit(mark);
-        Some(format!("{how} rolls the metadata back to offset {offset}"))
+        offset
     }
 
     /// Returns the points since the last topic deletion. An earlier one would bring a deleted topic back without its
@@ -175,7 +221,7 @@ impl World {
     }
 }
 
-fn is_accepted_since(image: &Image, offset: MetadataOffset) -> bool {
+pub(super) fn is_accepted_since(image: &Image, offset: MetadataOffset) -> bool {
     image
         .rollback
         .last

@@ -9,7 +9,7 @@ use super::{NodeSlot, World};
 use crate::client::{self, Consumer};
 use crate::coverage::Mark;
 use crate::observation::Observation;
-use crate::plan::{Fault, TieringMode};
+use crate::plan::{Fault, TieringMode, TopicKind};
 use crate::rng::Rng;
 use crate::setup;
 use crate::store::TieringEvent;
@@ -20,6 +20,9 @@ impl World {
     pub(super) fn populate_tiering(&mut self, brokers: &[BrokerId]) {
         let Some(plan) = self.plan.tiering else { return };
         self.observe(&Observation::Tiering(TieringEvent::Configured(plan.settings)));
+        if let Some(diskless) = plan.diskless {
+            self.observe(&Observation::Tiering(TieringEvent::WalConfigured(diskless.wal)));
+        }
         for producer in self
             .producers
             .values_mut()
@@ -67,15 +70,19 @@ impl World {
             .into_iter()
             .map(|(name, _)| name)
             .enumerate();
-        let topics: Vec<_> = topics.filter(|(_, name)| setup::may_be_tiered(name)).collect();
+        let plan = self.plan.tiering?;
+        let topics: Vec<_> = topics
+            .filter(|(_, name)| plan.kind(name) == TopicKind::Tiered)
+            .collect();
+        if topics.is_empty() {
+            return None;
+        }
         let (index, name) = Rng::new(fault.entropy, "topic").pick(&topics);
         let mode = match mode {
-            TieringMode::Disabled if !self.plan.tiering?.may_delete_records(name) => {
-                TieringMode::CopyDisabled
-            }
+            TieringMode::Disabled if !plan.may_delete_records(name) => TieringMode::CopyDisabled,
             mode => mode,
         };
-        let configs = self.plan.tiering?.topic_configs(*index, name, mode).into_iter();
+        let configs = plan.topic_configs(*index, name, mode).into_iter();
         let resources = vec![ConfigAlteration {
             resource: ConfigResource::Topic(name.clone()),
             change: ConfigChange::Incremental(
@@ -145,6 +152,8 @@ impl World {
             return Some("a request to the store is still in flight".to_owned());
         }
         let mut brokers = self.brokers.values().filter_map(|slot| slot.process.as_ref());
-        brokers.find_map(|broker| broker.unfinished_tiering())
+        brokers
+            .find_map(|broker| broker.unfinished_tiering())
+            .or_else(|| self.unflushed_partition())
     }
 }

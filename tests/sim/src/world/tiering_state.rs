@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ids::{Offset, PartitionId};
+use ids::{Offset, PartitionId, TopicId};
 
 use crate::message::CallKey;
 use crate::plan::Fault;
@@ -21,6 +21,8 @@ pub(super) struct TieringState {
     pub committed: BTreeMap<(PartitionId, i64), Vec<u8>>,
     /// The highest log start offset that any replica or pointer has had.
     pub deleted_below: BTreeMap<PartitionId, Offset>,
+    /// The diskless topics whose creation the last rollback has lost.
+    pub rolled_back_topics: Vec<TopicId>,
 }
 
 /// A request that reaches the store.
@@ -41,6 +43,7 @@ impl TieringState {
             late_until: Duration::ZERO,
             committed: BTreeMap::new(),
             deleted_below: BTreeMap::new(),
+            rolled_back_topics: Vec::new(),
         }
     }
 }

@@ -6,7 +6,6 @@ use broker_core::share::LogBatches;
 use bytes::Bytes;
 use ids::{Offset, PartitionId};
 use partition_log::{BatchBuffer, FirstBatch, Log};
-use remote_log::RemoteBatches;
 use remote_log::format::{SegmentEntry, SegmentIndex};
 use wire::batch::{Batch, Batches};
 
@@ -31,7 +30,7 @@ impl World {
     }
 
     /// Returns the retained batches of a remote log that start below `end`.
-    fn remote_batches(&self, id: PartitionId, end: Offset) -> Vec<Batch> {
+    pub(super) fn remote_batches(&self, id: PartitionId, end: Offset) -> Vec<Batch> {
         let segments = self.remote_segments(id).into_iter();
         let batches = segments.flat_map(|(entry, object)| {
             Batches::new(object.slice(..entry.summary.size_bytes as usize)).map_while(Result::ok)
@@ -71,19 +70,20 @@ impl World {
         if log.view().local_start() <= offsets.start {
             return broker::list_batches(&log.view(), offsets, i64::MAX);
         }
-        let (entry, object) = self
-            .remote_segments(id)
-            .into_iter()
-            .find(|(entry, _)| offsets.start < entry.summary.end)?;
-        let index = entry.index_range().start as usize..entry.index_range().end as usize;
-        let (first, _) = BatchBuffer(object.clone())
-            .headers()
-            .find(|(_, header)| offsets.start.0 <= header.last_offset())?;
-        let remote = RemoteBatches {
-            buffer: BatchBuffer(object.slice(first..index.start)),
-            index: SegmentIndex::decode(&object[index]).ok()?.into(),
-        };
-        Some(broker::list_remote_batches(&remote, offsets, i64::MAX))
+        let (mut buffer, mut aborted) = (None, Vec::new());
+        for (entry, object) in self.remote_segments(id) {
+            let index = entry.index_range().start as usize..entry.index_range().end as usize;
+            let batches = BatchBuffer(object.slice(..index.start));
+            let first = batches
+                .headers()
+                .find(|(_, header)| offsets.start.0 <= header.last_offset());
+            buffer = buffer.or(first.map(|(position, _)| BatchBuffer(batches.0.slice(position..))));
+            // A diskless segment does not list the transactions that were aborted after its flush.
+            aborted.extend(SegmentIndex::decode(&object[index]).ok()?.aborted);
+        }
+        aborted.sort_by_key(|it| it.last_offset);
+        aborted.dedup();
+        Some(broker::list_remote_batches(&buffer?, &aborted, offsets, i64::MAX))
     }
 
     /// Returns records that retention has deleted. The `RetentionRespected` invariant has checked that it was allowed to.
@@ -117,7 +117,14 @@ impl World {
 
     /// Describes a replica of a tiered partition that has a gap, or that differs from the remote log or another replica.
     pub(super) fn diverged_from_remote_log(&self) -> Option<String> {
-        for id in self.tiering.deleted_below.keys().copied() {
+        // A compacted log has gaps, which the `LatestValueRetained` invariant checks.
+        for id in self
+            .tiering
+            .deleted_below
+            .keys()
+            .copied()
+            .filter(|id| !self.compacted.contains(id))
+        {
             let mut expected = self.remote_batches(id, Offset(i64::MAX));
             for broker in self
                 .latest_image

@@ -5,6 +5,7 @@
     reason = "a failing seed is printed with its replay command"
 )]
 
+mod diskless;
 mod tiering;
 
 use std::time::Duration;
@@ -52,7 +53,7 @@ fn assert_passes_as_given(seed: u64, limits: &Constraints) -> sim::run::RunOutco
     let limits = &mut limits.clone();
     limits
         .without
-        .extend((!limits.tiered).then_some(Extension::Tiering));
+        .extend((!limits.tiered && !limits.diskless).then_some(Extension::Tiering));
     let outcome = run(seed, limits);
     if let Some(violation) = &outcome.violation {
         outcome.trace.iter().for_each(|line| println!("{line}"));

@@ -40,7 +40,7 @@ fn tiered_topics_survive_faults_and_reach_every_mark() {
         (1..5, with_groups),
         (9..13, tiered_limits(1, &[DamageObjects])),
         (3..5, tiered_limits(3, &[LoseIsr])),
-        (17..19, tiered_limits(3, &[PowerLoss, Rollback, CleanShutdown])),
+        (15..19, tiered_limits(3, &[PowerLoss, Rollback, CleanShutdown])),
         (122..124, tiered_limits(4, &rollbacks)),
     ];
     let mut coverage = Coverage::default();

@@ -7,6 +7,11 @@ const FLAKY_STORE: &str = "--tiered --only flaky-store,crash --topology 1+3";
 /// Options for tiered runs in which a leader acts on old metadata.
 const DEPOSED_LEADERS: &str =
     "--tiered --only cut-controllers,pause,clean-stop,alter-tiering --topology 1+3 --without groups";
+/// Options for diskless runs in which deposed leaders keep writing their write-ahead logs.
+const WAL_RACES: &str =
+    "--diskless --only cut-controllers,reassign,flaky-store,pause-leader --topology 1+3 --without groups";
+const WAL_END: &str = "all readers of a WAL agree on its end";
+const DISKLESS_STORED: &str = "the store has every committed diskless record";
 
 /// A mutant that the simulator catches in one of its first runs.
 const fn by_sim(name: &'static str, max_seeds: u64, invariant: &'static str) -> Mutant {
@@ -312,6 +317,30 @@ pub const ALL: &[Mutant] = &[
         "leader_ignores_remote_log",
         "--tiered --only lose-in-sync --topology 1+3",
         "the remote log is the committed log",
+    ),
+    by_sim_with("wal_not_sealed", WAL_RACES, WAL_END),
+    by_sim_with("seal_not_checked", WAL_RACES, WAL_END),
+    by_sim_with("unconditional_wal_write", WAL_RACES, WAL_END),
+    by_sim_with("seals_deleted", WAL_RACES, WAL_END),
+    by_sim_with("seal_taken_as_own", WAL_RACES, DISKLESS_STORED),
+    by_sim_with("confirmed_out_of_order", WAL_RACES, DISKLESS_STORED),
+    by_sim_with("not_written_again", WAL_RACES, DISKLESS_STORED),
+    by_sim_with("wal_deleted_before_metadata_copy", WAL_RACES, DISKLESS_STORED),
+    by_sim_with("closed_wal_trimmed", WAL_RACES, DISKLESS_STORED),
+    by_sim_with(
+        "unknown_wals_released",
+        "--diskless --only reassign --topology 1+2 --without groups",
+        DISKLESS_STORED,
+    ),
+    by_sim_with(
+        "read_past_seal",
+        "--diskless --only flaky-store,wipe-all --topology 1+1 --without groups",
+        DISKLESS_STORED,
+    ),
+    by_sim_with(
+        "log_kept_across_epochs",
+        "--diskless --only cut-controllers,store-outage --topology 1+1 --without groups",
+        WAL_END,
     ),
     by_sim_with(
         "fenced_offsets_accepted",

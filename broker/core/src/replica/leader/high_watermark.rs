@@ -54,7 +54,7 @@ impl LeaderState {
     /// Returns the smallest log end offset of the leader, the maximal ISR, and the caught-up eligible followers that
     /// are about to join (F-34). Returns `None` while the offset of a member of the maximal ISR is unknown.
     fn high_watermark_candidate(&self, now: Moment) -> Option<Offset> {
-        let mut min = self.log.end;
+        let mut min = self.wal_end.map_or(self.log.end, |end| end.min(self.log.end));
         for (broker, progress) in &self.followers {
             let expand_lag_max = ISR_EXPAND_LAG_MAX.max(progress.catch_up_time() * ISR_EXPAND_FETCHES);
             let lag_max = self.lag_max.min(expand_lag_max);

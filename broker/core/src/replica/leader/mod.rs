@@ -27,6 +27,8 @@ pub struct LeaderState {
     pub(super) log: LogOffsets,
     /// The log end offset when this leader epoch started.
     epoch_start: LogEnd,
+    /// For a diskless partition, the offset up to which the object store has the log.
+    wal_end: Option<LogEnd>,
     isr: Isr,
     /// The newest known partition epoch, from the image or from a controller response (R5.54).
     partition_epoch: PartitionEpoch,
@@ -53,6 +55,7 @@ impl LeaderState {
             partition_epoch: assignment.state.epoch,
             followers: followers(&assignment, at),
             epoch_start: log.end,
+            wal_end: assignment.is_diskless().then_some(log.end),
             log,
             waiters: Waiters::default(),
             delete_records_waiters: Box::default(),
@@ -103,6 +106,10 @@ impl LeaderState {
         let newer = self.partition_epoch < new.state.epoch;
         self.assignment.registrations.clone_from(&new.registrations);
         self.assignment.min_isr = new.min_isr;
+        if self.assignment.stored_log_start < new.stored_log_start {
+            self.assignment.stored_log_start = new.stored_log_start;
+            effects.extend(self.complete_delete_records());
+        }
         if newer {
             let before = self.isr.members().to_vec();
             self.isr = Isr::confirmed(new.state.isr.clone());
@@ -154,6 +161,11 @@ impl LeaderState {
     pub(super) fn on_appended(&mut self, end: LogEnd, at: Moment) -> Vec<Effect> {
         assert!(self.log.end <= end, "an append must not shorten a log");
         self.log.end = end;
+        self.advance_high_watermark(at)
+    }
+
+    pub(super) fn on_wal_confirmed(&mut self, end: LogEnd, at: Moment) -> Vec<Effect> {
+        self.wal_end = self.wal_end.map(|known| known.max(end));
         self.advance_high_watermark(at)
     }
 

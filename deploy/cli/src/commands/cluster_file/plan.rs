@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::config::{Scope, catalogue};
+use metadata::diskless::DISKLESS_ENABLE;
 use metadata::security::{Acl, ITERATIONS_MIN, QuotaEntity, QuotaKey, Rate, ScramMechanism};
+use metadata::tiering::is_enabled;
 
 use super::model::{ClusterSpec, PasswordSource, TopicSpec, UserSpec};
 use crate::cluster::quotas::{Limits, entity_text};
@@ -96,10 +98,18 @@ impl Plan {
             )),
             _ => {}
         }
+        let is_diskless = is_enabled(&current.configs, DISKLESS_ENABLE);
+        if wanted.configs.contains_key(DISKLESS_ENABLE)
+            && is_enabled(&wanted.configs, DISKLESS_ENABLE) != is_diskless
+        {
+            self.conflicts.push(format!(
+                "topic {name} has {DISKLESS_ENABLE}={is_diskless}, which cannot change; correct the file, or use a new topic"
+            ));
+        }
         if let Some((from, to)) = current
             .replication_factor
             .zip(wanted.replication_factor)
-            .filter(|(from, to)| from != to)
+            .filter(|(from, to)| from != to && !is_diskless)
         {
             self.conflicts.push(format!(
                 "topic {name} has replication factor {from}, not {to}; correct the file, or run `millrace topic alter {name} --replication-factor {to}`"
@@ -107,7 +117,7 @@ impl Plan {
         }
         let parse = |key: &str, text: &str| catalogue().find(Scope::Topic, key)?.parse(text).ok();
         let (mut set, mut deleted) = (BTreeMap::new(), BTreeMap::new());
-        for (key, to) in &wanted.configs {
+        for (key, to) in wanted.configs.iter().filter(|(key, _)| *key != DISKLESS_ENABLE) {
             let from = current.configs.get(key);
             if from.is_none_or(|from| parse(key, from) != parse(key, to)) {
                 set.insert(key.clone(), (from.cloned(), Some(to.clone())));
@@ -116,7 +126,7 @@ impl Plan {
         for (key, from) in current
             .configs
             .iter()
-            .filter(|(key, _)| !wanted.configs.contains_key(*key))
+            .filter(|(key, _)| *key != DISKLESS_ENABLE && !wanted.configs.contains_key(*key))
         {
             deleted.insert(key.clone(), (Some(from.clone()), None));
         }

@@ -143,3 +143,17 @@ fn a_password_is_set_again_only_on_request() {
         (vec![], vec!["+ user ann: SCRAM-SHA-512".to_owned()])
     );
 }
+
+#[test]
+fn a_diskless_topic_stays_diskless_and_ignores_the_replication_factor() {
+    let current = spec("topics: [{name: t, replication-factor: 1, configs: {diskless.enable: true}}]");
+    let counts = |wanted: &str| {
+        let plan = Plan::new(&current, &spec(wanted), false);
+        (plan.changes.len(), plan.deletions.len(), plan.conflicts.len())
+    };
+    assert_eq!(counts("topics: [{name: t, replication-factor: 3}]"), (0, 0, 0));
+    assert_eq!(
+        counts("topics: [{name: t, configs: {diskless.enable: false}}]"),
+        (0, 0, 1)
+    );
+}

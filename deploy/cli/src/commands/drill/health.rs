@@ -12,6 +12,7 @@ use crate::address::Address;
 use crate::cluster::client::Client;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::describe::{self, TopicView};
+use crate::cluster::diskless::diskless_topics;
 use crate::cluster::retry::Retry;
 use crate::cluster::voters;
 use crate::commands::node_control::{NodeControl, broker_node, controller_node};
@@ -170,12 +171,9 @@ impl HealthyCluster {
         if names.is_empty() || brokers.is_empty() {
             return Ok(Vec::new());
         }
-        let configs = describe::topic_configs(
-            &mut Client::connect(conn_config).await?,
-            &names,
-            Some(&[MIN_ISR_KEY]),
-        )
-        .await?;
+        let client = &mut Client::connect(conn_config).await?;
+        let configs = describe::topic_configs(client, &names, Some(&[MIN_ISR_KEY])).await?;
+        let diskless = diskless_topics(client, names).await?;
         let requires_broker = |topic: &&TopicView| {
             let min_isr = configs
                 .get(&topic.name)
@@ -184,7 +182,7 @@ impl HealthyCluster {
                 .partitions
                 .iter()
                 .filter(|it| it.replicas.iter().any(|id| brokers.contains(id)));
-            hosted.any(|it| it.replicas.len() <= min_isr.unwrap_or(1))
+            !diskless.contains(&topic.name) && hosted.any(|it| it.replicas.len() <= min_isr.unwrap_or(1))
         };
         Ok(self
             .topics

@@ -26,6 +26,8 @@ use crate::error::CliError;
 pub const BATCH_INTERVAL: Duration = Duration::from_millis(20);
 const VALUE_BYTES: usize = 100;
 const FETCH_BYTES: i32 = 4 << 20;
+/// The time for a leader to read from the object store. It is below the request timeout.
+const FETCH_WAIT_MS: i32 = 2000;
 /// Timeout for reading a partition back.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// A new leader exposes all committed records only after its followers have fetched. Records still missing after this
@@ -170,6 +172,8 @@ async fn read_partition(ctx: &DrillContext, index: i32) -> Result<Vec<Option<u64
             partitions: vec![requested],
         }];
         let request = FetchRequest {
+            max_wait_ms: FETCH_WAIT_MS,
+            min_bytes: 1,
             max_bytes: FETCH_BYTES,
             topics,
             ..Default::default()
@@ -191,8 +195,14 @@ async fn read_partition(ctx: &DrillContext, index: i32) -> Result<Vec<Option<u64
             numbers.extend(values.map(|value| value.map(u64::from_be_bytes)));
             offset = batch.header.last_offset() + 1;
         }
-        if data.high_watermark <= offset || offset <= fetch_offset {
+        if data.high_watermark <= offset {
             return Ok(numbers);
+        }
+        // A slow object store causes an empty response, which does not mean that records are lost.
+        if offset <= fetch_offset {
+            return Err(failed(&format!(
+                "the leader returned no records at offset {offset}"
+            )));
         }
     }
 }

@@ -28,6 +28,7 @@ use self::health::HealthyCluster;
 use self::plan::Drill;
 use self::report::{Baseline, DrillParams, HtmlOutput, Report, StepResult};
 use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::diskless::diskless_topics;
 use crate::cluster::restart_lease::{RestartLeases, tool_name};
 use crate::cluster::{Cluster, producer_id, temp_topic};
 use crate::commands::node_control::{NodeControl, controller_node};
@@ -155,10 +156,9 @@ impl<'a> PreparedDrill<'a> {
         let name =
             temp_topic::create(&self.conn_config, "drill", self.args.partitions.into(), REPLICAS).await?;
         let mut cluster = Cluster::connect(&self.conn_config).await?;
-        let (topic, producer) = (
-            cluster.topic(&name).await?,
-            producer_id::init(&mut cluster).await?,
-        );
+        let topic = cluster.topic(&name).await?;
+        let producer = producer_id::init(&mut cluster).await?;
+        let goal_ms = self.goal_ms(&mut cluster, &name).await?;
         let ctx = Arc::new(DrillContext::new(
             &self.conn_config,
             self.cluster.brokers.clone(),
@@ -210,10 +210,18 @@ impl<'a> PreparedDrill<'a> {
             brokers: self.cluster.brokers.len(),
             partitions,
             records_per_second: batch_records * batches,
-            goal_ms: self.drill.goal_ms(),
+            goal_ms,
             limit_ms: report::millis(limit),
         };
         Ok(Report::new(setting, steps, records, stopped))
+    }
+
+    async fn goal_ms(&self, cluster: &mut Cluster, topic: &str) -> Result<Option<u64>, CliError> {
+        let diskless = diskless_topics(cluster.any(), vec![topic.to_owned()]).await?;
+        Ok(match diskless.contains(topic) {
+            true => self.drill.diskless_goal_ms(),
+            false => self.drill.goal_ms(),
+        })
     }
 
     async fn run_rounds(

@@ -13,6 +13,9 @@ use crate::commands::node_control::{FaultKind, broker_node, controller_node};
 /// With fewer controllers, losing any one of them loses the quorum.
 pub const QUORUM_MIN: usize = 3;
 
+/// The time to seal and replay a WAL, at the latencies of S3.
+const TAKEOVER_GOAL_MS: u64 = 1500;
+
 /// The kind of drill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum DrillKind {
@@ -136,6 +139,11 @@ impl Drill {
                 return controllers.chain(brokers).collect();
             }
         }]
+    }
+
+    /// Returns the goal for a diskless topic, whose new leader first reads from the object store.
+    pub fn diskless_goal_ms(self) -> Option<u64> {
+        self.goal_ms().map(|goal| goal + TAKEOVER_GOAL_MS)
     }
 
     /// Returns Millrace's goal for the longest gap between acknowledgements, in ms.

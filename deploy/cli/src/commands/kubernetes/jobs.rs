@@ -53,11 +53,14 @@ pub async fn wait_for_brokers(at: &BootstrapArgs, count: i32) -> Result<(), CliE
 /// which must not move data.
 pub async fn rebalance(args: &BalanceArgs) -> Result<(), CliError> {
     let state = fetch_state(&args.bootstrap).await?;
-    let open = state.brokers.iter().filter(|(_, broker)| broker.accepts_replicas);
+    let open = state
+        .brokers
+        .iter()
+        .filter(|(_, broker)| broker.accepts_replicas && !broker.is_ephemeral);
     // A replica that is still being copied does not count, so that an interrupted Job continues.
     let replicas_on = |id| {
         let all = state.partitions.values();
-        all.filter(|it| it.target.contains(id) && !it.adding_replicas.contains(id))
+        all.filter(|it| !it.is_diskless && it.target.contains(id) && !it.adding_replicas.contains(id))
             .count()
     };
     if has_underloaded(&open.map(|(id, _)| replicas_on(id)).collect::<Vec<_>>()) {

@@ -55,6 +55,9 @@ pub struct ScaleArgs {
     /// Marker file on the node's volume, which exists from a scale-down until the node has rejoined.
     #[arg(long, value_name = "FILE")]
     mark: PathBuf,
+    /// The marker file is deleted with the pod, so undo a cancelled scale-down before the pod stops.
+    #[arg(long)]
+    ephemeral: bool,
     /// The node.id, if the node is a controller.
     #[arg(long, value_name = "ID", requires = "controllers")]
     controller: Option<i32>,
@@ -177,6 +180,16 @@ impl Pod<'_> {
                 () = self.leave(api, replicas) => return eprint("the node has left the cluster"),
                 changed = Retry::every(POLL_INTERVAL).poll_while(poll, is_unchanged) => changed,
             };
+        }
+        if self.args.ephemeral
+            && tokio::time::timeout(API_TIMEOUT, self.maybe_rejoin(api))
+                .await
+                .is_err()
+        {
+            eprint(&format!(
+                "cannot cancel the drain; if the pod returns, run `millrace broker drain {} --cancel`",
+                self.ordinal
+            ));
         }
         if let Err(reason) = seen {
             eprint(&format!(

@@ -4,7 +4,7 @@ mod backup;
 mod backup_file;
 mod clock_jumps;
 mod point;
-mod restore;
+pub mod restore;
 
 use clap::Subcommand;
 use host::{Clock as _, OsClock};

@@ -4,7 +4,7 @@ mod checks;
 mod report;
 
 use clap::Subcommand;
-use metadata::config::ObjectStoreSettings;
+use metadata::config::{NodeConfig, ObjectStoreSettings, StoreLocation};
 use store::Store;
 
 use crate::error::CliError;
@@ -33,13 +33,10 @@ pub enum StoreCommand {
 pub async fn run(command: &StoreCommand, style: Style) -> Result<(), CliError> {
     let StoreCommand::Check(args) = command;
     let config = args.load_config(MINIMAL_BROKER).map_err(CliError::Usage)?;
-    if config.text("object.store.url").is_none() {
-        let line = "no object store is configured; pass a broker's file with --config, or use --set object.store.url=URL";
-        return Err(CliError::Usage(vec![line.to_owned()]));
-    }
-    let settings = ObjectStoreSettings::from_config(&config)
-        .map_err(|errors| CliError::Usage(errors.iter().map(ToString::to_string).collect()))?;
-    let store = Store::open(&settings.location).map_err(|error| CliError::Usage(vec![error.message]))?;
+    let (store, location) = open_store(
+        &config,
+        "pass a broker's file with --config, or use --set object.store.url=URL",
+    )?;
 
     let checker = Checker::new(store);
     let mut interrupt = Interrupt::new()?;
@@ -53,6 +50,22 @@ pub async fn run(command: &StoreCommand, style: Style) -> Result<(), CliError> {
             return Err(CliError::Failed("interrupted; you can delete any object that remains under checks/".to_owned()));
         }
     };
-    report::print_results(&settings.location, &results, style);
+    report::print_results(&location, &results, style);
     report::outcome(&results)
+}
+
+/// Opens the object store of a broker's configuration.
+///
+/// # Errors
+/// Fails if the store's keys are invalid, or with `next_step` if they are missing.
+pub fn open_store(config: &NodeConfig, next_step: &str) -> Result<(Store, StoreLocation), CliError> {
+    if config.text("object.store.url").is_none() {
+        return Err(CliError::Usage(vec![format!(
+            "no object store is configured; {next_step}"
+        )]));
+    }
+    let settings = ObjectStoreSettings::from_config(config)
+        .map_err(|errors| CliError::Usage(errors.iter().map(ToString::to_string).collect()))?;
+    let store = Store::open(&settings.location).map_err(|error| CliError::Usage(vec![error.message]))?;
+    Ok((store, settings.location))
 }

@@ -82,7 +82,9 @@ pub fn print_results(location: &StoreLocation, results: &[CheckResult], style: S
         .iter()
         .for_each(|line| print(line));
     for line in errors(results, CheckStatus::Warning) {
-        eprint(&format!("warning: {line} (tiered topics do not need this)"));
+        eprint(&format!(
+            "warning: {line} (diskless topics need conditional writes; tiered topics do not)"
+        ));
     }
     let ability = if is_usable { "can" } else { "cannot" };
     print(&format!("{location} {ability} be used for tiered storage"));

@@ -1,6 +1,7 @@
 //! `millrace topic create`.
 
 use clap::Args;
+use metadata::diskless::DISKLESS_ENABLE;
 use serde::Serialize;
 use wire::ErrorCode;
 use wire::messages::CreateTopicsRequest;
@@ -46,6 +47,8 @@ struct CreatedTopic {
     partitions: Option<i32>,
     replication_factor: Option<i16>,
     created: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    diskless: bool,
 }
 
 /// Creates a topic and prints its details.
@@ -93,6 +96,11 @@ pub async fn run(args: &CreateTopicArgs, style: Style) -> Result<(), CliError> {
             .then_some(result.replication_factor)
             .filter(|count| 0 < *count),
         created: !exists,
+        diskless: result
+            .configs
+            .iter()
+            .flatten()
+            .any(|it| it.name == DISKLESS_ENABLE && it.value.as_deref() == Some("true")),
     };
     if !exists {
         let warnings = warnings::collect(&mut client, &ConfigTarget::Topic(name.clone()), configs).await;
@@ -110,7 +118,10 @@ fn created_line(created: &CreatedTopic) -> String {
     let mut line = format!("created {}", created.topic);
     if let (Some(partitions), Some(factor)) = (created.partitions, created.replication_factor) {
         let partitions = pluralize(partitions, "partition");
-        line += &format!(": {partitions}, replication factor {factor}");
+        line += &match created.diskless {
+            true => format!(": {partitions}, diskless"),
+            false => format!(": {partitions}, replication factor {factor}"),
+        };
     }
     if let Some(id) = &created.id {
         line += &format!(", id {id}");
@@ -130,10 +141,16 @@ mod tests {
             partitions: Some(12),
             replication_factor: Some(3),
             created: true,
+            diskless: false,
         };
         assert_eq!(
             created_line(&created),
             "created orders: 12 partitions, replication factor 3, id x"
+        );
+        created.diskless = true;
+        assert_eq!(
+            created_line(&created),
+            "created orders: 12 partitions, diskless, id x"
         );
         (created.id, created.partitions) = (None, None);
         assert_eq!(created_line(&created), "created orders");

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use metadata::diskless::DISKLESS_ENABLE;
 use metadata::remote::REMOTE_STORAGE_ENABLE;
 use metadata::tiering::is_enabled;
 use serde::Serialize;
@@ -19,7 +20,7 @@ struct TopicDescription<'a> {
     topic: &'a TopicView,
     /// The topic's configuration overrides. `None` if the broker does not support DescribeConfigs.
     overrides: Option<BTreeMap<String, String>>,
-    /// The sizes of a tiered topic's partitions.
+    /// The sizes of a tiered or diskless topic's partitions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     tiers: Vec<TierSizes>,
 }
@@ -88,7 +89,7 @@ async fn add_tiers(cluster: &mut Cluster, described: &mut [TopicDescription<'_>]
     let is_tiered = |it: &&TopicDescription<'_>| {
         it.overrides
             .as_ref()
-            .is_some_and(|it| is_enabled(it, REMOTE_STORAGE_ENABLE))
+            .is_some_and(|it| is_enabled(it, REMOTE_STORAGE_ENABLE) || is_enabled(it, DISKLESS_ENABLE))
     };
     let tiered: Vec<_> = described.iter().filter(is_tiered).map(|it| it.topic).collect();
     if tiered.is_empty() {

@@ -35,6 +35,10 @@ pub struct UpArgs {
     /// Enable tiered storage, with DIR/object-store as the object store. Later starts in DIR keep it enabled.
     #[arg(long)]
     pub tiered: bool,
+    /// Make all topics diskless, with DIR/object-store as the object store. The brokers' directories are only caches.
+    /// Needs a new DIR; later starts in DIR stay diskless.
+    #[arg(long, conflicts_with = "tiered")]
+    pub diskless: bool,
     /// A configuration setting for every node; may be repeated. `min.insync.replicas` applies only at the first start;
     /// change it later with `millrace config set brokers`.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_key_value)]

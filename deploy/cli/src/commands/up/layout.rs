@@ -2,11 +2,11 @@
 //!
 //! ```text
 //! millrace-data/
-//!   cluster.properties     the cluster id, the number of controllers, and whether --tiered was used
+//!   cluster.properties     the cluster id, the number of controllers, and whether --tiered or --diskless was used
 //!   up.lock                held while `millrace up` runs
 //!   certificates/          with --secure: see `millrace certificates`
 //!   users/alice/           with --secure: the user's credentials
-//!   object-store/          with --tiered: the object store, which the brokers create
+//!   object-store/          with either option: the object store, which the brokers create
 //!   broker-1/              server.properties, node.log, data/
 //!   controller-101/        server.properties, node.log, data/
 //! ```
@@ -120,12 +120,13 @@ pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
     })
 }
 
-/// Keeps `--tiered` from an earlier start, because the store may hold the only copy of some records.
+/// Keeps `--tiered` and `--diskless` from an earlier start, because the store may hold the only copy of some records.
 fn with_remembered_options(args: &UpArgs, dir: &Path) -> UpArgs {
     // `load_and_check_cluster` reports an unreadable file.
-    let was_tiered = matches!(read_cluster(&OsDisk, dir), Ok(Some(cluster)) if cluster.is_tiered);
+    let cluster = read_cluster(&OsDisk, dir).ok().flatten();
     UpArgs {
-        tiered: args.tiered || was_tiered,
+        tiered: args.tiered || cluster.as_ref().is_some_and(|it| it.is_tiered),
+        diskless: args.diskless || cluster.is_some_and(|it| it.is_diskless),
         ..args.clone()
     }
 }
@@ -298,6 +299,7 @@ struct ClusterFile {
     /// True if some of the controllers may not be voters.
     is_resizing: bool,
     is_tiered: bool,
+    is_diskless: bool,
 }
 
 fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<ClusterFile>, CliError> {
@@ -324,6 +326,7 @@ fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<ClusterFile>, CliE
             id,
             controllers,
             is_resizing: value("resizing").is_some(),
+            is_diskless: value("diskless").is_some_and(|value| value == "true"),
             is_tiered: value("tiered").is_some_and(|value| value == "true"),
         })),
         _ => Err(broken("the file must set cluster.id and controllers".to_owned())),
@@ -334,6 +337,12 @@ fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<ClusterFile>, CliE
 fn cluster_for(existing: Option<ClusterFile>, dir: &Path, args: &UpArgs) -> Result<ClusterFile, CliError> {
     let (controllers, is_tiered) = (args.controllers, args.tiered);
     let cluster = match existing {
+        Some(existing) if args.diskless && !existing.is_diskless => {
+            return Err(CliError::Usage(vec![format!(
+                "--diskless: the cluster in {} keeps records in its brokers' directories; use a new --dir",
+                dir.display()
+            )]));
+        }
         Some(existing) if existing.controllers == controllers && existing.is_tiered == is_tiered => {
             return Ok(existing);
         }
@@ -348,6 +357,7 @@ fn cluster_for(existing: Option<ClusterFile>, dir: &Path, args: &UpArgs) -> Resu
             controllers,
             is_resizing: false,
             is_tiered,
+            is_diskless: args.diskless,
         },
     };
     write_cluster(dir, &cluster).map(|()| cluster)
@@ -355,9 +365,14 @@ fn cluster_for(existing: Option<ClusterFile>, dir: &Path, args: &UpArgs) -> Resu
 
 fn write_cluster(dir: &Path, cluster: &ClusterFile) -> Result<(), CliError> {
     let text = format!(
-        "# Managed by `millrace up`. The data in this directory belongs to this cluster.\n{}\n{}\n{}{}",
+        "# Managed by `millrace up`. The data in this directory belongs to this cluster.\n{}\n{}\n{}{}{}",
         render_property("cluster.id", &cluster.id),
         render_property("controllers", &cluster.controllers.to_string()),
+        if cluster.is_diskless {
+            "diskless=true\n"
+        } else {
+            ""
+        },
         if cluster.is_tiered { "tiered=true\n" } else { "" },
         if cluster.is_resizing {
             "resizing=true\n"
@@ -380,7 +395,8 @@ impl Layout {
             id: self.plan.cluster_id,
             controllers,
             is_resizing: false,
-            is_tiered: self.plan.object_store.is_some(),
+            is_tiered: self.plan.object_store.is_some() && !self.plan.is_diskless,
+            is_diskless: self.plan.is_diskless,
         };
         write_cluster(&self.plan.dir, &cluster)
     }
@@ -424,6 +440,7 @@ mod tests {
             port: 9092,
             secure: false,
             tiered: false,
+            diskless: false,
             sets: vec![],
         }
     }

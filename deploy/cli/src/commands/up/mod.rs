@@ -206,6 +206,7 @@ fn serving_lines(plan: &ClusterPlan, program: &str, topics: &[String]) -> Vec<St
     let replication_factor = plan.replication_factor();
     let first_try = match topics.iter().any(|topic| topic == TOPIC) {
         true => format!("topic describe {TOPIC}"),
+        false if plan.is_diskless => format!("topic create {TOPIC} --partitions 12"),
         false => format!("topic create {TOPIC} --partitions 12 --replication-factor {replication_factor}"),
     };
     let mut lines = vec![String::new(), format!("Serving. Bootstrap address: {bootstrap}")];
@@ -226,7 +227,10 @@ fn serving_lines(plan: &ClusterPlan, program: &str, topics: &[String]) -> Vec<St
         format!("  {program} status{at}"),
     ]);
     if let Some(store) = &plan.object_store {
-        lines.extend(tiered::example_lines(store, program, &at));
+        lines.extend(match plan.is_diskless {
+            true => tiered::diskless_lines(store),
+            false => tiered::example_lines(store, program, &at),
+        });
     }
     lines
 }
@@ -284,6 +288,7 @@ mod tests {
             port: 9092,
             secure: false,
             tiered: false,
+            diskless: false,
             sets: vec![],
         };
         let plan = ClusterPlan::new(&args, "/d".into(), "c".to_owned()).unwrap();

@@ -142,8 +142,10 @@ pub struct ClusterPlan {
     pub certificates: Option<PathBuf>,
     /// The password of a secure cluster's user, once it is known.
     pub password: Option<Secret>,
-    /// The folder of the object store, with `--tiered`.
+    /// The folder of the object store, with `--tiered` or `--diskless`.
     pub object_store: Option<PathBuf>,
+    /// True if the brokers are ephemeral and all topics are diskless.
+    pub is_diskless: bool,
     overrides: Vec<(String, String)>,
 }
 
@@ -195,7 +197,8 @@ impl ClusterPlan {
             nodes,
             certificates: args.secure.then(|| dir.join(CERTIFICATES_DIR)),
             password: None,
-            object_store: args.tiered.then(|| dir.join(tiered::STORE_DIR)),
+            is_diskless: args.diskless,
+            object_store: (args.tiered || args.diskless).then(|| dir.join(tiered::STORE_DIR)),
             overrides: args.sets.clone(),
         })
     }
@@ -306,6 +309,7 @@ impl ClusterPlan {
             let store = self.object_store.as_deref();
             pairs.extend(store.into_iter().flat_map(tiered::broker_properties));
         }
+        pairs.extend(self.is_diskless.then(|| diskless_property(node.role)));
         if let Some(certificates) = &self.certificates {
             let mut subjects: Vec<Subject> = self.nodes.iter().map(Node::subject).collect();
             // The operator is a super user, so that no ACL can lock it out.
@@ -461,6 +465,15 @@ impl ClusterPlan {
     }
 }
 
+/// Returns the setting that `--diskless` adds for a role.
+fn diskless_property(role: Role) -> (&'static str, String) {
+    let key = match role {
+        Role::Broker => "log.dirs.ephemeral",
+        Role::Controller => "log.diskless.enable",
+    };
+    (key, "true".to_owned())
+}
+
 fn command_config_arg(path: PathBuf) -> String {
     format!(" --command-config {}", shell_quote(&path.display().to_string()))
 }
@@ -484,6 +497,7 @@ pub fn test_plan(dir: &std::path::Path, secure: bool) -> ClusterPlan {
         port: 9092,
         secure,
         tiered: false,
+        diskless: false,
         sets: vec![],
     };
     ClusterPlan::new(&args, dir.to_owned(), "c".to_owned()).expect("the test plan must be valid")
@@ -505,6 +519,7 @@ mod tests {
             port,
             secure: false,
             tiered: false,
+            diskless: false,
             sets,
         }
     }

@@ -1,4 +1,4 @@
-//! The settings and example commands of `up --tiered`, whose object store is a folder in the cluster directory.
+//! The settings and example commands of `up --tiered` and `up --diskless`, whose object store is a folder in the cluster directory.
 
 use std::path::Path;
 
@@ -23,6 +23,15 @@ pub fn broker_properties(store: &Path) -> Vec<(&'static str, String)> {
     ]
 }
 
+/// Returns a command that shows where diskless topics are stored.
+pub fn diskless_lines(store: &Path) -> Vec<String> {
+    vec![
+        String::new(),
+        "All topics are diskless. Their records are in the object store:".to_owned(),
+        format!("  find {} -type f", shell_quote(&store.display().to_string())),
+    ]
+}
+
 /// Rejects overrides of the store. They are not remembered, so a later start would look for the records in the wrong place.
 pub fn conflicts(overrides: &[(String, String)], environment: &[(String, String)]) -> Vec<String> {
     let is_set = |key: &&str| {
@@ -34,7 +43,7 @@ pub fn conflicts(overrides: &[(String, String)], environment: &[(String, String)
     };
     let line = |key| {
         format!(
-            "{key} cannot be set for a --tiered cluster; for another store, use a new --dir without --tiered"
+            "{key} cannot be set for a --tiered or --diskless cluster; for another store, use a new --dir without these options"
         )
     };
     [ENABLE_KEY, URL_KEY]

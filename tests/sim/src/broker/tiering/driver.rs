@@ -35,6 +35,7 @@ impl Broker {
             self.step_leader_task(at, partition, out);
         }
         self.continue_remote_restarts(at);
+        self.drive_wal(at, out);
         self.send_store_requests(now, out);
         self.send_remote_commit(at, out);
         self.report_log_starts(out);
@@ -60,6 +61,7 @@ impl Broker {
                 tiering.leaders.entry(*id).or_insert_with(|| RunningTask {
                     epoch,
                     task: LeaderTask::new(epoch, settings, now),
+                    scratch: None,
                     wakes_at: Some(now),
                 });
             }

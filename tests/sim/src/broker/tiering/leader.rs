@@ -1,10 +1,11 @@
 //! Executes the steps of a partition leader's task.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use ids::{LeaderEpoch, PartitionId};
-use partition_log::LogFault;
-use remote_log::{LeaderContext, LeaderStep, LocalLog, Outcome, StoreRequest};
+use partition_log::{LogFault, ScratchEnvironment};
+use remote_log::{CompactionStep, LeaderContext, LeaderStep, LocalLog, Outcome, StoreRequest};
 
 use super::state::Waiter;
 use crate::broker::Broker;
@@ -25,6 +26,7 @@ impl Broker {
             .get_mut(&partition)
             .expect("the caller has it");
         let epoch = running.epoch;
+        running.scratch.take_if(|_| !running.task.is_compacting());
         let local = self
             .partitions
             .get(&partition)
@@ -112,6 +114,17 @@ impl Broker {
                 return Ok(Some(Outcome::Done));
             }
             LeaderStep::Restart(_) => return Ok(Some(Outcome::Rejected)),
+            LeaderStep::Compact(step) => {
+                return Ok(Some(
+                    self.compact(at, partition, step, out)
+                        .unwrap_or(Outcome::Rejected),
+                ));
+            }
+            LeaderStep::Evict => {
+                out.push(Output::Mark(Mark::RemoteLogCompacted));
+                self.evict_flushed(partition)?;
+                return Ok(Some(Outcome::Done));
+            }
             LeaderStep::RestoreEpochs(epochs) => {
                 local.log.restore_remote_epochs(&epochs)?;
                 out.push(Output::Mark(Mark::RemoteEpochsRestored));
@@ -119,6 +132,44 @@ impl Broker {
             }
         }
         Ok(None)
+    }
+
+    fn compact(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        step: CompactionStep,
+        out: &mut Vec<Output>,
+    ) -> Option<Outcome> {
+        let log = &self.partitions[&partition].log;
+        let env = ScratchEnvironment {
+            parent: log.view(),
+            topic: partition.topic,
+            config: log.config().clone(),
+            limits: self.config.cleaner?,
+            entropy: Arc::clone(&self.dirs.host().entropy),
+            now: Self::wall(at),
+        };
+        step.execute(&mut self.tiering.leaders.get_mut(&partition)?.scratch, &env)
+            .inspect_err(|error| {
+                let event = TieringEvent::CompactionFailed(partition, error.to_string());
+                out.push(Output::Observe(Observation::Tiering(event)));
+            })
+            .ok()
+    }
+
+    pub(super) fn evict_flushed(&mut self, partition: PartitionId) -> Result<(), LogFault> {
+        let local = self.partitions.get_mut(&partition).expect("the caller has it");
+        for path in local
+            .log
+            .evict_flushed()?
+            .iter()
+            .flat_map(|segment| &segment.paths)
+        {
+            // The next start removes a file that stays.
+            drop(self.dirs.host().disk.remove_file(path));
+        }
+        Ok(())
     }
 
     /// Describes work that this broker has yet to do as a leader.

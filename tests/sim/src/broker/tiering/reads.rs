@@ -24,6 +24,24 @@ impl Broker {
         RemoteReader::new(&mut self.tiering.cache, self.loader.published(), partition, now)
     }
 
+    fn read_remote(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        from: Offset,
+    ) -> Result<RemoteRead, RemoteError> {
+        let mut read = self.remote_reader(at, partition).read(from, READ_BYTES_MAX)?;
+        if let RemoteRead::Batches(batches) = &mut read
+            && !matches!(
+                batches.add_unflushed_aborts(&self.partitions[&partition].log.view()),
+                Ok(true)
+            )
+        {
+            return Err(RemoteError::Pending);
+        }
+        Ok(read)
+    }
+
     /// The response is empty while a download is pending.
     pub(in crate::broker) fn fetch_remote(
         &mut self,
@@ -38,10 +56,7 @@ impl Broker {
             aborted: Vec::new(),
             high_watermark,
         };
-        match self
-            .remote_reader(at, partition)
-            .read(offsets.start, READ_BYTES_MAX)
-        {
+        match self.read_remote(at, partition, offsets.start) {
             Ok(RemoteRead::Batches(remote)) => {
                 if let Some((slice, end)) =
                     remote
@@ -79,12 +94,13 @@ impl Broker {
         offsets: Range<Offset>,
         offsets_max: i64,
     ) -> Option<LogBatches> {
-        match self
-            .remote_reader(at, partition)
-            .read(offsets.start, READ_BYTES_MAX)
-            .ok()?
-        {
-            RemoteRead::Batches(remote) => Some(list_remote_batches(&remote, offsets, offsets_max)),
+        match self.read_remote(at, partition, offsets.start).ok()? {
+            RemoteRead::Batches(remote) => Some(list_remote_batches(
+                &remote.buffer,
+                &remote.aborted(),
+                offsets,
+                offsets_max,
+            )),
             RemoteRead::Deleted | RemoteRead::ContinuesLocally(_) => None,
         }
     }

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::offsets::{HighWatermark, LogEnd, LogOffsets, LogStart};
+use broker_core::offsets::LogStart;
 use broker_core::replica_fetcher::LogWriteOutcome;
 use ids::{BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
 use partition_log::{LogFault, RestartPoint, RetentionLimits};
 use remote_log::RemoteError;
 
+use super::diskless::on_log_replaced;
 use super::state::{Call, PendingRestart};
 use crate::broker::pending::{FollowerWrite, FollowerWriteKind};
 use crate::broker::{Broker, Task};
@@ -119,12 +120,7 @@ impl Broker {
         )?;
         let local = self.partitions.get_mut(&partition).expect("the caller has it");
         let restarted = local.log.restart_from_remote(point);
-        let bounds = local.log.bounds();
-        local.replica.on_log_replaced(LogOffsets {
-            start: LogStart(bounds.log_start),
-            end: LogEnd(bounds.log_end),
-            high_watermark: HighWatermark(bounds.high_watermark),
-        });
+        on_log_replaced(local);
         self.on_truncated(partition, out);
         self.sync_as_needed(at, partition, restarted?, out);
         Ok(())

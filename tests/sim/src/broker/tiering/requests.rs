@@ -6,7 +6,7 @@ use broker_core::fetch::WakeReason;
 use controller_core::command::{Command, Reply};
 use controller_core::refusal::Refusal;
 use ids::Moment;
-use remote_log::Outcome;
+use remote_log::{Outcome, RequestKind};
 
 use super::state::{Call, StartedRequest, Waiter};
 use crate::broker::Broker;
@@ -19,6 +19,8 @@ use crate::store::{StoreCall, StoreError, TieringEvent};
 
 /// The concurrent requests of each kind. It is below the number of partitions, so that requests wait.
 const POOL_SIZE: usize = 4;
+/// Room for all unconfirmed objects of a write-ahead log, their second attempts, and a takeover.
+const WAL_POOL_SIZE: usize = 16;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Broker {
@@ -36,12 +38,17 @@ impl Broker {
                 .enqueue(StoreCall::Request(download.request()), Waiter::Download(download));
         }
         for index in 0..self.tiering.pools.len() {
+            let size = if index == RequestKind::Wal as usize {
+                WAL_POOL_SIZE
+            } else {
+                POOL_SIZE
+            };
             while let Some(pool) = self
                 .tiering
                 .pools
                 .get_mut(index)
                 .filter(|pool| !pool.waiting.is_empty())
-                && let Some(number) = pool.health.try_start(POOL_SIZE, now)
+                && let Some(number) = pool.health.try_start(size, now)
                 && let Some((call, waiter)) = pool.waiting.pop_front()
             {
                 let (key, kind) = (self.new_call_key(), call.kind());
@@ -196,6 +203,12 @@ impl Broker {
                     running.task.complete(outcome, now);
                     running.wakes_at = Some(now);
                 }
+            }
+            Waiter::Wal(ticket) => {
+                if let Some(wal) = &mut self.tiering.wal {
+                    wal.complete(ticket, outcome, now);
+                }
+                self.tiering.wal_polled_with = None;
             }
             Waiter::Collector => {
                 self.tiering.collector.complete(outcome, now);

@@ -3,14 +3,19 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
+use ids::{BrokerId, LeaderEpoch, MetadataOffset, Moment, Offset, PartitionId};
 use metadata::image::Image;
+use partition_log::ScratchLog;
 use remote_log::format::CopiedSegment;
-use remote_log::{Collector, CommitQueue, Download, LeaderTask, RemoteCache, RequestKind, StoreHealth};
+use remote_log::{
+    Collector, CommitQueue, Download, LeaderTask, RemoteCache, RequestKind, StoreHealth, WalManager,
+    WalTicket,
+};
 
 use crate::event_queue::EventQueue;
 use crate::message::CallKey;
 use crate::plan::TieringPlan;
+use crate::rng::Rng;
 use crate::store::StoreCall;
 
 /// The state machines, and the requests that they wait for. It stays empty in a run without tiered topics.
@@ -23,9 +28,15 @@ pub struct Tiering {
     pub(super) collector_wakes_at: Option<Moment>,
     pub(super) leaders: BTreeMap<PartitionId, RunningTask>,
     pub(super) restarts: BTreeMap<PartitionId, PendingRestart>,
+    /// Set in a run with diskless topics.
+    pub(super) wal: Option<WalManager>,
+    /// The next offset of the image in the manager's last poll. `None` if something has happened since.
+    pub(super) wal_polled_with: Option<MetadataOffset>,
+    /// The takeovers that wait for a restart point, each with its deadline.
+    pub(super) wal_restarts: Vec<(WalTicket, PartitionId, LeaderEpoch, Moment)>,
     pub(super) commits: CommitQueue<Waiter>,
     /// One for each [`RequestKind`].
-    pub(super) pools: [RequestPool; 3],
+    pub(super) pools: [RequestPool; 4],
     pub(super) calls: BTreeMap<CallKey, Call>,
     /// Failed requests that keep their place in a pool, by the process's time.
     pub(super) backoffs: EventQueue<StartedRequest>,
@@ -34,6 +45,8 @@ pub struct Tiering {
 pub(super) struct RunningTask {
     pub epoch: LeaderEpoch,
     pub task: LeaderTask,
+    /// The log in which the task compacts.
+    pub scratch: Option<ScratchLog>,
     /// `None` while a step is in flight.
     pub wakes_at: Option<Moment>,
 }
@@ -60,6 +73,7 @@ pub(super) enum Waiter {
     Copy(PartitionId, LeaderEpoch, CopiedSegment),
     Collector,
     Download(Download),
+    Wal(WalTicket),
 }
 
 pub(super) struct StartedRequest {
@@ -77,7 +91,7 @@ pub(super) enum Call {
 
 impl Tiering {
     /// Creates the state of a new process. Without a plan, the broker has no object store.
-    pub fn new(me: BrokerId, plan: Option<TieringPlan>) -> Self {
+    pub fn new(me: BrokerId, plan: Option<TieringPlan>, rng: &mut Rng) -> Self {
         let settings = plan.map(|plan| plan.settings).unwrap_or_default();
         Self {
             image: Arc::default(),
@@ -86,6 +100,11 @@ impl Tiering {
             collector_wakes_at: None,
             leaders: BTreeMap::new(),
             restarts: BTreeMap::new(),
+            wal: plan
+                .and_then(|plan| plan.diskless)
+                .map(|plan| WalManager::new(me, plan.wal, rng.next_u64())),
+            wal_polled_with: None,
+            wal_restarts: Vec::new(),
             commits: CommitQueue::default(),
             pools: Default::default(),
             calls: BTreeMap::new(),
@@ -98,11 +117,17 @@ impl Tiering {
         self.calls.contains_key(&call)
     }
 
+    /// Returns true if appends to diskless partitions must be rejected.
+    pub fn is_wal_backlogged(&self) -> bool {
+        self.wal.as_ref().is_some_and(|it| it.status().is_backlogged)
+    }
+
     /// Returns when the next task or request is due.
     pub fn next_tick(&self) -> Option<Moment> {
         let timers = [
             self.collector_wakes_at,
             self.commits.due_at(),
+            self.wal.as_ref().and_then(WalManager::next_poll_at),
             self.backoffs.next_at().map(Moment::from_start),
         ];
         let timers = timers

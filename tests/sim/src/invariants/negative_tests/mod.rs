@@ -2,6 +2,7 @@
 
 mod consumer_groups;
 mod coordinators;
+mod diskless;
 mod restarts;
 mod share_groups;
 mod tiering;
@@ -84,6 +85,7 @@ fn registered(broker: i32, fenced: bool) -> Record {
         in_controlled_shutdown: false,
         static_min_isr: None,
         has_object_store: false,
+        is_ephemeral: false,
     })
 }
 

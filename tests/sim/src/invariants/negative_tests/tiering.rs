@@ -10,7 +10,7 @@ use metadata::record::ConfigResource;
 use metadata::remote::{ObjectId, ObjectRef, REMOTE_STORAGE_ENABLE, RemoteChange, RemoteLog};
 use partition_log::RetentionLimits;
 use remote_log::RemoteSettings;
-use remote_log::format::{Manifest, SegmentEntry, Summary};
+use remote_log::format::{Cleaned, Manifest, SegmentEntry, Summary};
 use remote_log::keys::{ObjectKind, metadata_copy};
 use wire::batch::{Batch, BatchBuilder, Batches};
 use wire::codec::Codec;
@@ -23,10 +23,10 @@ const OBJECT: ObjectId = ObjectId {
     written_at: MetadataOffset(5),
     random: 1,
 };
-const ACCEPTED: [&str; 0] = [];
+pub(super) const ACCEPTED: [&str; 0] = [];
 
 /// Returns a batch with one record, whose timestamp is its offset in seconds.
-fn batch(offset: i64) -> Batch {
+pub(super) fn batch(offset: i64) -> Batch {
     let mut builder = BatchBuilder::new(Codec::None);
     builder.append(offset * 1000, None, Some(b"value"), &[]);
     let bytes = [&offset.to_be_bytes(), &builder.build()[8..]].concat();
@@ -115,6 +115,10 @@ fn starts(log_start: i64, local_start: i64) -> Observation {
 
 /// Returns a history in which the leader of epoch 3 copies batches with these offsets, and commits version 10.
 fn copy(committed_offsets: Range<i64>, copied: [i64; 3]) -> Vec<Observation> {
+    copy_cleaned(committed_offsets, copied, Cleaned::default())
+}
+
+fn copy_cleaned(committed_offsets: Range<i64>, copied: [i64; 3], cleaned: Cleaned) -> Vec<Observation> {
     let summary = Summary {
         start: Offset(0),
         end: Offset(3),
@@ -122,6 +126,7 @@ fn copy(committed_offsets: Range<i64>, copied: [i64; 3]) -> Vec<Observation> {
         segments: 1,
         max_timestamp: 0,
         largest_timestamp: 0,
+        aborted_from: None,
     };
     let segments = vec![SegmentEntry {
         id: OBJECT,
@@ -140,6 +145,7 @@ fn copy(committed_offsets: Range<i64>, copied: [i64; 3]) -> Vec<Observation> {
             ObjectKind::Manifest,
             Manifest {
                 segments,
+                cleaned,
                 ..Manifest::default()
             }
             .encode(),
@@ -278,4 +284,16 @@ fn a_cache_a_segment_or_a_request_above_its_limit_is_rejected() {
         check(Tiering(TieringEvent::Deleted(vec![String::new(); 2]))),
         expected
     );
+}
+
+#[test]
+fn a_compacted_remote_log_must_not_repeat_or_invent_a_batch() {
+    let cleaned = Cleaned {
+        end: Offset(3),
+        delete_horizon: None,
+    };
+    let name = ["the remote log is the committed log"];
+    assert_eq!(rejected_by(&copy_cleaned(0..3, [0, 1, 2], cleaned)), ACCEPTED);
+    assert_eq!(rejected_by(&copy_cleaned(0..3, [0, 2, 2], cleaned)), name);
+    assert_eq!(rejected_by(&copy_cleaned(0..2, [0, 1, 2], cleaned)), name);
 }

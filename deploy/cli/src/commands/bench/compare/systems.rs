@@ -112,6 +112,7 @@ impl BenchEnv {
             port,
             secure: false,
             tiered: false,
+            diskless: false,
             sets: Vec::new(),
         }
     }

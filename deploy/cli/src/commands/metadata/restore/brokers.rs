@@ -67,7 +67,7 @@ pub async fn accept(
         };
         if retry.is_exhausted() {
             return Err(CliError::Failed(format!(
-                "the rollback is not accepted yet: {reason}; run this command again, without a file"
+                "the rollback is not accepted yet: {reason}; run `millrace metadata restore --execute` without a file"
             )));
         }
         retry.backoff_with_reason(async || reason).await;

@@ -2,13 +2,16 @@
 //! already have.
 //!
 //! `source` loads a backup, `targets` finds the controllers for it, and `seed` sends it to them. `losses` compares the
-//! metadata with what the brokers have, and `brokers` lets them rejoin.
+//! metadata with what the brokers have, and `brokers` lets them rejoin. `cluster` is `millrace cluster restore`, for which
+//! `store_copy` downloads the backup.
 
 mod brokers;
+pub mod cluster;
 mod losses;
 mod older_metadata;
 mod seed;
 mod source;
+mod store_copy;
 mod targets;
 
 use std::collections::BTreeSet;
@@ -18,6 +21,7 @@ use std::time::Duration;
 use clap::Args;
 use ids::BrokerId;
 use metadata::image::Image;
+use millrace_proto::backup::Backup;
 use millrace_proto::v1::{AcceptRequest, Inventory};
 use serde_json::json;
 
@@ -41,6 +45,13 @@ pub struct RestoreArgs {
     /// The backup, or - for standard input. Without it, the cluster continues from the metadata that the controllers have.
     #[arg(value_name = "FILE", requires = "controllers")]
     file: Option<PathBuf>,
+    #[command(flatten)]
+    options: RestoreOptions,
+}
+
+/// The options that `metadata restore` and `cluster restore` share.
+#[derive(Debug, Args)]
+struct RestoreOptions {
     /// The controllers: comma-separated HOST:PORT. The other voters are discovered.
     #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS")]
     controllers: Vec<CommaList<Address>>,
@@ -63,7 +74,7 @@ pub struct RestoreArgs {
     timeout: Duration,
 }
 
-impl RestoreArgs {
+impl RestoreOptions {
     fn adopts(&self, topic: &UnknownTopic) -> bool {
         match topic.is_set_aside {
             true => self.adopt_set_aside.contains(&topic.name),
@@ -77,15 +88,24 @@ impl RestoreArgs {
 /// # Errors
 /// Fails if the file is not a usable backup, a controller cannot take it, or the cluster does not serve afterwards.
 pub async fn run(args: &RestoreArgs, style: Style) -> Result<(), CliError> {
+    let backup = args.file.as_deref().map(source::load).transpose()?;
+    restore(&args.options, backup, style).await
+}
+
+async fn restore(
+    args: &RestoreOptions,
+    backup: Option<(Backup, Image)>,
+    style: Style,
+) -> Result<(), CliError> {
     let say = |line: &str| {
         if style == Style::Text {
             print(line);
         }
     };
     let (config, addresses) = (args.bootstrap.conn_config()?, flatten_lists(&args.controllers));
-    let mut older = match &args.file {
-        Some(file) => {
-            OlderMetadata::from_backup(file, config.with_brokers(addresses), args.timeout, &say).await?
+    let mut older = match backup {
+        Some(backup) => {
+            OlderMetadata::from_backup(backup, config.with_brokers(addresses), args.timeout, &say).await?
         }
         None => OlderMetadata::from_quorum(&config, addresses).await?,
     };
@@ -99,6 +119,10 @@ pub async fn run(args: &RestoreArgs, style: Style) -> Result<(), CliError> {
     if args.execute {
         older.seed(args.timeout, &say).await?;
         if !losses.missing.is_empty() && !args.without_missing_brokers {
+            say(&format!(
+                "Waiting for the brokers ({}); start them now.",
+                format_ids(&losses.missing)
+            ));
             // A broker that was started against the empty controllers has exited, and may be back by now.
             (inventories, losses) = older.compare(args.timeout).await?;
             check_none_missing(&losses)?;
@@ -125,7 +149,7 @@ pub async fn run(args: &RestoreArgs, style: Style) -> Result<(), CliError> {
     outcome
 }
 
-fn check_selection(args: &RestoreArgs, losses: &Losses) -> Result<(), CliError> {
+fn check_selection(args: &RestoreOptions, losses: &Losses) -> Result<(), CliError> {
     let is_found = |name: &&String| losses.topics.iter().any(|topic| topic.name == **name);
     match args.adopt_set_aside.iter().find(|name| !is_found(name)) {
         Some(name) if losses.missing.is_empty() => Err(CliError::Failed(format!(
@@ -140,8 +164,8 @@ fn check_none_missing(losses: &Losses) -> Result<(), CliError> {
     match losses.missing.is_empty() {
         true => Ok(()),
         false => Err(CliError::Failed(format!(
-            "the brokers are still rejected, because these have not reported: {}. Start them, and run this command again \
-             without a file. If they are lost, add --without-missing-brokers",
+            "the brokers are still rejected, because these have not reported: {}. Start them, and run \
+             `millrace metadata restore --execute` without a file. If they are lost, add --without-missing-brokers",
             format_ids(&losses.missing)
         ))),
     }
@@ -152,13 +176,14 @@ fn check_none_unreadable(losses: &Losses) -> Result<(), CliError> {
         true => Ok(()),
         false => Err(CliError::Failed(format!(
             "the brokers are still rejected, because these cannot read all of their logs: {}. Repair their disks, restart them, \
-             and run this command again without a file. If the disks are lost, add --without-missing-brokers",
+             and run `millrace metadata restore --execute` without a file. If the disks are lost, \
+             add --without-missing-brokers",
             format_ids(&losses.unreadable)
         ))),
     }
 }
 
-fn plan_lines(args: &RestoreArgs, older: &OlderMetadata, losses: &Losses) -> Vec<String> {
+fn plan_lines(args: &RestoreOptions, older: &OlderMetadata, losses: &Losses) -> Vec<String> {
     let mut lines: Vec<String> = older.seed_plan().into_iter().collect();
     if !losses.diverged.is_empty() {
         lines.push(format!(
@@ -172,7 +197,7 @@ fn plan_lines(args: &RestoreArgs, older: &OlderMetadata, losses: &Losses) -> Vec
 }
 
 async fn accept(
-    args: &RestoreArgs,
+    args: &RestoreOptions,
     older: &OlderMetadata,
     inventories: Vec<Inventory>,
     losses: &Losses,
@@ -195,7 +220,12 @@ fn reporters(losses: &Losses) -> BTreeSet<BrokerId> {
     losses.reported.iter().copied().map(BrokerId).collect()
 }
 
-fn report(args: &RestoreArgs, image: &Image, losses: &Losses, say: &impl Fn(&str)) -> Result<(), CliError> {
+fn report(
+    args: &RestoreOptions,
+    image: &Image,
+    losses: &Losses,
+    say: &impl Fn(&str),
+) -> Result<(), CliError> {
     let mut problems = Vec::new();
     for topic in losses.topics.iter().filter(|topic| args.adopts(topic)) {
         let name = escape_control(&topic.name);

@@ -1,16 +1,16 @@
 //! The metadata that a restore continues from: a backup, or what the controllers have.
 
-use std::path::Path;
 use std::time::Duration;
 
 use host::{Clock as _, OsClock};
 use metadata::image::Image;
+use millrace_proto::backup::Backup;
 use millrace_proto::v1::Inventory;
 use serde_json::{Value, json};
 
+use super::brokers;
 use super::losses::{Losses, expected_brokers};
 use super::seed::SeedPlan;
-use super::{brokers, source};
 use crate::address::Address;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::metadata_history::{HistoryDepth, MetadataHistory};
@@ -41,17 +41,16 @@ struct PendingBackup {
 }
 
 impl OlderMetadata {
-    /// Loads a backup, and checks that the controllers can take it.
+    /// Checks that the controllers can take a backup.
     ///
     /// # Errors
-    /// Fails if the file is not a usable backup, or a controller cannot take it.
+    /// Fails if a controller cannot take it.
     pub async fn from_backup(
-        file: &Path,
+        (backup, image): (Backup, Image),
         controllers: ConnectionConfig,
         timeout: Duration,
         say: &impl Fn(&str),
     ) -> Result<Self, CliError> {
-        let (backup, image) = source::load(file)?;
         let summary = BackupSummary::new(&backup, Some(&image));
         let age_ms = OsClock::new().wall().0.saturating_sub(backup.created_ms).max(0);
         say(&format!(

@@ -1,0 +1,42 @@
+//! The rules of a diskless leader, whose records are committed when the write-ahead log (WAL) has them.
+
+use ids::{LeaderEpoch, Moment};
+
+use super::{Effect, Replica, Role};
+use crate::offsets::LogEnd;
+use crate::produce::{Acks, ProduceRefusal};
+
+impl Replica {
+    /// Records that the WAL has the records of this leader epoch up to `end`.
+    #[must_use]
+    pub fn on_wal_confirmed(&mut self, epoch: LeaderEpoch, end: LogEnd, at: Moment) -> Vec<Effect> {
+        match &mut self.role {
+            Role::Leader(leader) if leader.assignment().state.leader_epoch == epoch => {
+                leader.on_wal_confirmed(end, at)
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Returns true if a response must wait for the high watermark. A diskless leader's own log promises nothing, so there
+    /// `acks=1` waits too.
+    #[must_use]
+    pub fn must_await_commit(&self, acks: Acks) -> bool {
+        acks == Acks::All || (acks == Acks::Leader && self.assignment().is_diskless())
+    }
+
+    /// Applies back-pressure. A duplicate passes, for the reason that [`Self::validate_append`] gives.
+    ///
+    /// # Errors
+    /// The partition is diskless, and too many bytes wait for the object store.
+    pub fn check_wal_backlog(
+        &self,
+        is_backlogged: bool,
+        is_duplicate: impl FnOnce() -> bool,
+    ) -> Result<(), ProduceRefusal> {
+        match is_backlogged && self.assignment().is_diskless() && !is_duplicate() {
+            true => Err(ProduceRefusal::WalBacklog),
+            false => Ok(()),
+        }
+    }
+}

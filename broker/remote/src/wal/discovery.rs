@@ -1,0 +1,223 @@
+//! The first half of a takeover: seals the WALs that its partitions need, and reads the directories of their objects.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use ids::{MetadataOffset, PartitionId};
+use metadata::image::Image;
+use metadata::wal::{WalId, WalImage};
+
+use super::seal::Sealer;
+use super::step::TakeoverPurpose;
+use super::tail::{ObjectPlace, Piece};
+use crate::cache::UnreadableObject;
+use crate::format::{FormatError, WalDirectory};
+use crate::keys::{WAL, parse_wal_object, wal_object};
+use crate::settings::WalSettings;
+use crate::step::{Outcome, StoreRequest};
+
+/// The concurrent reads of a takeover.
+pub(super) const READS_MAX: usize = 32;
+
+#[derive(Debug)]
+enum Phase {
+    /// Lists all WALs in the store after this key.
+    FindLost(Option<String>),
+    Seal,
+    ReadDirectories,
+}
+
+#[derive(Debug)]
+pub(super) struct Discovery {
+    settings: WalSettings,
+    wals: WalImage,
+    /// The partitions that need every WAL that was opened below `lost_below`.
+    rolled_back: BTreeSet<PartitionId>,
+    lost_below: MetadataOffset,
+    phase: Phase,
+    sealers: BTreeMap<WalId, Sealer>,
+    /// The objects whose directories are not requested yet.
+    unread: Vec<(WalId, u64)>,
+    /// The bytes to request of each, which grow with the largest directory.
+    directory_bytes: u64,
+    requested_bytes: BTreeMap<(WalId, u64), u64>,
+    in_flight: usize,
+    pub found: BTreeMap<PartitionId, Vec<Piece>>,
+}
+
+impl Discovery {
+    pub(super) fn new(
+        image: &Image,
+        partitions: impl Iterator<Item = PartitionId>,
+        settings: WalSettings,
+    ) -> Self {
+        let found: BTreeMap<_, _> = partitions.map(|id| (id, Vec::new())).collect();
+        let rolled_back: BTreeSet<_> = found
+            .keys()
+            .copied()
+            .filter(|id| image.has_lost_wals(*id))
+            .collect();
+        let rollback = image.rollback.last.filter(|_| !rolled_back.is_empty());
+        let lost_below = rollback.map(|it| it.floor.next_offset).unwrap_or_default();
+        let needed =
+            image.wal.logs.iter().filter(|(id, wal)| {
+                id.opened_at < lost_below || found.keys().any(|it| wal.pending.contains(it))
+            });
+        Self {
+            settings,
+            wals: image.wal.clone(),
+            rolled_back,
+            lost_below,
+            phase: rollback.map_or(Phase::Seal, |_| Phase::FindLost(None)),
+            sealers: needed
+                .map(|(id, wal)| (*id, Sealer::new(*id, wal.first_live, id.opened_at < lost_below)))
+                .collect(),
+            unread: Vec::new(),
+            directory_bytes: settings.directory_bytes,
+            requested_bytes: BTreeMap::new(),
+            in_flight: 0,
+            found,
+        }
+    }
+
+    /// The discovery has finished when this returns nothing while no request is in flight.
+    pub(super) fn next_requests(&mut self) -> Vec<(TakeoverPurpose, StoreRequest)> {
+        let (limit, mut requests) = (self.settings.request_keys, Vec::new());
+        match &self.phase {
+            Phase::FindLost(_) if 0 < self.in_flight => {}
+            Phase::FindLost(after) => {
+                requests.push((
+                    TakeoverPurpose::FindLost,
+                    StoreRequest::ListSizes {
+                        prefix: WAL.to_owned(),
+                        after: after.clone(),
+                        limit,
+                    },
+                ));
+            }
+            Phase::Seal => {
+                requests.extend(self.sealers.values_mut().flat_map(|it| it.next_requests(limit)));
+                if requests.is_empty() && self.in_flight == 0 {
+                    self.unread = self
+                        .sealers
+                        .iter()
+                        .flat_map(|(wal, it)| it.content().map(|number| (*wal, number)))
+                        .collect();
+                    self.phase = Phase::ReadDirectories;
+                    return self.next_requests();
+                }
+            }
+            Phase::ReadDirectories => {
+                while self.requested_bytes.len() < READS_MAX
+                    && let Some((wal, number)) = self.unread.pop()
+                {
+                    self.requested_bytes.insert((wal, number), self.directory_bytes);
+                    let request = StoreRequest::Get {
+                        key: wal_object(wal, number),
+                        range: 0..self.directory_bytes,
+                    };
+                    requests.push((TakeoverPurpose::Directory(wal, number), request));
+                }
+            }
+        }
+        self.in_flight += requests.len();
+        requests
+    }
+
+    /// # Errors
+    /// An object of a sealed WAL is missing or damaged.
+    pub(super) fn complete(
+        &mut self,
+        purpose: TakeoverPurpose,
+        outcome: Outcome,
+    ) -> Result<(), UnreadableObject> {
+        self.in_flight -= 1;
+        let limit = self.settings.request_keys;
+        match (purpose, outcome) {
+            (TakeoverPurpose::FindLost, Outcome::ListedSizes(objects)) => self.on_listed(&objects),
+            (TakeoverPurpose::List(wal), outcome) => self.sealer(wal).on_listed(&outcome, limit),
+            (TakeoverPurpose::Seal(wal, number), outcome) => self.sealer(wal).on_sealed(number, &outcome),
+            (TakeoverPurpose::Directory(wal, number), outcome) => {
+                let requested = self.requested_bytes.remove(&(wal, number)).unwrap_or_default();
+                match outcome {
+                    Outcome::Read(Some(bytes))
+                        if bytes.len() as u64 == requested
+                            && requested < WalDirectory::size_bytes(&bytes) =>
+                    {
+                        self.directory_bytes = self
+                            .directory_bytes
+                            .max(WalDirectory::size_bytes(&bytes).min(8 * requested));
+                    }
+                    Outcome::Read(bytes) => {
+                        return self
+                            .add_slices(wal, number, bytes)
+                            .map_err(|reason| UnreadableObject {
+                                key: wal_object(wal, number),
+                                reason,
+                            });
+                    }
+                    _ => {}
+                }
+                self.unread.push((wal, number));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// A WAL that the image does not have is one that a rollback has lost.
+    fn sealer(&mut self, wal: WalId) -> &mut Sealer {
+        self.sealers
+            .entry(wal)
+            .or_insert_with(|| Sealer::new(wal, 0, true))
+    }
+
+    fn on_listed(&mut self, objects: &[(String, u64)]) {
+        for (wal, _) in objects
+            .iter()
+            .filter(|(_, size)| 0 < *size)
+            .filter_map(|(key, _)| parse_wal_object(key))
+        {
+            if wal.opened_at < self.lost_below {
+                self.sealer(wal);
+            }
+        }
+        self.phase = match objects.len() < self.settings.request_keys {
+            true => Phase::Seal,
+            false => Phase::FindLost(objects.last().map(|(key, _)| key.clone())),
+        };
+    }
+
+    /// Returns true if the object with this key may have records that the partition needs.
+    pub(super) fn needs_object(&self, partition: PartitionId, key: &str) -> bool {
+        parse_wal_object(key).is_none_or(|(wal, _)| self.needs(partition, wal))
+    }
+
+    fn needs(&self, partition: PartitionId, wal: WalId) -> bool {
+        self.wals
+            .logs
+            .get(&wal)
+            .is_some_and(|it| it.pending.contains(&partition))
+            || (wal.opened_at < self.lost_below && self.rolled_back.contains(&partition))
+    }
+
+    fn add_slices(&mut self, wal: WalId, number: u64, bytes: Option<Bytes>) -> Result<(), FormatError> {
+        let state = self.wals.logs.get(&wal);
+        let object = ObjectPlace {
+            closed_at: state.and_then(|it| it.closed_at),
+            wal,
+            number,
+        };
+        for (slice, positions) in WalDirectory::decode(&bytes.ok_or(FormatError::Missing)?)?.0 {
+            let is_needed = self.needs(slice.partition, wal);
+            if let Some(pieces) = self.found.get_mut(&slice.partition).filter(|_| is_needed) {
+                pieces.push(Piece {
+                    object,
+                    positions,
+                    slice,
+                });
+            }
+        }
+        Ok(())
+    }
+}

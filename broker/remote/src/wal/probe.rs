@@ -1,0 +1,105 @@
+//! Tests whether this broker can write a WAL, and reports the result to the controller.
+//!
+//! The test creates one object until the store says that it exists. A store that accepts it twice ignores the condition,
+//! and would let a deposed leader overwrite a seal.
+
+use bytes::Bytes;
+use ids::{MetadataOffset, Moment};
+use metadata::wal::{StoreReport, WalRequest};
+
+use super::step::{Poll, Purpose, Retry, WalStep};
+use crate::keys::PROBE;
+use crate::settings::WalSettings;
+use crate::step::{Outcome, StoreRequest};
+
+#[derive(Debug, Default)]
+pub(super) struct Prober {
+    /// The store has rejected a conditional write, as it must.
+    pub is_verified: bool,
+    pub ignores_conditions: bool,
+    /// The start of the test in progress.
+    started_at: Option<Moment>,
+    has_created: bool,
+    /// The next offset of the image when the request in flight was sent.
+    in_flight: Option<MetadataOffset>,
+    paused_until: Moment,
+    result: Option<StoreReport>,
+    pub report: Retry,
+}
+
+impl Prober {
+    /// Starts a test, because a request has failed or hangs since this time.
+    pub(super) fn suspect(&mut self, since: Moment, now: Moment) {
+        if self.paused_until <= now {
+            self.started_at.get_or_insert(since.max(self.paused_until));
+        }
+    }
+
+    pub(super) fn poll(&mut self, poll: &mut Poll<'_>) {
+        let (image, now) = (poll.ctx.image, poll.ctx.now);
+        // The controller moves partitions only to a broker whose store has worked since another one's failed.
+        let is_outdated = |own: StoreReport| {
+            image
+                .wal
+                .reports
+                .values()
+                .any(|it| !it.is_working && own.checked_at <= it.checked_at)
+        };
+        if self.result.is_none_or(is_outdated) {
+            self.suspect(now, now);
+        }
+        let is_failing = self.ignores_conditions
+            || self
+                .started_at
+                .is_some_and(|at| poll.settings.failing_after <= now.since(at));
+        if is_failing && self.result.is_none_or(|it| it.is_working) {
+            self.result = Some(StoreReport {
+                is_working: false,
+                checked_at: image.next_offset,
+            });
+        }
+        if self.started_at.is_some()
+            && self.in_flight.is_none()
+            && poll.ctx.is_store_verified
+            && !self.ignores_conditions
+        {
+            self.in_flight = Some(image.next_offset);
+            let request = StoreRequest::Create {
+                key: PROBE.to_owned(),
+                bytes: Bytes::from_static(b"millrace"),
+            };
+            poll.push(Purpose::Probe, WalStep::Store(request));
+        }
+        let Some(result) = self
+            .result
+            .filter(|_| image.brokers.get(&poll.me).is_some_and(|it| it.is_active()))
+        else {
+            return;
+        };
+        let is_known =
+            |it: &StoreReport| *it == result || (it.is_working && result.is_working && !is_outdated(*it));
+        if !image.wal.reports.get(&poll.me).is_some_and(is_known) {
+            poll.commit(&mut self.report, Purpose::Report, WalRequest::Report(result));
+        }
+    }
+
+    pub(super) fn complete(&mut self, outcome: &Outcome, settings: &WalSettings, now: Moment) {
+        let mut checked_at = self.in_flight.take().unwrap_or_default();
+        match outcome {
+            Outcome::Done => self.ignores_conditions = std::mem::replace(&mut self.has_created, true),
+            Outcome::Exists => {
+                self.paused_until = now.after(settings.failing_after / 10);
+                if self.result.is_some_and(|it| !it.is_working) {
+                    // After an outage, the first broker to notice its end must not attract all partitions.
+                    (checked_at, self.paused_until) = (MetadataOffset(0), now.after(settings.failing_after));
+                }
+                (self.is_verified, self.has_created, self.started_at) = (true, false, None);
+                self.result = Some(StoreReport {
+                    is_working: true,
+                    checked_at,
+                });
+            }
+            _ => {}
+        }
+    }
+}

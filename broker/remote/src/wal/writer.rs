@@ -1,0 +1,208 @@
+//! Decides when the next WAL object is written and what goes into it, and raises the high watermarks.
+//!
+//! The writer uses only the WAL that is open in its image, and only for the leader epochs in that same image. A new
+//! leader epoch closes that WAL, so the next leader seals it before it serves.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ids::{Moment, Offset};
+use metadata::wal::{WalId, WalRequest};
+
+use super::encode::{EncodeJob, Source};
+use super::step::{Appended, Leadership, LogCommand, Poll, Purpose, Retry, WalStep};
+use super::uploads::Uploads;
+use crate::format::{WalObject, WalSlice};
+use crate::mutants::{self, Mutant};
+
+/// An offset, and the bytes that were appended before it in the leader epoch.
+#[derive(Clone, Copy, Debug)]
+struct Position {
+    offset: Offset,
+    bytes: u64,
+}
+
+impl Position {
+    fn advance(&mut self, offset: Offset, size_bytes: u32) {
+        *self = Self {
+            offset: self.offset.max(offset),
+            bytes: self.bytes + u64::from(size_bytes),
+        };
+    }
+}
+
+/// The progress of one partition.
+#[derive(Debug)]
+struct Cursor {
+    epoch_start: Offset,
+    appended: Position,
+    /// The records before it are in objects of the open WAL, or confirmed.
+    written: Position,
+    confirmed: Position,
+    /// The end of the last batch for which a transaction waits.
+    urgent_end: Offset,
+    /// The partition that has waited longest goes first when not everything fits.
+    written_at: Moment,
+    is_unreadable: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Writer {
+    cursors: BTreeMap<Leadership, Cursor>,
+    /// The cursors with unconfirmed records.
+    active: BTreeSet<Leadership>,
+    pub uploads: Option<Uploads>,
+    pub open: Retry,
+    is_encoding: bool,
+    encoded_at: Option<Moment>,
+    /// The bytes that this process has confirmed.
+    pub confirmed_bytes: u64,
+    /// The time of the next object, if records wait for it.
+    pub due_at: Option<Moment>,
+}
+
+impl Writer {
+    pub(super) fn on_appended(&mut self, appended: &Appended) {
+        let (leadership, start) = (
+            (appended.partition, appended.leader_epoch),
+            Position {
+                offset: appended.offsets.start,
+                bytes: 0,
+            },
+        );
+        let cursor = self.cursors.entry(leadership).or_insert(Cursor {
+            epoch_start: start.offset,
+            appended: start,
+            written: start,
+            confirmed: start,
+            urgent_end: start.offset,
+            written_at: Moment::START,
+            is_unreadable: false,
+        });
+        cursor.appended.advance(appended.offsets.end, appended.size_bytes);
+        if appended.is_urgent {
+            cursor.urgent_end = appended.offsets.end;
+        }
+        self.active.insert(leadership);
+    }
+
+    pub(super) fn unconfirmed_bytes(&self) -> u64 {
+        self.active
+            .iter()
+            .map(|it| &self.cursors[it])
+            .map(|it| it.appended.bytes - it.confirmed.bytes)
+            .sum()
+    }
+
+    pub(super) fn confirmed_ends(&self) -> impl Iterator<Item = (Leadership, Offset)> {
+        self.cursors
+            .iter()
+            .map(|(leadership, it)| (*leadership, it.confirmed.offset))
+    }
+
+    /// Forgets the leader epochs that have ended, and switches to the WAL that is open. `writer` identifies this process.
+    pub(super) fn follow_image(&mut self, poll: &mut Poll<'_>, writer: u64) {
+        let image = poll.ctx.image;
+        self.cursors
+            .retain(|(id, epoch), _| image.partition(*id).is_some_and(|it| it.leader_epoch <= *epoch));
+        self.active.retain(|it| self.cursors.contains_key(it));
+        let open = image
+            .wal
+            .open_log(poll.me)
+            .map(|(id, _)| id)
+            .filter(|id| id.writer == writer);
+        if open != self.uploads.as_ref().map(|it| it.wal) {
+            (self.uploads, self.open, self.encoded_at) = (open.map(Uploads::new), Retry::default(), None);
+            if !mutants::is_selected(Mutant::NotWrittenAgain) {
+                self.cursors.values_mut().for_each(|it| it.written = it.confirmed);
+            }
+        }
+        if open.is_none() && !poll.led.is_empty() {
+            poll.commit(&mut self.open, Purpose::Open, WalRequest::Open { writer });
+        }
+    }
+
+    pub(super) fn poll(&mut self, poll: &mut Poll<'_>) {
+        self.due_at = None;
+        let Some(uploads) = &mut self.uploads else { return };
+        let confirmed = uploads.poll(poll);
+        if uploads.has_room() && !self.is_encoding {
+            let wal = uploads.wal;
+            self.maybe_encode(poll, wal);
+        }
+        confirmed.iter().for_each(|slice| self.confirm(poll, slice));
+    }
+
+    fn confirm(&mut self, poll: &mut Poll<'_>, slice: &WalSlice) {
+        let leadership = (slice.partition, slice.leader_epoch);
+        self.confirmed_bytes += u64::from(slice.size_bytes);
+        let Some(cursor) = self.cursors.get_mut(&leadership) else {
+            return;
+        };
+        cursor.confirmed.advance(slice.offsets.end, slice.size_bytes);
+        if cursor.confirmed.offset == cursor.appended.offset {
+            self.active.remove(&leadership);
+        }
+        poll.command(leadership, LogCommand::Confirm(slice.offsets.end));
+    }
+
+    fn maybe_encode(&mut self, poll: &mut Poll<'_>, wal: WalId) {
+        let (settings, now) = (poll.settings, poll.ctx.now);
+        let cursors = self.active.iter().map(|it| (*it, &self.cursors[it]));
+        let mut waiting: Vec<_> = cursors
+            .filter(|(_, it)| it.written.offset < it.appended.offset && !it.is_unreadable)
+            .collect();
+        let is_urgent = |it: &Cursor| it.written.offset < it.urgent_end;
+        let interval = match waiting.iter().any(|(_, it)| is_urgent(it)) {
+            true => settings.urgent_interval.min(settings.interval),
+            false => settings.interval,
+        };
+        let bytes: u64 = waiting
+            .iter()
+            .map(|(_, it)| it.appended.bytes - it.written.bytes)
+            .sum();
+        let due_at = self.encoded_at.map_or(now, |at| at.after(interval));
+        if now < due_at && bytes < settings.object_bytes.into() {
+            self.due_at = (0 < bytes).then_some(due_at);
+            return;
+        }
+        waiting.sort_by_key(|(_, it)| it.written_at);
+        let sources = waiting.into_iter().filter_map(|(leadership, it)| {
+            Some(Source {
+                partition: leadership.0,
+                leader_epoch: leadership.1,
+                epoch_start: it.epoch_start,
+                offsets: it.written.offset..it.appended.offset,
+                log: poll.replica(leadership)?.log,
+            })
+        });
+        let job = EncodeJob {
+            sources: sources.collect(),
+            max_bytes: settings.object_bytes,
+        };
+        if !job.sources.is_empty() {
+            (self.is_encoding, self.encoded_at) = (true, Some(now));
+            poll.push(Purpose::Encode(wal), WalStep::Encode(job));
+        }
+    }
+
+    pub(super) fn on_encoded(&mut self, wal: WalId, object: WalObject, now: Moment) {
+        self.is_encoding = false;
+        let Some(uploads) = self.uploads.as_mut().filter(|it| it.wal == wal) else {
+            return;
+        };
+        for slice in &object.slices {
+            if let Some(cursor) = self.cursors.get_mut(&(slice.partition, slice.leader_epoch)) {
+                cursor.written.advance(slice.offsets.end, slice.size_bytes);
+                cursor.written_at = now;
+            }
+        }
+        for (partition, epoch, _) in &object.unreadable {
+            self.cursors
+                .entry((*partition, *epoch))
+                .and_modify(|it| it.is_unreadable = true);
+        }
+        if !object.slices.is_empty() {
+            uploads.add(object, now);
+        }
+    }
+}

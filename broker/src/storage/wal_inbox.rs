@@ -1,0 +1,47 @@
+//! The link between the lanes and the task that writes the write-ahead log (WAL) of diskless partitions.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+use remote_log::{Appended, WalStatus};
+use tokio::sync::Notify;
+
+/// The appends that the WAL task has not seen yet, and its state.
+#[derive(Default)]
+pub struct WalInbox {
+    appends: Mutex<Vec<Appended>>,
+    pub appended: Notify,
+    /// Notified when a partition starts to serve after its takeover, which no metadata image shows.
+    pub taken_over: Notify,
+    is_backlogged: AtomicBool,
+    status: Mutex<WalStatus>,
+}
+
+impl WalInbox {
+    /// Reports an append.
+    pub fn push(&self, appended: Appended) {
+        self.appends.lock().push(appended);
+        self.appended.notify_one();
+    }
+
+    /// Exchanges the reported appends for an empty list.
+    pub fn swap(&self, empty: &mut Vec<Appended>) {
+        std::mem::swap(&mut *self.appends.lock(), empty);
+    }
+
+    /// Returns true if appends must be rejected.
+    pub fn is_backlogged(&self) -> bool {
+        self.is_backlogged.load(Ordering::Relaxed)
+    }
+
+    /// Reads the published state.
+    pub fn with_status<T>(&self, read: impl FnOnce(&WalStatus) -> T) -> T {
+        read(&self.status.lock())
+    }
+
+    /// Publishes the state.
+    pub fn set_status(&self, status: WalStatus) {
+        self.is_backlogged.store(status.is_backlogged, Ordering::Relaxed);
+        *self.status.lock() = status;
+    }
+}

@@ -1,0 +1,160 @@
+//! Executes the steps of [`remote_log::WalManager`].
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use broker_core::replica::ServingState;
+use futures::future::BoxFuture;
+use ids::{LeaderEpoch, PartitionId};
+use remote_log::{
+    EncodeJob, LocalReplica, LogCommand, Outcome, WalContext, WalManager, WalSettings, WalStatus, WalStep,
+};
+use tokio::sync::{mpsc, oneshot};
+use tracing::{error, warn};
+
+use super::commits::Committer;
+use super::reads::TieredLog;
+use crate::node::Node;
+use crate::remote::RemoteStorage;
+use crate::sleep::sleep_or_pending;
+use crate::storage::event::Event;
+
+/// Under load, appends are collected for this long, so that the cost of a poll does not fall on each of them.
+const APPEND_BATCHING: Duration = Duration::from_millis(5);
+/// After this time, the other partitions of a takeover continue without the one whose manifest does not arrive.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Runs until it is cancelled.
+pub(super) async fn run(node: Arc<Node>, remote: Arc<RemoteStorage>, committer: Arc<Committer>) {
+    let settings = WalSettings {
+        interval: node.config.millis("diskless.wal.interval.ms"),
+        flush_interval: node.config.millis("diskless.flush.interval.ms"),
+        cache_bytes: node.config.integer("diskless.cache.bytes").unsigned_abs(),
+        ..WalSettings::default()
+    };
+    let mut manager = WalManager::new(node.id, settings, node.entropy.next_u64());
+    let (completions, mut completed) = mpsc::unbounded_channel();
+    let (mut appends, mut outcomes) = (Vec::new(), Vec::new());
+    loop {
+        // The image is loaded after the appends, so that it has their partitions.
+        node.wal.swap(&mut appends);
+        let (is_busy, image) = (!appends.is_empty(), Arc::clone(&node.published.load().image));
+        appends
+            .drain(..)
+            .for_each(|appended| manager.on_appended(&appended));
+        let steps = manager.poll(WalContext {
+            image: &image,
+            replicas: &|id| local_replica(&node, id),
+            is_store_verified: remote.is_verified.load(Ordering::Relaxed),
+            is_disk_full: node.dirs.is_any_full(),
+            now: node.now(),
+        });
+        for (ticket, step) in steps {
+            let (outcome, completions) = (
+                start(
+                    Arc::clone(&node),
+                    Arc::clone(&remote),
+                    Arc::clone(&committer),
+                    step,
+                ),
+                completions.clone(),
+            );
+            remote.spawn(async move { drop(completions.send((ticket, outcome.await))) });
+        }
+        publish_status(&node, manager.status());
+        let timers = [
+            manager.next_poll_at().map(|at| at.since(node.now())),
+            is_busy.then_some(APPEND_BATCHING),
+        ];
+        tokio::select! {
+            _ = completed.recv_many(&mut outcomes, usize::MAX) => {}
+            () = node.wal.appended.notified(), if !is_busy => {}
+            () = node.wait_for_next_image(image.next_offset) => {}
+            () = sleep_or_pending(timers.into_iter().flatten().min()) => {}
+        }
+        outcomes
+            .drain(..)
+            .for_each(|(ticket, outcome)| manager.complete(ticket, outcome, node.now()));
+    }
+}
+
+fn local_replica(node: &Node, id: PartitionId) -> Option<LocalReplica> {
+    let handle = node.partitions.get(id)?;
+    let view = &handle.snapshot.load().view;
+    (view.serving != ServingState::Offline).then(|| LocalReplica {
+        leader_epoch: view.leader_epoch,
+        is_serving: matches!(view.serving, ServingState::Leader { .. }),
+        log: handle.log.clone(),
+    })
+}
+
+fn start(
+    node: Arc<Node>,
+    remote: Arc<RemoteStorage>,
+    committer: Arc<Committer>,
+    step: WalStep,
+) -> BoxFuture<'static, Outcome> {
+    match step {
+        WalStep::Store(request) => Box::pin(async move { remote.client.send(&request).await }),
+        WalStep::Commit(change) => Box::pin(async move { committer.commit(change).await }),
+        WalStep::Encode(job) => Box::pin(async move { encode(&node, job) }),
+        WalStep::Restart(id, epoch) => {
+            Box::pin(async move { restart(&node, id, epoch).await.unwrap_or(Outcome::Failed) })
+        }
+        WalStep::Log(id, epoch, command) => Box::pin(send_command(&node, id, epoch, command)),
+    }
+}
+
+/// Queues the command at once, so that commands keep their order.
+pub(super) fn send_command(
+    node: &Node,
+    id: PartitionId,
+    epoch: LeaderEpoch,
+    command: LogCommand,
+) -> impl Future<Output = Outcome> + use<> {
+    let (sender, done) = oneshot::channel();
+    if let Some(handle) = node.partitions.get(id) {
+        handle
+            .lane
+            .send(Event::Diskless(id, epoch, Box::new(command), sender));
+    }
+    async move { done.await.map_or(Outcome::Rejected, |()| Outcome::Done) }
+}
+
+fn encode(node: &Node, job: EncodeJob) -> Outcome {
+    let object = tokio::task::block_in_place(|| job.run());
+    for (id, _, why) in &object.unreadable {
+        // The files of a partition that has moved away are gone.
+        if let Some(handle) = node.partitions.get(*id).filter(|it| it.is_leader()) {
+            warn!(partition = %handle.name, why, "cannot read records for the write-ahead log; giving up the leadership");
+        }
+    }
+    Outcome::Encoded(object)
+}
+
+async fn restart(node: &Node, id: PartitionId, epoch: LeaderEpoch) -> Option<Outcome> {
+    let handle = &node.partitions.get(id)?;
+    let lookup = TieredLog { node, handle }.wait_for(|reader| reader.restart_point(reader.end()));
+    let point = tokio::time::timeout(RESTART_TIMEOUT, lookup).await.ok()?.ok()?;
+    Some(send_command(node, id, epoch, LogCommand::Restart(point)).await)
+}
+
+fn publish_status(node: &Node, status: WalStatus) {
+    let before = node.wal.with_status(WalStatus::clone);
+    if status.ignores_conditions && !before.ignores_conditions {
+        error!(
+            "the object store ignores conditional writes, so this broker serves no diskless partition; run `millrace store check`"
+        );
+    }
+    for (id, why) in status
+        .problems
+        .iter()
+        .filter(|(id, _)| !before.problems.contains_key(id))
+    {
+        if let Some(handle) = node.partitions.get(*id) {
+            error!(partition = %handle.name, why, "cannot take over a diskless partition; `millrace status` shows the next step");
+        }
+    }
+    node.wal.set_status(status);
+}

@@ -1,0 +1,183 @@
+//! Chooses the brokers that lead diskless partitions.
+
+use std::collections::BTreeMap;
+
+use ids::{BrokerId, PartitionId, TopicId};
+use metadata::diskless::LEADER_RACK;
+use metadata::image::Image;
+use metadata::record::ConfigResource;
+
+/// The reasons against a broker as the leader of a topic, most important first. The lowest value is best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Penalty {
+    has_failing_store: bool,
+    is_out_of_service: bool,
+    is_in_other_rack: bool,
+}
+
+/// A broker that can lead, and the number of diskless partitions that it leads.
+#[derive(Debug)]
+struct Candidate<'a> {
+    rack: Option<&'a str>,
+    penalty: Penalty,
+    total: usize,
+    by_topic: BTreeMap<TopicId, usize>,
+}
+
+/// Tracks the load of the brokers through the choices of one decision.
+#[derive(Debug)]
+pub struct LeaderPlacer<'a> {
+    image: &'a Image,
+    candidates: BTreeMap<BrokerId, Candidate<'a>>,
+    racks: BTreeMap<TopicId, &'a str>,
+}
+
+/// Returns true if a broker can lead diskless partitions.
+#[must_use]
+pub fn can_lead(image: &Image, id: BrokerId) -> bool {
+    image
+        .brokers
+        .get(&id)
+        .is_some_and(|it| it.is_active() && it.has_object_store && !it.directories.is_empty())
+}
+
+/// Returns the brokers that have reported a working store and should lead their share.
+#[must_use]
+pub fn ready_brokers(image: &Image) -> Vec<BrokerId> {
+    let working = image
+        .wal
+        .reports
+        .iter()
+        .filter(|(_, it)| it.is_working)
+        .map(|(id, _)| *id);
+    working
+        .filter(|id| can_lead(image, *id) && !is_out_of_service(image, *id))
+        .collect()
+}
+
+fn is_out_of_service(image: &Image, id: BrokerId) -> bool {
+    image.restarts.maintenance.contains(&id) || image.is_cordoned(id)
+}
+
+impl<'a> LeaderPlacer<'a> {
+    /// Counts the diskless leaders of an image.
+    #[must_use]
+    pub fn new(image: &'a Image) -> Self {
+        let brokers = image.brokers.iter().filter(|(id, _)| can_lead(image, **id));
+        let candidates = brokers.map(|(id, broker)| {
+            let penalty = Penalty {
+                has_failing_store: image.wal.reports.get(id).is_some_and(|it| !it.is_working),
+                is_out_of_service: is_out_of_service(image, *id),
+                is_in_other_rack: false,
+            };
+            (
+                *id,
+                Candidate {
+                    rack: broker.rack.as_deref(),
+                    penalty,
+                    total: 0,
+                    by_topic: BTreeMap::new(),
+                },
+            )
+        });
+        let mut placer = Self {
+            image,
+            candidates: candidates.collect(),
+            racks: BTreeMap::new(),
+        };
+        for topic in image.diskless_topics() {
+            let rack = image.config(&ConfigResource::Topic(topic.name.clone()), LEADER_RACK);
+            placer.racks.extend(
+                rack.map(str::trim)
+                    .filter(|it| !it.is_empty())
+                    .map(|it| (topic.id, it)),
+            );
+            for leader in topic.partitions.values().filter_map(|it| it.leader) {
+                placer.record_move(topic.id, None, leader);
+            }
+        }
+        placer
+    }
+
+    /// Chooses the leader of a new partition.
+    pub fn place(&mut self, topic: TopicId) -> Option<BrokerId> {
+        let chosen = self.best(topic, |_| true)?;
+        self.record_move(topic, None, chosen);
+        Some(chosen)
+    }
+
+    /// Chooses the next leader of a partition: another broker than its last one if possible, and in the same rack.
+    pub(super) fn successor(&mut self, id: PartitionId) -> Option<BrokerId> {
+        let state = self.image.partition(id)?;
+        let last = state.replicas[0];
+        let rack = self.image.brokers.get(&last).and_then(|it| it.rack.as_deref());
+        // A broker keeps a replica offline whose directory has failed.
+        let is_usable = |broker: &BrokerId| *broker != last || self.image.is_replica_online(state, last);
+        let chosen = self
+            .candidates
+            .keys()
+            .copied()
+            .filter(is_usable)
+            .min_by_key(|broker| {
+                let is_elsewhere = self.candidates[broker].rack != rack;
+                (
+                    Some(*broker) == state.leader,
+                    self.penalty(id.topic, *broker),
+                    is_elsewhere,
+                    self.load(id.topic, *broker),
+                )
+            })?;
+        self.record_move(id.topic, state.leader, chosen);
+        Some(chosen)
+    }
+
+    /// Returns the best broker to take over from a running leader. If the leader's store is failing, that must be a
+    /// broker whose store has worked since, because a partition that moves during an outage can no longer be read.
+    pub(super) fn alternative(&self, topic: TopicId, leader: BrokerId) -> Option<BrokerId> {
+        let reports = &self.image.wal.reports;
+        let failed_at = reports
+            .get(&leader)
+            .filter(|it| !it.is_working)
+            .map(|it| it.checked_at);
+        self.best(topic, |id| {
+            reports
+                .get(id)
+                .is_some_and(|it| it.is_working && failed_at < Some(it.checked_at))
+        })
+    }
+
+    fn best(&self, topic: TopicId, is_eligible: impl Fn(&BrokerId) -> bool) -> Option<BrokerId> {
+        let eligible = self.candidates.keys().copied().filter(is_eligible);
+        eligible.min_by_key(|id| (self.penalty(topic, *id), self.load(topic, *id)))
+    }
+
+    pub(super) fn penalty(&self, topic: TopicId, broker: BrokerId) -> Penalty {
+        let candidate = &self.candidates[&broker];
+        Penalty {
+            is_in_other_rack: self
+                .racks
+                .get(&topic)
+                .is_some_and(|rack| candidate.rack != Some(rack)),
+            ..candidate.penalty
+        }
+    }
+
+    /// Returns the number of partitions that a broker leads in this topic, and in all topics.
+    pub(super) fn load(&self, topic: TopicId, broker: BrokerId) -> (usize, usize) {
+        let candidate = &self.candidates[&broker];
+        (
+            candidate.by_topic.get(&topic).copied().unwrap_or(0),
+            candidate.total,
+        )
+    }
+
+    pub(super) fn record_move(&mut self, topic: TopicId, from: Option<BrokerId>, to: BrokerId) {
+        for (broker, change) in [(from, -1), (Some(to), 1)] {
+            if let Some(candidate) = broker.and_then(|id| self.candidates.get_mut(&id)) {
+                for count in [&mut candidate.total, candidate.by_topic.entry(topic).or_default()] {
+                    *count = count.saturating_add_signed(change);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! Decides a broker's requests about write-ahead logs. Repeating a request changes nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ids::{BrokerId, MetadataOffset, PartitionId};
+use metadata::diskless::release_records;
+use metadata::feature::RequiredLevel;
+use metadata::image::Image;
+use metadata::record::Record;
+use metadata::wal::{LeaderRequest, StoreReport, Wal, WalChange, WalId, WalRequest};
+
+use super::leaders::election_records;
+use super::placement::LeaderPlacer;
+use crate::mutants::{self, Mutant};
+
+/// The accepted requests of one commit.
+#[derive(Debug, Default)]
+pub struct WalCommit {
+    log: Option<(WalId, Wal)>,
+    report: Option<StoreReport>,
+    released: BTreeMap<PartitionId, MetadataOffset>,
+    resigned: BTreeSet<PartitionId>,
+}
+
+impl WalCommit {
+    /// Returns true if the request is accepted. The caller has checked the broker epoch and any leader epoch.
+    pub fn accept(&mut self, image: &Image, broker: BrokerId, request: WalRequest) -> bool {
+        let is_fenced = image.brokers.get(&broker).is_none_or(|it| it.fenced);
+        if is_fenced || !RequiredLevel::FOR_DISKLESS.is_met(image) {
+            return false;
+        }
+        match request {
+            WalRequest::Open { .. } if image.wal.open_log(broker).is_some() => {}
+            WalRequest::Open { writer } => {
+                let wal = Wal {
+                    broker,
+                    first_live: 0,
+                    closed_at: None,
+                    pending: Default::default(),
+                };
+                self.log = Some((
+                    WalId {
+                        opened_at: image.next_offset,
+                        writer,
+                    },
+                    wal,
+                ));
+            }
+            WalRequest::Trim { wal, first_live } => return self.trim(image, broker, wal, first_live),
+            WalRequest::Report(report) => {
+                self.report = Some(report).filter(|it| image.wal.reports.get(&broker) != Some(it))
+            }
+            WalRequest::Leader(id, ..) if !image.is_diskless(id.topic) => return false,
+            WalRequest::Leader(_, _, LeaderRequest::CheckEpoch) => {}
+            WalRequest::Leader(id, _, LeaderRequest::Resign) => drop(self.resigned.insert(id)),
+            WalRequest::Leader(id, _, LeaderRequest::Release(known)) => {
+                let upto = match mutants::is_selected(Mutant::UnknownWalsReleased) {
+                    true => image.next_offset,
+                    false => known.min(image.next_offset),
+                };
+                self.released
+                    .extend((image.wal.released_below(id) < upto).then_some((id, upto)));
+            }
+        }
+        true
+    }
+
+    /// A closed WAL is never trimmed, because its broker no longer flushes the partitions that have moved away.
+    fn trim(&mut self, image: &Image, broker: BrokerId, id: WalId, first_live: u64) -> bool {
+        let can_trim = |wal: &&Wal| {
+            wal.broker == broker
+                && (wal.closed_at.is_none() || mutants::is_selected(Mutant::ClosedWalTrimmed))
+        };
+        let wal = image.wal.logs.get(&id).filter(can_trim);
+        if let Some(wal) = wal.filter(|it| it.first_live < first_live) {
+            self.log = Some((
+                id,
+                Wal {
+                    first_live,
+                    ..wal.clone()
+                },
+            ));
+        }
+        wal.is_some()
+    }
+
+    /// Returns the records. Elections come last, because they close the WAL.
+    #[must_use]
+    pub fn into_records(self, image: &Image, broker: BrokerId) -> Vec<Record> {
+        let changes = [
+            self.log.map(|(id, wal)| WalChange::Set(id, Some(wal))),
+            self.report
+                .map(|report| WalChange::Reported(broker, Some(report))),
+        ];
+        let mut records: Vec<_> = changes.into_iter().flatten().map(Record::WalChanged).collect();
+        records.extend(release_records(self.released));
+        if !self.resigned.is_empty() {
+            let mut placer = LeaderPlacer::new(image);
+            records.extend(election_records(
+                image,
+                self.resigned
+                    .into_iter()
+                    .filter_map(|id| Some((id, placer.successor(id)?))),
+            ));
+        }
+        records
+    }
+}

@@ -1,0 +1,237 @@
+//! The stored form of the records about write-ahead logs, and of the brokers' requests for them.
+
+use bytes::Bytes;
+use ids::{LeaderEpoch, MetadataOffset, PartitionId};
+use prost::Message;
+
+use super::encoded::RecordType;
+use super::error::DecodeError;
+use super::fields::FieldReader;
+use crate::wal::{LeaderRequest, StoreReport, Wal, WalChange, WalId, WalRequest};
+
+const FIELDS: FieldReader = FieldReader {
+    kind: RecordType::WalChanged,
+};
+
+/// The record sets a WAL if it has `id`, a report if it has `reporter`, and releases partitions otherwise.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct WalChanged {
+    #[prost(message, optional, tag = "1")]
+    id: Option<Id>,
+    #[prost(message, optional, tag = "2")]
+    state: Option<State>,
+    #[prost(int32, optional, tag = "3")]
+    reporter: Option<i32>,
+    #[prost(message, optional, tag = "4")]
+    report: Option<Report>,
+    #[prost(message, repeated, tag = "5")]
+    released: Vec<Partition>,
+}
+
+#[derive(Clone, Copy, PartialEq, Message)]
+struct Id {
+    #[prost(int64, tag = "1")]
+    opened_at: i64,
+    #[prost(fixed64, tag = "2")]
+    writer: u64,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct State {
+    #[prost(int32, tag = "1")]
+    broker: i32,
+    #[prost(uint64, tag = "2")]
+    first_live: u64,
+    #[prost(int64, optional, tag = "3")]
+    closed_at: Option<i64>,
+    #[prost(message, repeated, tag = "4")]
+    pending: Vec<Partition>,
+}
+
+#[derive(Clone, Copy, PartialEq, Message)]
+struct Report {
+    #[prost(bool, tag = "1")]
+    is_working: bool,
+    #[prost(int64, tag = "2")]
+    checked_at: i64,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Partition {
+    #[prost(bytes = "bytes", tag = "1")]
+    topic: Bytes,
+    #[prost(int32, tag = "2")]
+    index: i32,
+    #[prost(int64, optional, tag = "3")]
+    released_below: Option<i64>,
+}
+
+/// One of `open`, `trim`, `report` and `partition` is set.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Request {
+    #[prost(fixed64, optional, tag = "1")]
+    open: Option<u64>,
+    #[prost(message, optional, tag = "2")]
+    trim: Option<Id>,
+    #[prost(uint64, tag = "3")]
+    first_live: u64,
+    #[prost(message, optional, tag = "4")]
+    report: Option<Report>,
+    #[prost(message, optional, tag = "5")]
+    partition: Option<Partition>,
+    #[prost(int32, tag = "6")]
+    leader_epoch: i32,
+    #[prost(bool, tag = "7")]
+    resigns: bool,
+}
+
+pub(super) fn encode_change(change: &WalChange) -> WalChanged {
+    let mut stored = WalChanged::default();
+    match change {
+        WalChange::Set(id, wal) => {
+            (stored.id, stored.state) = (Some(encode_id(*id)), wal.as_ref().map(encode_state))
+        }
+        WalChange::Reported(broker, report) => {
+            (stored.reporter, stored.report) = (Some(broker.0), report.map(encode_report))
+        }
+        WalChange::Released(released) => {
+            stored.released = released
+                .iter()
+                .map(|(id, upto)| encode_partition(*id, Some(*upto)))
+                .collect()
+        }
+    }
+    stored
+}
+
+pub(super) fn decode_change(stored: &WalChanged) -> Result<WalChange, DecodeError> {
+    let released = |it: &Partition| {
+        let upto = it.released_below.ok_or(FIELDS.invalid("released_below"))?;
+        Ok((decode_partition(it)?, MetadataOffset(upto)))
+    };
+    Ok(match (stored.id, stored.reporter) {
+        (Some(id), _) => WalChange::Set(
+            decode_id(id),
+            stored.state.as_ref().map(decode_state).transpose()?,
+        ),
+        (_, Some(broker)) => WalChange::Reported(
+            FIELDS.broker("reporter", broker)?,
+            stored.report.map(decode_report),
+        ),
+        _ => WalChange::Released(
+            stored
+                .released
+                .iter()
+                .map(released)
+                .collect::<Result<_, DecodeError>>()?,
+        ),
+    })
+}
+
+pub(super) fn encode_request(request: WalRequest) -> Request {
+    let mut stored = Request::default();
+    match request {
+        WalRequest::Open { writer } => stored.open = Some(writer),
+        WalRequest::Trim { wal, first_live } => {
+            (stored.trim, stored.first_live) = (Some(encode_id(wal)), first_live)
+        }
+        WalRequest::Report(report) => stored.report = Some(encode_report(report)),
+        WalRequest::Leader(partition, epoch, request) => {
+            let upto = match request {
+                LeaderRequest::Release(upto) => Some(upto),
+                LeaderRequest::CheckEpoch | LeaderRequest::Resign => None,
+            };
+            stored.partition = Some(encode_partition(partition, upto));
+            (stored.leader_epoch, stored.resigns) = (epoch.0, request == LeaderRequest::Resign);
+        }
+    }
+    stored
+}
+
+pub(super) fn decode_request(stored: &Request) -> Result<WalRequest, DecodeError> {
+    Ok(
+        match (stored.open, stored.trim, stored.report, &stored.partition) {
+            (Some(writer), ..) => WalRequest::Open { writer },
+            (_, Some(id), ..) => WalRequest::Trim {
+                wal: decode_id(id),
+                first_live: stored.first_live,
+            },
+            (_, _, Some(report), _) => WalRequest::Report(decode_report(report)),
+            (.., Some(partition)) => {
+                let request = match partition.released_below {
+                    Some(upto) => LeaderRequest::Release(MetadataOffset(upto)),
+                    None if stored.resigns => LeaderRequest::Resign,
+                    None => LeaderRequest::CheckEpoch,
+                };
+                WalRequest::Leader(
+                    decode_partition(partition)?,
+                    LeaderEpoch(stored.leader_epoch),
+                    request,
+                )
+            }
+            _ => return Err(FIELDS.invalid("request")),
+        },
+    )
+}
+
+fn encode_id(id: WalId) -> Id {
+    Id {
+        opened_at: id.opened_at.0,
+        writer: id.writer,
+    }
+}
+
+fn decode_id(id: Id) -> WalId {
+    WalId {
+        opened_at: MetadataOffset(id.opened_at),
+        writer: id.writer,
+    }
+}
+
+fn encode_state(wal: &Wal) -> State {
+    State {
+        broker: wal.broker.0,
+        first_live: wal.first_live,
+        closed_at: wal.closed_at.map(|at| at.0),
+        pending: wal.pending.iter().map(|id| encode_partition(*id, None)).collect(),
+    }
+}
+
+fn decode_state(stored: &State) -> Result<Wal, DecodeError> {
+    Ok(Wal {
+        broker: FIELDS.broker("broker", stored.broker)?,
+        first_live: stored.first_live,
+        closed_at: stored.closed_at.map(MetadataOffset),
+        pending: stored
+            .pending
+            .iter()
+            .map(decode_partition)
+            .collect::<Result<_, _>>()?,
+    })
+}
+
+fn encode_report(report: StoreReport) -> Report {
+    Report {
+        is_working: report.is_working,
+        checked_at: report.checked_at.0,
+    }
+}
+
+fn decode_report(report: Report) -> StoreReport {
+    StoreReport {
+        is_working: report.is_working,
+        checked_at: MetadataOffset(report.checked_at),
+    }
+}
+
+fn encode_partition(id: PartitionId, released_below: Option<MetadataOffset>) -> Partition {
+    Partition {
+        topic: Bytes::copy_from_slice(&id.topic.0.to_bytes()),
+        index: id.index.0,
+        released_below: released_below.map(|it| it.0),
+    }
+}
+
+fn decode_partition(stored: &Partition) -> Result<PartitionId, DecodeError> {
+    FIELDS.partition(&stored.topic, stored.index)
+}

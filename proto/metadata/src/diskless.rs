@@ -1,0 +1,89 @@
+//! Queries of an image about diskless topics, whose records are in the object store alone.
+
+use ids::{MetadataOffset, PartitionId, TopicId};
+
+use crate::image::{Image, Topic};
+use crate::record::{ConfigResource, Record};
+use crate::remote::COMMIT_CHANGES_MAX;
+use crate::tiering::is_enabled;
+use crate::wal::{WalChange, WalImage};
+
+pub use crate::remote::DISKLESS_ENABLE;
+
+/// The topic key that keeps leaders in one rack.
+pub const LEADER_RACK: &str = "diskless.leader.rack";
+
+/// Returns the records that release closed WALs.
+pub fn release_records(released: impl IntoIterator<Item = (PartitionId, MetadataOffset)>) -> Vec<Record> {
+    let released: Vec<_> = released.into_iter().collect();
+    let chunks = released.chunks(COMMIT_CHANGES_MAX);
+    chunks
+        .map(|chunk| Record::WalChanged(WalChange::Released(chunk.to_vec())))
+        .collect()
+}
+
+/// Returns the records of a snapshot.
+pub(crate) fn wal_records(wal: &WalImage) -> impl Iterator<Item = Record> {
+    let logs = wal
+        .logs
+        .iter()
+        .map(|(id, it)| WalChange::Set(*id, Some(it.clone())));
+    let reports = wal
+        .reports
+        .iter()
+        .map(|(id, it)| WalChange::Reported(*id, Some(*it)));
+    release_records(wal.released.clone())
+        .into_iter()
+        .chain(logs.chain(reports).map(Record::WalChanged))
+}
+
+/// Returns the records that remove what is left after the last diskless topic was deleted.
+pub(crate) fn removal_records(wal: &WalImage) -> impl Iterator<Item = Record> {
+    let logs = wal.logs.keys().map(|id| WalChange::Set(*id, None));
+    let reports = wal.reports.keys().map(|id| WalChange::Reported(*id, None));
+    logs.chain(reports).map(Record::WalChanged)
+}
+
+impl Image {
+    /// Returns true if the topic exists and is diskless.
+    #[must_use]
+    pub fn is_diskless(&self, topic: TopicId) -> bool {
+        self.topic_overrides(topic)
+            .is_some_and(|overrides| is_enabled(overrides, DISKLESS_ENABLE))
+    }
+
+    /// Returns the diskless topics, ordered by name.
+    pub fn diskless_topics(&self) -> impl Iterator<Item = &Topic> {
+        self.configs
+            .iter()
+            .filter_map(|(resource, overrides)| match resource {
+                ConfigResource::Topic(name) if is_enabled(overrides, DISKLESS_ENABLE) => {
+                    self.topic_by_name(name).map(AsRef::as_ref)
+                }
+                _ => None,
+            })
+    }
+
+    /// Returns the partitions of all diskless topics.
+    pub fn diskless_partitions(&self) -> impl Iterator<Item = PartitionId> {
+        self.diskless_topics().flat_map(|topic| {
+            topic.partitions.keys().map(|index| PartitionId {
+                topic: topic.id,
+                index: *index,
+            })
+        })
+    }
+
+    /// Returns true if a metadata rollback may have lost WALs of this diskless partition. Its next leader must then read
+    /// every WAL in the store from before the rollback.
+    #[must_use]
+    pub fn has_lost_wals(&self, id: PartitionId) -> bool {
+        self.predates_rollback(id, self.wal.released_below(id))
+    }
+
+    /// Returns true if closed WALs may have records of this diskless partition that its remote log lacks.
+    #[must_use]
+    pub fn has_pending_wals(&self, id: PartitionId) -> bool {
+        self.has_lost_wals(id) || self.wal.logs.values().any(|wal| wal.pending.contains(&id))
+    }
+}

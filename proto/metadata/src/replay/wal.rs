@@ -1,0 +1,65 @@
+//! Replay of the records about write-ahead logs, and the closing of a WAL that other records imply.
+
+use ids::{BrokerId, PartitionId};
+use imbl::OrdSet;
+
+use super::ReplayErrorKind;
+use crate::image::{Image, Partition};
+use crate::wal::WalChange;
+
+impl Image {
+    pub(super) fn replay_wal_changed(&mut self, change: &WalChange) -> Result<(), ReplayErrorKind> {
+        match change {
+            WalChange::Set(id, Some(wal)) => drop(self.wal.logs.insert(*id, wal.clone())),
+            WalChange::Set(id, None) => drop(self.wal.logs.remove(id)),
+            WalChange::Reported(broker, Some(report)) => drop(self.wal.reports.insert(*broker, *report)),
+            WalChange::Reported(broker, None) => drop(self.wal.reports.remove(broker)),
+            WalChange::Released(released) => {
+                if let Some((unknown, _)) = released.iter().find(|(id, _)| self.partition(*id).is_none()) {
+                    return Err(ReplayErrorKind::UnknownPartition(*unknown));
+                }
+                for (id, upto) in released {
+                    self.wal.release(*id, *upto);
+                    self.wal.released.insert(*id, *upto);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Closes the WAL of a diskless partition's leader if `after` ends its leader epoch. The next leader then seals that
+    /// WAL, which fences the old one.
+    pub(super) fn close_wal_of_deposed_leader(&mut self, id: PartitionId, after: &Partition) {
+        if !self.wal.logs.is_empty()
+            && let Some(before) = self.partition(id)
+            && let Some(leader) = before.leader
+            && (before.leader, before.leader_epoch) != (after.leader, after.leader_epoch)
+            && self.is_diskless(id.topic)
+        {
+            self.close_wal(leader);
+        }
+    }
+
+    /// Discards the state that belongs to a broker's session.
+    pub(super) fn end_wal_session(&mut self, broker: BrokerId) {
+        self.close_wal(broker);
+        self.wal.reports.remove(&broker);
+    }
+
+    fn close_wal(&mut self, broker: BrokerId) {
+        let Some((id, _)) = self.wal.open_log(broker) else {
+            return;
+        };
+        let pending: OrdSet<PartitionId> = self
+            .lookup
+            .led_by(broker)
+            .filter(|it| self.is_diskless(it.topic))
+            .collect();
+        if pending.is_empty() {
+            self.wal.logs.remove(&id);
+        } else {
+            let wal = &mut self.wal.logs[&id];
+            (wal.closed_at, wal.pending) = (Some(self.next_offset), pending);
+        }
+    }
+}

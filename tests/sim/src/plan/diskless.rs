@@ -1,0 +1,73 @@
+//! The plan of a run with diskless topics. Its sizes and intervals are tiny, so that every run flushes, trims and evicts.
+
+use std::time::Duration;
+
+use broker_core::coordinator::{GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC};
+use remote_log::WalSettings;
+
+use crate::message::LEDGER;
+use crate::rng::Rng;
+
+const TOPICS: [&str; 6] = [
+    "topic-0",
+    "topic-1",
+    LEDGER,
+    GROUP_METADATA_TOPIC,
+    TRANSACTION_STATE_TOPIC,
+    SHARE_STATE_TOPIC,
+];
+
+/// Where a topic keeps its records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TopicKind {
+    Classic,
+    Tiered,
+    Diskless,
+}
+
+/// The write-ahead logs (WALs) of a run, and the kinds of its topics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DisklessPlan {
+    pub wal: WalSettings,
+    kinds: [TopicKind; TOPICS.len()],
+}
+
+impl DisklessPlan {
+    pub(super) fn generate(seed: u64) -> Self {
+        use TopicKind::{Classic, Diskless, Tiered};
+        let (mut rng, millis) = (Rng::new(seed, "diskless"), Duration::from_millis);
+        let is_mixed = rng.per_mille(300);
+        Self {
+            kinds: TOPICS.map(|name| match name {
+                _ if !is_mixed => Diskless,
+                "topic-0" => Diskless,
+                "topic-1" | LEDGER => *rng.pick(&[Classic, Tiered, Diskless]),
+                _ => *rng.pick(&[Classic, Diskless]),
+            }),
+            wal: WalSettings {
+                interval: millis(*rng.pick(&[20, 60, 150])),
+                urgent_interval: millis(10),
+                object_bytes: *rng.pick(&[300, 1000, 8000]),
+                flush_interval: millis(*rng.pick(&[400, 1500, 4000])),
+                flush_bytes: *rng.pick(&[3_000, 20_000]),
+                unconfirmed_bytes_max: *rng.pick(&[2_000, 50_000]),
+                unflushed_bytes_max: *rng.pick(&[25_000, 200_000]),
+                cache_bytes: *rng.pick(&[0, 3_000, 1 << 20]),
+                failing_after: millis(*rng.pick(&[1500, 4000])),
+                request_keys: *rng.pick(&[4, 16, 1000]),
+                directory_bytes: *rng.pick(&[50, 1000]),
+            },
+        }
+    }
+
+    /// Returns true if every topic is diskless, so that no disk has anything of value.
+    #[must_use]
+    pub fn is_exclusive(&self) -> bool {
+        self.kinds.iter().all(|kind| *kind == TopicKind::Diskless)
+    }
+
+    pub(super) fn kind(&self, topic: &str) -> TopicKind {
+        let index = TOPICS.iter().position(|name| *name == topic);
+        self.kinds[index.expect("a run has no other topics")]
+    }
+}
