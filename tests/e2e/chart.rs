@@ -28,6 +28,7 @@ fn variants() -> Vec<Value> {
             "backup": { "enabled": true, "existingClaim": "vault" },
         }),
         values("laptop.yaml").unwrap(),
+        diskless(),
         json!({
             "commonAnnotations": { "revision": 1 },
             "provisioning": { "topics": [{ "name": "orders" }], "users": [{ "name": "shop", "namespace": "shop" }] },
@@ -46,6 +47,14 @@ fn variants() -> Vec<Value> {
             },
         }),
     ]
+}
+
+/// Has fewer brokers than the default replication factor, which diskless topics ignore.
+fn diskless() -> Value {
+    let mut values = values("diskless.yaml").unwrap();
+    values["tieredStorage"] = static_store();
+    values["broker"]["replicas"] = json!(2);
+    values
 }
 
 fn static_store() -> Value {
@@ -419,4 +428,30 @@ fn missing_defaults_are_added() {
     assert!(render(&json!({ "tieredStorage": null })).unwrap() == render(&json!({})).unwrap());
     let older = json!({ "provisioning": null, "dns": null, "broker": { "volume": { "count": null } } });
     assert!(tests::chart::render(&older).unwrap() == tests::chart::render(&json!({})).unwrap());
+}
+
+#[test]
+fn diskless_brokers_are_ephemeral_and_only_controllers_claim_volumes() {
+    let all = objects(&render(&diskless()).unwrap()).unwrap();
+    let sets: Vec<_> = all.iter().filter(|it| it["kind"] == "StatefulSet").collect();
+    let (broker, controller) = (&sets[0]["spec"], &sets[1]["spec"]);
+    assert!(broker["volumeClaimTemplates"].is_null());
+    assert!(controller["volumeClaimTemplates"].is_array());
+    let volumes = broker["template"]["spec"]["volumes"].as_array().unwrap();
+    assert!(volumes.contains(&json!({ "name": "data", "emptyDir": { "sizeLimit": "10Gi" } })));
+    let configs = configurations(&diskless());
+    assert_eq!(configs[0].raw_value("log.dirs.ephemeral"), Some("true"));
+    assert_eq!(configs[1].raw_value("log.diskless.enable"), Some("true"));
+}
+
+#[test]
+fn diskless_rejects_a_missing_bucket_and_settings_for_disks() {
+    let rejection = |key: &str, value: Value| {
+        let mut values = diskless();
+        values[key] = value;
+        format!("{:#}", render(&values).unwrap_err())
+    };
+    assert!(rejection("tieredStorage", json!({})).contains("needs a bucket"));
+    assert!(rejection("broker", json!({ "volume": { "count": 2 } })).contains("one emptyDir"));
+    assert!(rejection("config", json!({ "log.dirs.ephemeral": false })).contains("managed by the chart"));
 }

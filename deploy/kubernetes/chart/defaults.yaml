@@ -77,6 +77,7 @@ tieredStorage:
   region: ""
   credentials: ""
   existingSecret: ""
+diskless: false
 scaleUp:
   rebalance: false
   throttle: 50000000

@@ -119,6 +119,10 @@ tieredStorage:
   # The name of a Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.
   existingSecret: ""
 
+# Keeps all topics in the bucket of `tieredStorage` alone. Brokers get an emptyDir of `broker.volume.size` instead of a volume
+# claim. It cannot be changed after the install. See diskless.yaml.
+diskless: false
+
 scaleUp:
   # Adds a Job that moves replicas to the new brokers after you raise `broker.replicas`.
   rebalance: false

@@ -63,13 +63,18 @@
   {{- end }}
   {{- $count := $own.volume.count | default 1 | int }}
   {{- $claims := .spec.volumeClaimTemplates }}
-  {{- $size := (first $claims).spec.resources.requests.storage }}
-  {{- $class := (first $claims).spec.storageClassName | default "" }}
-  {{- if lt $count (len $claims) }}
-    {{- fail (printf "%s.volume.count cannot be lowered from %d: the replicas on the removed volumes would be lost" $role (len $claims)) }}
+  {{- if and (eq $role "broker") (eq (empty $claims) (empty $root.Values.diskless)) }}
+    {{- fail (printf "diskless cannot be changed after the install; set diskless=%t, or install a new release" (empty $claims)) }}
   {{- end }}
-  {{- if or (ne $count (len $claims)) (ne $class ($own.volume.storageClass | default "")) (ne (include "millrace.bytes" $size) (include "millrace.bytes" $own.volume.size)) }}
-    {{- fail (printf "%s.volume differs from the StatefulSet (count %d, size %s, storageClass %q), which Kubernetes cannot change. For a larger size, expand the PersistentVolumeClaims first. Then run `kubectl -n %s delete statefulset %s --cascade=orphan`, and upgrade again" $role (len $claims) $size $class .metadata.namespace .metadata.name) }}
+  {{- if $claims }}
+    {{- $size := (first $claims).spec.resources.requests.storage }}
+    {{- $class := (first $claims).spec.storageClassName | default "" }}
+    {{- if lt $count (len $claims) }}
+      {{- fail (printf "%s.volume.count cannot be lowered from %d: the replicas on the removed volumes would be lost" $role (len $claims)) }}
+    {{- end }}
+    {{- if or (ne $count (len $claims)) (ne $class ($own.volume.storageClass | default "")) (ne (include "millrace.bytes" $size) (include "millrace.bytes" $own.volume.size)) }}
+      {{- fail (printf "%s.volume differs from the StatefulSet (count %d, size %s, storageClass %q), which Kubernetes cannot change. For a larger size, expand the PersistentVolumeClaims first. Then run `kubectl -n %s delete statefulset %s --cascade=orphan`, and upgrade again" $role (len $claims) $size $class .metadata.namespace .metadata.name) }}
+    {{- end }}
   {{- end }}
 {{- end }}
 {{- end }}
@@ -85,8 +90,12 @@
 {{- define "millrace.checkKeys" -}}
 {{- $brokers := int (first .).Values.broker.replicas }}
 {{- $keys := last . }}
+{{- $isDiskless := (first .).Values.diskless }}
+{{- range list "log.dirs.ephemeral" "log.diskless.enable" }}
+  {{- if and $isDiskless (hasKey $keys .) }}{{ fail (printf "config: %s is managed by the chart with diskless=true; remove it" .) }}{{ end }}
+{{- end }}
 {{- range list "default.replication.factor" "offsets.topic.replication.factor" "transaction.state.log.replication.factor" }}
-  {{- if gt (get $keys . | int) $brokers }}
+  {{- if and (not $isDiskless) (gt (get $keys . | int) $brokers) }}
     {{- fail (printf "config: %s is %s, but broker.replicas is only %d; lower the replication factor, or start from laptop.yaml" . (get $keys .) $brokers) }}
   {{- end }}
 {{- end }}

@@ -31,6 +31,9 @@ ssl.allow.san.changes: "true"
 {{- if $values.clients.authorization }}
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 {{- end }}
+{{- if $values.diskless }}
+{{ eq (last .) "controller" | ternary "log.diskless.enable" "log.dirs.ephemeral" }}: "true"
+{{- end }}
 {{- if eq (last .) "controller" }}
 node.id: 900$(ORDINAL)
 listeners: CONTROLLER://:9093

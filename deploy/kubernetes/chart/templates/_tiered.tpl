@@ -2,6 +2,12 @@
 
 {{- define "millrace.checkTieredStorage" -}}
 {{- $broker := .Values.broker }}
+{{- if and .Values.diskless (not (.Values.tieredStorage).url) }}
+  {{- fail "diskless=true needs a bucket: set tieredStorage.url to s3://BUCKET/PREFIX" }}
+{{- end }}
+{{- if and .Values.diskless (or $broker.volume.storageClass (gt (int $broker.volume.count) 1)) }}
+  {{- fail "with diskless=true, a broker has one emptyDir: remove broker.volume.count and broker.volume.storageClass" }}
+{{- end }}
 {{- with .Values.tieredStorage }}
   {{- $mode := .credentials | default "" }}
   {{- if not .url }}

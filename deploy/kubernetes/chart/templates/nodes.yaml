@@ -2,6 +2,7 @@
 {{- $part := list $ $role }}
 {{- $own := get $.Values $role }}
 {{- $isBroker := eq $role "broker" }}
+{{- $isEphemeral := and $isBroker $.Values.diskless }}
 {{- $volumes := include "millrace.volumeSuffixes" $part | fromYamlArray }}
 {{- $externalTls := and $isBroker $.Values.external.tlsSecret }}
 ---
@@ -27,7 +28,9 @@ spec:
       labels:
         {{- merge (include "millrace.selector" $part | fromYaml) $own.podLabels $.Values.commonLabels | include "millrace.texts" | nindent 8 }}
       annotations:
-        {{- merge (dict "kubectl.kubernetes.io/default-container" "kafka") $own.podAnnotations $.Values.commonAnnotations | include "millrace.texts" | nindent 8 }}
+        {{- $annotations := dict "kubectl.kubernetes.io/default-container" "kafka" }}
+        {{- if $isEphemeral }}{{ $_ := set $annotations "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "data" }}{{ end }}
+        {{- merge $annotations $own.podAnnotations $.Values.commonAnnotations | include "millrace.texts" | nindent 8 }}
         {{- if and $isBroker $.Values.external.type }}
         # A broker discovers its external address at startup, so a change to the Service must restart it.
         millrace/external: {{ pick $.Values.external "type" "firstNodePort" "annotations" | toJson | sha256sum | trunc 16 | quote }}
@@ -57,7 +60,7 @@ spec:
         {{- with $own.topologySpreadConstraints }}{{ toYaml . | nindent 8 }}{{ end }}
       serviceAccountName: {{ include "millrace.name" $ }}-{{ $role }}
       initContainers:
-      {{- if $.Values.ownVolumes }}
+      {{- if and $.Values.ownVolumes (not $isEphemeral) }}
         - name: own
           {{- $asRoot := dict "runAsNonRoot" false "runAsUser" 0 "capabilities" (dict "add" (list "CHOWN")) }}
           {{- merge (dict "securityContext" $asRoot) (include "millrace.container" $ | fromYaml) | toYaml | nindent 10 }}
@@ -176,6 +179,9 @@ spec:
           args:
             - --pod=$(POD)
             - --mark=/var/lib/millrace/scaled-down
+            {{- if $isEphemeral }}
+            - --ephemeral
+            {{- end }}
             {{- if $isBroker }}
             - --throttle={{ int64 $.Values.scaleDown.throttle }}
             - --report-port=9406
@@ -210,6 +216,10 @@ spec:
           secret: {secretName: {{ quote . }}}
         {{- end }}
         {{- with $own.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
+  {{- if $isEphemeral }}
+        - name: data
+          emptyDir: {sizeLimit: {{ quote $own.volume.size }}}
+  {{- else }}
   volumeClaimTemplates:
     {{- range $volumes }}
     - apiVersion: v1
@@ -223,6 +233,7 @@ spec:
         resources:
           requests: {storage: {{ quote $own.volume.size }}}
     {{- end }}
+  {{- end }}
 {{- if $.Values.disruptionBudgets }}
 ---
 apiVersion: policy/v1
