@@ -18,6 +18,7 @@ mod consumer_lag;
 mod consumer_protocol;
 mod cordons;
 mod directories;
+mod diskless;
 mod drills;
 mod examples;
 mod file_size_limit;

@@ -15,6 +15,7 @@ pub mod conformance;
 pub mod connect;
 pub mod consumers;
 pub mod disk;
+pub mod diskless;
 pub mod dump;
 pub mod http_probe;
 pub mod kafka;

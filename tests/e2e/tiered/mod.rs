@@ -2,7 +2,7 @@
 
 mod cleanup;
 mod commands;
-mod fixture;
+pub mod fixture;
 mod limits;
 mod metrics;
 mod reads;

@@ -584,6 +584,11 @@ impl Cluster {
         others.iter().for_each(|other| self.links.heal(id, *other));
     }
 
+    /// Returns the bytes that the nodes have sent to each other. Requires `partitionable`.
+    pub fn bytes_between_nodes(&self) -> usize {
+        self.links.bytes_between_nodes()
+    }
+
     /// Marks log lines that contain `part` as expected.
     pub fn expect_in_logs(&mut self, part: &str) {
         self.expected_errors.push(part.to_owned());

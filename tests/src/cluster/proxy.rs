@@ -19,6 +19,7 @@ use crate::process::owner_of_connection;
 struct State {
     partitioned: BTreeSet<(NodeId, NodeId)>,
     processes: BTreeMap<NodeId, u32>,
+    bytes_between_nodes: usize,
     stopped: bool,
 }
 
@@ -52,6 +53,11 @@ impl Links {
     /// Node `node` now runs as process `pid`.
     pub fn set_pid(&self, node: NodeId, pid: u32) {
         self.state().processes.insert(node, pid);
+    }
+
+    /// Returns the bytes forwarded so far on connections that a node opened.
+    pub fn bytes_between_nodes(&self) -> usize {
+        self.state().bytes_between_nodes
     }
 
     /// Stops every proxy.
@@ -128,6 +134,9 @@ fn pump(links: &Links, mut source: TcpStream, mut sink: TcpStream, from: Option<
     let mut buffer = vec![0; 64 << 10];
     loop {
         let read = source.read(&mut buffer).unwrap_or(0);
+        if from.is_some() {
+            links.state().bytes_between_nodes += read;
+        }
         if !links.wait_until_open(from, to) {
             let _ = source.shutdown(Shutdown::Both);
             let _ = sink.shutdown(Shutdown::Both);

@@ -19,6 +19,7 @@ use crate::wait;
 
 const BUFFER_BYTES: usize = 256 << 10;
 const SLOW_DOWN: &[u8] = b"HTTP/1.1 503 Slow Down\r\nContent-Length: 0\r\n\r\n";
+const STORED: &[u8] = b"HTTP/1.1 200 OK\r\nETag: \"0\"\r\nContent-Length: 0\r\n\r\n";
 
 /// The 99th percentile of the standard normal distribution.
 const NORMAL_P99: f64 = 2.326;
@@ -35,6 +36,9 @@ pub enum StoreFault {
     Hold,
     /// Closes the connection without a response.
     Disconnect,
+    /// Responds with 200 without forwarding, so every conditional PUT succeeds. The proxy cannot remove
+    /// `If-None-Match` instead, because the request's signature covers it.
+    FakeSuccess,
 }
 
 /// Selects requests.
@@ -64,7 +68,7 @@ struct State {
 
 enum Action {
     Forward,
-    Throttle,
+    Respond(&'static [u8]),
     Disconnect,
 }
 
@@ -169,7 +173,10 @@ impl Shared {
         let (delay, action) = match fault(&state) {
             Some(StoreFault::Delay(delay)) => (delay, Action::Forward),
             Some(StoreFault::S3Latency) => (s3_latency(&mut state.rng, request.operation), Action::Forward),
-            Some(StoreFault::ThrottleHalf) if state.rng.per_mille(500) => (Duration::ZERO, Action::Throttle),
+            Some(StoreFault::ThrottleHalf) if state.rng.per_mille(500) => {
+                (Duration::ZERO, Action::Respond(SLOW_DOWN))
+            }
+            Some(StoreFault::FakeSuccess) => (Duration::ZERO, Action::Respond(STORED)),
             Some(StoreFault::Disconnect) => (Duration::ZERO, Action::Disconnect),
             _ => (Duration::ZERO, Action::Forward),
         };
@@ -215,9 +222,9 @@ fn relay_requests(shared: &Shared, mut client: &TcpStream, mut server: &TcpStrea
                 server.write_all(&head)?;
                 copy(&mut input, server, request.body_bytes)?;
             }
-            Action::Throttle => {
+            Action::Respond(response) => {
                 copy(&mut input, std::io::sink(), request.body_bytes)?;
-                client.write_all(SLOW_DOWN)?;
+                client.write_all(response)?;
             }
             Action::Disconnect => return Ok(()),
         }
