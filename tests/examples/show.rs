@@ -16,6 +16,7 @@
 //! cargo show consumer-groups           the consumer protocol (KIP-848): three clients under faults, migration, tools, and speed against Apache Kafka
 //! cargo show share-groups              share groups (KIP-932): Java and librdkafka workers under faults, tools, and speed against Apache Kafka
 //! cargo show tiered --size PERCENT     tiered storage under faults, its costs, and speed against Apache Kafka; the default size is 100
+//! cargo show diskless                  diskless topics: exactly-once while all brokers are wiped, latency, failover, costs and restore
 //! cargo show drills                    the cost of a lost host against Apache Kafka, and no fencing on benign faults; one check needs root
 //! cargo show roll                      `millrace roll run` under load, in batches and one by one, and with a second operator
 //! cargo show partitions                the cost of 3,000 and 30,000 idle partitions: at rest, under light load and in bulk operations
@@ -27,7 +28,7 @@
 use std::process::ExitCode;
 
 use tests::acceptance::{
-    Report, application, compaction, consumer_groups, data_path, drills, exactly_once, host_faults,
+    Report, application, compaction, consumer_groups, data_path, diskless, drills, exactly_once, host_faults,
     kubernetes, membership, mutants, partitions, roll, security, share_groups, sim, tiered, tls_cluster,
     versions,
 };
@@ -72,6 +73,7 @@ fn main() -> ExitCode {
         ("compaction", None) => compaction::run_suite(&mut report),
         ("consumer-groups", None) => consumer_groups::run_suite(&mut report),
         ("share-groups", None) => share_groups::run_suite(&mut report),
+        ("diskless", None) => diskless::run_suite(&mut report),
         ("drills", None) => drills::run_suite(&mut report, minutes),
         ("exactly-once", None) => exactly_once::run_suite(&mut report),
         ("hosts", None) => host_faults::run_suite(&mut report),
@@ -109,7 +111,7 @@ fn run_in_namespace(name: &str) -> ExitCode {
 fn usage() -> ExitCode {
     eprintln!("cargo show path|whole [--only PREFIX]… [--mutant NAME]");
     eprintln!(
-        "cargo show access|compaction|consumer-groups|exactly-once|hosts|kubernetes|membership|network|partitions|roll|share-groups|versions [--only PREFIX]…"
+        "cargo show access|compaction|consumer-groups|diskless|exactly-once|hosts|kubernetes|membership|network|partitions|roll|share-groups|versions [--only PREFIX]…"
     );
     eprintln!("cargo show mutants [--only PREFIX]…");
     eprintln!("cargo show drills|sim [--only PREFIX]… [--minutes N]");

@@ -9,6 +9,7 @@ pub mod compaction;
 mod comparison;
 pub mod consumer_groups;
 pub mod data_path;
+pub mod diskless;
 pub mod drills;
 pub mod exactly_once;
 mod group_clusters;

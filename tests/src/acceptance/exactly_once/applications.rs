@@ -57,20 +57,20 @@ impl AppKind {
 }
 
 /// A background thread with a stop flag, which is set on drop at the latest.
-pub(super) struct Background<T> {
+pub(crate) struct Background<T> {
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<T>>,
 }
 
 impl<T: Send + 'static> Background<T> {
-    pub(super) fn start(work: impl FnOnce(&AtomicBool) -> T + Send + 'static) -> Background<T> {
+    pub(crate) fn start(work: impl FnOnce(&AtomicBool) -> T + Send + 'static) -> Background<T> {
         let stop = Arc::new(AtomicBool::new(false));
         let flag = Arc::clone(&stop);
         let thread = Some(std::thread::spawn(move || work(&flag)));
         Background { stop, thread }
     }
 
-    pub(super) fn finish(mut self) -> Result<T> {
+    pub(crate) fn finish(mut self) -> Result<T> {
         let thread = self.thread.take().context("it finishes once")?;
         drop(self);
         thread.join().ok().context("it panicked")

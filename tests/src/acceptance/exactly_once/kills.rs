@@ -70,16 +70,16 @@ impl MarkerCounts {
     }
 }
 
-struct MonitoredApp {
+pub(super) struct MonitoredApp {
     kind: AppKind,
     application: Application,
     tail: TailReader,
     markers: MarkerCounts,
 }
 
-struct KillRun {
-    apps: Vec<MonitoredApp>,
-    cluster: Cluster,
+pub(super) struct KillRun {
+    pub(super) apps: Vec<MonitoredApp>,
+    pub(super) cluster: Cluster,
 }
 
 fn check_name(kind: AppKind) -> String {
@@ -176,7 +176,7 @@ fn kill_in_turn(kill_run: &mut KillRun, min: u64) -> Result<String> {
 }
 
 /// Writes 0, 1, 2, … until stopped, and returns the count.
-fn feed(bootstrap: &str, stop: &AtomicBool) -> Result<u64> {
+pub(super) fn feed(bootstrap: &str, stop: &AtomicBool) -> Result<u64> {
     let writer = KeyedProducer::new(bootstrap, &[("reconnect.backoff.max.ms", "500")])?;
     let mut fed = 0;
     while !stop.load(Ordering::Relaxed) {
@@ -194,7 +194,11 @@ impl KillRun {
             .brokers(3)
             .set("min.insync.replicas", 2);
         let builder = builder.set("broker.session.timeout.ms", 3_000);
-        let cluster = builder.set("broker.heartbeat.interval.ms", 500).start()?;
+        KillRun::on_cluster(builder.set("broker.heartbeat.interval.ms", 500).start()?, kinds)
+    }
+
+    /// Creates the topics and starts the applications.
+    pub(super) fn on_cluster(cluster: Cluster, kinds: &[AppKind]) -> Result<KillRun> {
         let bootstrap = cluster.bootstrap();
         for topic in kinds.iter().map(|kind| kind.output()).chain(["numbers"]) {
             queries::create_topic(&bootstrap, NewTopic::new(topic, PARTITIONS, 3))?;
@@ -224,7 +228,7 @@ impl KillRun {
     }
 
     /// Waits until each application has committed more, and all together at least `total`.
-    fn wait_for_commits(&mut self, total: u64) -> Result<()> {
+    pub(super) fn wait_for_commits(&mut self, total: u64) -> Result<()> {
         wait::until("the markers so far", TIMEOUT, || self.count())?;
         let before: Vec<u64> = self.apps.iter().map(|it| it.markers.commits).collect();
         wait::until("the applications go on", TIMEOUT, || {
@@ -263,7 +267,7 @@ impl KillRun {
     }
 }
 
-fn verify(mut app: MonitoredApp, bootstrap: &str, fed: u64) -> Result<String> {
+pub(super) fn verify(mut app: MonitoredApp, bootstrap: &str, fed: u64) -> Result<String> {
     let (kind, topic) = (app.kind, app.kind.output());
     let expected = kind.expected_output(app.application.input_count(fed)?);
     let committed = || read_with_isolation(bootstrap, (topic, PARTITIONS), "read_committed");

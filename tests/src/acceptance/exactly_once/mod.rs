@@ -1,8 +1,9 @@
 //! `cargo show exactly-once`: transactions with stock clients while nodes are killed, with Apache Kafka's tools, and
 //! compared with Apache Kafka.
 
-mod applications;
+pub(super) mod applications;
 mod copier;
+pub(super) mod diskless;
 mod kills;
 mod speed;
 mod tools;

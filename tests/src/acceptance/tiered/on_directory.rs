@@ -64,6 +64,10 @@ fn start_kafka() -> Result<Cluster> {
         ("remote.log.storage.manager.class.path", plugin.as_str()),
         ("rsm.config.dir", &store),
     ];
+    // Kafka's controller validates a tiered topic against its own configuration.
+    for id in cluster.controllers() {
+        cluster.configure(id, &[("remote.log.storage.system.enable", "true")])?;
+    }
     for id in cluster.brokers() {
         cluster.configure(id, &[BROKER_KEYS, KAFKA_KEYS, &paths].concat())?;
     }
