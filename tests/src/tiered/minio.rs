@@ -15,6 +15,16 @@ pub const BUCKET: &str = "millrace";
 pub const ACCESS_KEY_ID: &str = "millracetest";
 pub const SECRET_ACCESS_KEY: &str = "millracetestsecret";
 
+/// The variables of a server that contacts no other host.
+pub const ENVIRONMENT: [(&str, &str); 6] = [
+    ("AWS_EC2_METADATA_DISABLED", "true"),
+    ("MINIO_ROOT_USER", ACCESS_KEY_ID),
+    ("MINIO_ROOT_PASSWORD", SECRET_ACCESS_KEY),
+    ("MINIO_BROWSER", "off"),
+    ("MINIO_UPDATE", "off"),
+    ("MINIO_CALLHOME_ENABLE", "off"),
+];
+
 /// The conda-forge package. `.ci/run` reads this line.
 const PACKAGE: &str = "minio-server=2025.01.20.14.49.07";
 
@@ -35,14 +45,7 @@ impl Minio {
         // MinIO serves every folder of its data directory as a bucket.
         std::fs::create_dir_all(dir.join("data").join(BUCKET))?;
         let mut command = Command::new(program()?);
-        command.env_clear().env("HOME", dir).envs([
-            ("AWS_EC2_METADATA_DISABLED", "true"),
-            ("MINIO_ROOT_USER", ACCESS_KEY_ID),
-            ("MINIO_ROOT_PASSWORD", SECRET_ACCESS_KEY),
-            ("MINIO_BROWSER", "off"),
-            ("MINIO_UPDATE", "off"),
-            ("MINIO_CALLHOME_ENABLE", "off"),
-        ]);
+        command.env_clear().env("HOME", dir).envs(ENVIRONMENT);
         command.args(["server", "--quiet", "--address", &address, "--certs-dir"]);
         command.args([dir.join("certs"), dir.join("data")]);
         let process = Process::start(command, &log)?;
@@ -60,7 +63,7 @@ impl Minio {
 }
 
 /// Returns the path of MinIO in the cache, installing it if needed.
-fn program() -> Result<PathBuf> {
+pub fn program() -> Result<PathBuf> {
     let _guard = INSTALLING.lock();
     let home = kafka::cache()?.join("minio");
     let program = home.join("bin/minio");

@@ -3,7 +3,7 @@
 
 mod bucket;
 mod cluster;
-mod minio;
+pub(crate) mod minio;
 pub mod orphans;
 pub mod partition;
 mod proxy;

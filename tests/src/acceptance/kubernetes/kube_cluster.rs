@@ -30,32 +30,17 @@ pub struct KubeCluster {
 impl KubeCluster {
     /// Builds the images and publishes them to the nodes.
     pub fn prepare() -> Result<(KubeCluster, String)> {
-        let publish = Hook::named("PUBLISH")?;
-        let repository =
-            std::env::var("MILLRACE_SHOW_REPOSITORY").unwrap_or_else(|_| "localhost/millrace".into());
-        let run = SystemTime::UNIX_EPOCH.elapsed()?.as_secs();
-        let archive = tempfile::NamedTempFile::new()?;
-        let make = |tag: &str, programs: &[PathBuf]| {
-            let name = format!("{repository}:show-{run}-{tag}");
-            let mut make = Command::new(workspace().join("deploy/image/make"));
-            make.args(["--name", &name, "--to"]).arg(archive.path());
-            for program in programs {
-                make.arg("--program").arg(program);
-            }
-            clients::run(make, &[])?;
-            publish.run(&[&archive.path().to_string_lossy(), &name])?;
-            anyhow::Ok(name)
-        };
         let programs = [
             binary("millrace")?,
             binary("millrace-broker")?,
             binary("millrace-controller")?,
         ];
+        let (image, image_bytes) = publish_image("first", &programs)?;
         let kube = KubeCluster {
-            tools_image: make("tools", &[std::env::current_exe()?])?,
-            next_image: make("next", &programs)?,
-            image: make("first", &programs)?,
-            image_bytes: archive.path().metadata()?.len(),
+            tools_image: publish_image("tools", &[std::env::current_exe()?])?.0,
+            next_image: publish_image("next", &programs)?.0,
+            image,
+            image_bytes,
         };
         Ok((kube, "built and published".to_owned()))
     }
@@ -65,6 +50,26 @@ impl KubeCluster {
         let megabytes = at_most("MB", self.image_bytes as f64 / 1e6, &30.0)?;
         Ok(format!("{megabytes:.1} MB compressed"))
     }
+}
+
+/// Builds an image of these programs and publishes it to the nodes. Returns its name and its compressed size.
+pub fn publish_image(tag: &str, programs: &[PathBuf]) -> Result<(String, u64)> {
+    let publish = Hook::named("PUBLISH")?;
+    let repository =
+        std::env::var("MILLRACE_SHOW_REPOSITORY").unwrap_or_else(|_| "localhost/millrace".into());
+    let name = format!(
+        "{repository}:show-{}-{tag}",
+        SystemTime::UNIX_EPOCH.elapsed()?.as_secs()
+    );
+    let archive = tempfile::NamedTempFile::new()?;
+    let mut make = Command::new(workspace().join("deploy/image/make"));
+    make.args(["--name", &name, "--to"]).arg(archive.path());
+    for program in programs {
+        make.arg("--program").arg(program);
+    }
+    clients::run(make, &[])?;
+    publish.run(&[&archive.path().to_string_lossy(), &name])?;
+    Ok((name, archive.path().metadata()?.len()))
 }
 
 /// A shell command from a `MILLRACE_SHOW_…` variable.

@@ -4,7 +4,9 @@
 //! `kube_cluster` is that cluster, `release` one Millrace installation in it, `pod_client` the load and its verdict,
 //! and `in_pod` the part that runs in a pod. The other modules hold the checks.
 
+mod diskless;
 mod drills;
+mod helm;
 pub mod in_pod;
 mod kube_cluster;
 mod pod_client;
@@ -51,6 +53,7 @@ const VARIANTS: &[Check<KubeCluster>] = &[
     ("helm: application", variants::application),
     ("helm: NodePort", variants::node_port),
     ("helm: given Secrets", variants::existing_secrets),
+    ("helm: diskless", diskless::scaled),
 ];
 
 /// Runs all checks.

@@ -97,15 +97,19 @@ pub fn first_record(namespace: &Namespace) -> Result<()> {
 }
 
 impl Release {
+    /// Creates the namespaces without installing anything.
+    pub fn create_namespaces(kube: &KubeCluster) -> Result<Release> {
+        Ok(Release {
+            clients: Namespace::create(&format!("{NAME}-clients"))?,
+            namespace: Namespace::create(NAME)?,
+            kube: kube.clone(),
+        })
+    }
+
     /// Installs a release and produces the first record.
     pub fn install(kube: &KubeCluster, controllers: u32) -> Result<(Release, String)> {
         let overlay = overlay(kube, controllers)?;
-        let (clients, started) = (Namespace::create(&format!("{NAME}-clients"))?, Instant::now());
-        let release = Release {
-            namespace: Namespace::create(NAME)?,
-            clients,
-            kube: kube.clone(),
-        };
+        let (started, release) = (Instant::now(), Release::create_namespaces(kube)?);
         release
             .namespace
             .kubectl(&format!("apply -k {}", overlay.path().display()))?;
@@ -140,7 +144,7 @@ impl Release {
     }
 
     /// Starts the client pods. They run as the nodes' user in the host PID namespace, so that they can kill a node.
-    fn start_clients(&self) -> Result<()> {
+    pub fn start_clients(&self) -> Result<()> {
         let mut data = self.namespace.get("secret millrace-admin")?["data"].take();
         data["ca.crt"] = self.namespace.get("secret millrace-trust")?["data"]["ca.crt"].take();
         let (metadata, labels) = (json!({ "name": "client" }), json!({ "app": "client" }));

@@ -1,14 +1,13 @@
 //! Helm installations of the chart with non-default values.
 
 use std::fs;
-use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-use super::kube_cluster::{KubeCluster, Namespace, should_keep, until};
-use super::release::{NODES, first_record, pods};
-use super::scaling::wait_for_size;
+use super::helm;
+use super::kube_cluster::{KubeCluster, Namespace, until};
+use super::release::{NODES, pods};
 use crate::certificates::CertificateAuthority;
 use crate::client_config::{ConnectionConfig, SaslCredentials};
 use crate::process::Process;
@@ -30,19 +29,8 @@ impl HelmRelease {
     }
 
     /// Installs the chart and produces the first record.
-    fn install(&self, kube: &KubeCluster, mut values: Value) -> Result<String> {
-        let (repository, tag) = kube.image.rsplit_once(':').context("a tag")?;
-        values["image"] = json!({ "repository": repository, "tag": tag });
-        let started = Instant::now();
-        chart::helm(
-            &format!("install --namespace {} millrace", self.namespace.0),
-            &values,
-        )?;
-        first_record(&self.namespace)?;
-        Ok(format!(
-            "first record after {:.1} s",
-            started.elapsed().as_secs_f64()
-        ))
+    fn install(&self, kube: &KubeCluster, values: Value) -> Result<String> {
+        helm::install(&self.namespace, kube, values)
     }
 
     fn secret(&self, name: &str, key: &str) -> Result<String> {
@@ -82,12 +70,7 @@ impl HelmRelease {
 
 impl Drop for HelmRelease {
     fn drop(&mut self) {
-        if let (false, Ok(mut helm)) = (should_keep(), chart::tool("helm")) {
-            // Remove cluster-scoped resources. There are none if the install failed.
-            let _ = helm
-                .args(["uninstall", "millrace", "--namespace", &self.namespace.0])
-                .output();
-        }
+        helm::uninstall(&self.namespace);
     }
 }
 
@@ -238,18 +221,7 @@ pub fn scaled(kube: &KubeCluster) -> Result<String> {
     };
     let steps = [[3, 2], [5, 2], [3, 1], [1, 1]];
     for [controllers, brokers] in steps {
-        let values = json!({ "controller": { "replicas": controllers }, "broker": { "replicas": brokers } });
-        chart::helm(
-            &format!(
-                "upgrade --reuse-values --namespace {} millrace",
-                release.namespace.0
-            ),
-            &values,
-        )?;
-        release
-            .namespace
-            .kubectl("rollout status statefulset --timeout=240s")?;
-        wait_for_size(&release.namespace, [controllers, brokers])?;
+        helm::scale(&release.namespace, [controllers, brokers])?;
         millrace("partition balance --execute")?;
     }
     ensure!(millrace("consume orders --from-beginning --exit-at-end")? == "hello");
