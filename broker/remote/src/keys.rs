@@ -1,7 +1,9 @@
 //! The keys of the objects, relative to the store's prefix. Numbers are zero-padded, so that keys sort by them.
 
+use std::ops::Range;
+
 use ids::{MetadataOffset, PartitionId, TopicId};
-use metadata::remote::ObjectId;
+use metadata::remote::{ObjectId, PackPosition};
 use metadata::wal::WalId;
 
 /// The object that names the cluster to which the store belongs.
@@ -12,6 +14,8 @@ pub const METADATA: &str = "metadata/";
 pub const TOPICS: &str = "topics/";
 /// The prefix of all write-ahead logs.
 pub const WAL: &str = "wal/";
+/// The prefix of all packs.
+pub const PACKS: &str = "packs/";
 /// The object with which brokers test conditional writes.
 pub const PROBE: &str = "probe";
 
@@ -51,26 +55,55 @@ impl ObjectName {
         partition_prefix(partition) + &self.file_name()
     }
 
+    /// Returns the key and the byte range at which the store has a part of this object, which may be in a pack.
+    pub fn locate(
+        self,
+        partition: PartitionId,
+        packed: Option<PackPosition>,
+        part: Range<u64>,
+    ) -> (String, Range<u64>) {
+        match packed {
+            Some(it) => (
+                pack(it.pack),
+                part.start + u64::from(it.position)..part.end + u64::from(it.position),
+            ),
+            None => (self.key(partition), part),
+        }
+    }
+
     /// Parses the last component of a key. Returns `None` for an object that Millrace did not write.
     pub fn parse(key: &str) -> Option<Self> {
         let file_name = key.rsplit('/').next()?;
-        let (written_at, random) = file_name.split_once('.')?.0.split_once('-')?;
-        let id = ObjectId {
-            written_at: MetadataOffset(written_at.parse().ok()?),
-            random: u64::from_str_radix(random, 16).ok()?,
-        };
+        let id = parse_id(file_name.split_once('.')?.0)?;
         let names = [ObjectKind::Segment, ObjectKind::Manifest, ObjectKind::Page].map(|kind| kind.named(id));
         names.into_iter().find(|name| name.file_name() == file_name)
     }
 
     fn file_name(self) -> String {
-        format!(
-            "{:020}-{:016x}.{}",
-            self.id.written_at.0,
-            self.id.random,
-            self.kind.extension()
-        )
+        format!("{}.{}", format_id(self.id), self.kind.extension())
     }
+}
+
+fn format_id(id: ObjectId) -> String {
+    format!("{:020}-{:016x}", id.written_at.0, id.random)
+}
+
+fn parse_id(text: &str) -> Option<ObjectId> {
+    let (written_at, random) = text.split_once('-')?;
+    Some(ObjectId {
+        written_at: MetadataOffset(written_at.parse().ok()?),
+        random: u64::from_str_radix(random, 16).ok()?,
+    })
+}
+
+/// Returns the key of a pack.
+pub fn pack(id: ObjectId) -> String {
+    format!("{PACKS}{}", format_id(id))
+}
+
+/// Parses the key of a pack.
+pub fn parse_pack(key: &str) -> Option<ObjectId> {
+    parse_id(key.strip_prefix(PACKS)?).filter(|id| pack(*id) == key)
 }
 
 /// Returns the prefix of a topic's objects.

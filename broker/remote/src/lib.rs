@@ -12,6 +12,7 @@
 //! - [`LeaderTask`] copies one partition, applies its retention and deletes its orphans.
 //! - [`Collector`] verifies the store, keeps a copy of the metadata in it, and deletes the objects of deleted topics.
 //! - [`WalManager`] writes the write-ahead log of a broker's diskless partitions, and takes them over.
+//! - [`PackQueue`] combines the small uploads of diskless partitions into shared objects.
 //! - [`RemoteReader`] serves reads from the [`RemoteCache`], which lists the downloads that they need.
 //!
 //! This crate is pure. The broker and the simulator execute its steps.
@@ -26,6 +27,8 @@ mod health;
 pub mod keys;
 mod leader;
 pub mod mutants;
+mod pack_catalog;
+mod pack_queue;
 mod reader;
 mod replica;
 mod settings;
@@ -37,9 +40,11 @@ pub use collector::{ClusterName, Collector, CollectorContext, CollectorStep};
 pub use commit_queue::CommitQueue;
 pub use health::{RequestKind, StoreHealth};
 pub use leader::{CompactionStep, LeaderContext, LeaderStep, LeaderTask};
+pub use pack_catalog::PackCatalog;
+pub use pack_queue::PackQueue;
 pub use reader::{Expiry, RemoteBatches, RemoteRead, RemoteReader};
 pub use replica::{LocalLog, may_lead, remote_tier};
-pub use settings::{CompactionPolicy, RemoteSettings, TopicPolicy, WalSettings};
+pub use settings::{CompactionPolicy, PackSettings, RemoteSettings, TopicPolicy, WalSettings};
 pub use step::{Outcome, StoreRequest};
 pub use wal::{
     Appended, EncodeJob, LocalReplica, LogCommand, WalContext, WalManager, WalStatus, WalStep, WalTicket,

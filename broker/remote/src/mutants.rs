@@ -33,4 +33,8 @@ metadata::define_mutants! {
     SealsDeleted = "seals_deleted",
     /// The collector deletes WAL objects that the newest metadata copy still needs.
     WalDeletedBeforeMetadataCopy = "wal_deleted_before_metadata_copy",
+    /// The recovery from a rollback does not look for manifests in packs.
+    PackedManifestsIgnored = "packed_manifests_ignored",
+    /// A merged segment lists no aborted transactions.
+    MergeOmitsAborts = "merge_omits_aborts",
 }

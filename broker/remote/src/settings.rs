@@ -32,6 +32,35 @@ pub struct RemoteSettings {
     pub record_cache_bytes: u64,
     /// The memory for manifests, pages and segment indexes.
     pub index_cache_bytes: u64,
+    pub packs: PackSettings,
+}
+
+/// Decides when small segments of diskless partitions go into packs, and when they leave them again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PackSettings {
+    /// A segment of at least this size gets its own object.
+    pub item_bytes_max: u32,
+    /// The time for which the first item of a pack waits for others.
+    pub linger: Duration,
+    /// `diskless.merge.interval.ms`.
+    pub merge_interval: Duration,
+    /// The number of packed segments at which a partition merges them.
+    pub merge_segments: usize,
+    /// The pack floor stays this far behind, so that a flush in progress is not rejected.
+    pub floor_delay: Duration,
+}
+
+impl PackSettings {
+    /// Returns the settings for a value of `diskless.merge.interval.ms`.
+    pub fn new(merge_interval: Duration) -> Self {
+        Self {
+            item_bytes_max: 4 * MIB,
+            linger: Duration::from_millis(250),
+            merge_interval,
+            merge_segments: 128,
+            floor_delay: merge_interval.clamp(Duration::from_secs(5), Duration::from_secs(60)),
+        }
+    }
 }
 
 impl Default for RemoteSettings {
@@ -50,6 +79,7 @@ impl Default for RemoteSettings {
             download_bytes_max: 8 * MIB,
             record_cache_bytes: (64 * MIB).into(),
             index_cache_bytes: (32 * MIB).into(),
+            packs: PackSettings::new(Duration::from_secs(10 * 60)),
         }
     }
 }

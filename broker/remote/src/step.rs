@@ -3,7 +3,8 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use partition_log::{CleanerStats, LogTail};
+use metadata::remote::PackPosition;
+use partition_log::{CleanerStats, LogExcerpt, LogTail};
 
 use crate::format::{CopiedSegment, WalObject};
 
@@ -52,6 +53,10 @@ pub enum Outcome {
     Rewritten(StoreRequest, CopiedSegment),
     Inspected(LogTail),
     Copied(CopiedSegment),
+    /// The item is in a pack that the store has.
+    Packed(PackPosition),
+    /// The local log has these batches.
+    Excerpt(LogExcerpt),
     /// The copy quota does not allow the upload yet. The caller has waited a little.
     Throttled,
     /// The controller rejected the commit, or the local log did not allow the step.

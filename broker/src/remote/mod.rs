@@ -12,7 +12,7 @@ use broker_core::fetch::WakeReason;
 use host::{Clock, Entropy};
 use metadata::config::{NodeConfig, ObjectStoreSettings};
 use parking_lot::Mutex;
-use remote_log::{Download, Outcome, RemoteCache, RemoteSettings};
+use remote_log::{Download, Outcome, PackSettings, RemoteCache, RemoteSettings};
 use store::Store;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::Semaphore;
@@ -67,6 +67,7 @@ impl RemoteStorage {
             delete_delay: store.delete_delay,
             sweep_interval: store.sweep_interval,
             record_cache_bytes: store.cache_bytes,
+            packs: PackSettings::new(config.millis("diskless.merge.interval.ms")),
             ..RemoteSettings::default()
         };
         let opened = Store::open(&store.location)

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use broker_core::replica::ServingState;
 use broker_core::replica_fetcher::LogWriteOutcome;
+use bytes::Bytes;
 use ids::{LeaderEpoch, PartitionId};
 use partition_log::{LogFault, ReadView, ScratchEnvironment, ScratchLog};
-use remote_log::format::CopyJob;
+use remote_log::format::{CopiedSegment, CopyJob};
 use remote_log::{
     CompactionStep, LeaderContext, LeaderStep, LeaderTask, LocalLog, LogCommand, Outcome, StoreRequest,
     TopicPolicy,
@@ -16,6 +17,7 @@ use remote_log::{
 use tracing::warn;
 
 use super::commits::Committer;
+use super::packs::Packer;
 use super::{restart, wal};
 use crate::cleaner;
 use crate::metrics::RemoteCounter;
@@ -34,6 +36,7 @@ struct Leader {
     node: Arc<Node>,
     remote: Arc<RemoteStorage>,
     committer: Arc<Committer>,
+    packer: Arc<Packer>,
     handle: Arc<PartitionHandle>,
     leader_epoch: LeaderEpoch,
 }
@@ -49,6 +52,7 @@ pub(super) async fn run(
     node: Arc<Node>,
     remote: Arc<RemoteStorage>,
     committer: Arc<Committer>,
+    packer: Arc<Packer>,
     (partition, leader_epoch): (PartitionId, LeaderEpoch),
 ) {
     let handle = loop {
@@ -66,6 +70,7 @@ pub(super) async fn run(
         node,
         remote,
         committer,
+        packer,
         handle,
         leader_epoch,
     };
@@ -83,6 +88,12 @@ pub(super) async fn run(
                 .await
                 .map_or(Outcome::Rejected, Outcome::Inspected),
             LeaderStep::Copy(job) => leader.copy(job).await,
+            LeaderStep::Read(job) => leader
+                .read_log(move |log| log.excerpt(job.from, job.max_bytes))
+                .await
+                .flatten()
+                .map_or(Outcome::Rejected, Outcome::Excerpt),
+            LeaderStep::Pack(item) => leader.packer.pack(item, leader.node.now()).await,
             LeaderStep::Store(request) => leader.send(&request).await,
             LeaderStep::Commit(change) => leader.committer.commit(change).await,
             LeaderStep::Restart(point) => match restart::apply(&leader.handle, leader_epoch, point).await {
@@ -124,6 +135,7 @@ impl Leader {
                 local,
                 is_serving,
                 is_store_verified: self.remote.is_verified.load(Ordering::Relaxed),
+                packs: node.wal.with_status(|it| it.packs.clone()),
                 cache,
                 now: node.now(),
                 wall_ms: node.clock.wall().0,
@@ -170,25 +182,37 @@ impl Leader {
         let size_bytes = segment.entry.summary.size_bytes;
         drop(memory.split(memory.num_permits().saturating_sub(size_bytes as usize)));
         self.remote.limits.copy_quota.record(size_bytes, self.node.now());
-        let has_failed = self
-            .send(&StoreRequest::Put {
-                key: job.key(),
-                parts,
-            })
-            .await
-            == Outcome::Failed;
+        let uploaded = self.upload(job, parts, segment).await;
         self.handle
             .traffic
             .remote
-            .request(RemoteCounter::CopyRequests, has_failed);
-        if has_failed {
+            .request(RemoteCounter::CopyRequests, uploaded.is_none());
+        let Some(segment) = uploaded else {
             return Outcome::Failed;
-        }
+        };
         self.handle
             .traffic
             .remote
             .add(RemoteCounter::CopyBytes, size_bytes);
         Outcome::Copied(segment)
+    }
+
+    async fn upload(&self, job: CopyJob, parts: Vec<Bytes>, segment: CopiedSegment) -> Option<CopiedSegment> {
+        let outcome = match job.is_packed {
+            true => self.packer.pack(job.pack_item(parts), self.node.now()).await,
+            false => {
+                self.send(&StoreRequest::Put {
+                    key: job.key(),
+                    parts,
+                })
+                .await
+            }
+        };
+        match outcome {
+            Outcome::Done => Some(segment),
+            Outcome::Packed(position) => Some(segment.packed_at(position)),
+            _ => None,
+        }
     }
 
     fn compact(&self, step: CompactionStep, scratch: &mut Option<ScratchLog>) -> Outcome {
@@ -208,12 +232,11 @@ impl Leader {
             entropy: Arc::clone(&node.entropy),
             now: node.clock.wall(),
         };
-        tokio::task::block_in_place(|| step.execute(scratch, &env)).unwrap_or_else(|why| {
-if handle.is_leader() {
-warn!(partition = %handle.name, %why, "cannot compact a diskless partition; it must fit on this broker's disk");
-}
-Outcome::Rejected
-})
+        let result = tokio::task::block_in_place(|| step.execute(scratch, &env));
+        if let Some(why) = result.as_ref().err().filter(|_| handle.is_leader()) {
+            warn!(partition = %handle.name, %why, "cannot compact a diskless partition; it must fit on this broker's disk");
+        }
+        result.unwrap_or(Outcome::Rejected)
     }
 
     async fn read_log<T: Send + 'static>(

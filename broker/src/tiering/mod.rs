@@ -3,6 +3,7 @@
 mod collector;
 mod commits;
 mod leader;
+mod packs;
 pub mod problems;
 pub mod reads;
 pub mod restart;

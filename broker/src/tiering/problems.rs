@@ -60,9 +60,12 @@ pub fn store_problem(node: &Node, image: &Image) -> Option<TieringProblem> {
         );
         return Some(problem(cause, CHECK_STORE));
     }
-    node.wal.is_backlogged().then(|| problem(
-"it rejects writes to diskless topics, because too many records wait for the object store or for the controllers".to_owned(),
-"check the controller quorum and the store's bandwidth, or add brokers"))
+    let cause = "it rejects writes to diskless topics, because too many records wait for the object store \
+                 or for the controllers";
+    let next_step = "check the controller quorum and the store's bandwidth, or add brokers";
+    node.wal
+        .is_backlogged()
+        .then(|| problem(cause.to_owned(), next_step))
 }
 
 /// Returns the problem of one replica.
@@ -99,9 +102,12 @@ pub fn partition_problem(node: &Node, image: &Image, handle: &PartitionHandle) -
         && (state.leader, state.leader_epoch) == (Some(node.id), view.leader_epoch);
     is_deferred.then(|| {
         let cause = match image.is_diskless(handle.id.topic) {
-true => "the new leader serves once it has read the write-ahead log from the object store",
-false => "the leader lacks records that are in the object store, and serves once it has restarted its log there",
-};
+            true => "the new leader serves once it has read the write-ahead log from the object store",
+            false => {
+                "the leader lacks records that are in the object store, and serves once it has restarted \
+                      its log there"
+            }
+        };
         problem(cause.to_owned(), CHECK_STORE)
     })
 }

@@ -10,6 +10,7 @@ use remote_log::LeaderTask;
 use tokio::task::JoinHandle;
 
 use super::commits::Committer;
+use super::packs::Packer;
 use super::{collector, leader, wal};
 use crate::node::Node;
 use crate::remote::RemoteStorage;
@@ -37,10 +38,20 @@ pub async fn run(node: Arc<Node>) {
         Arc::clone(remote),
         Arc::clone(&committer),
     )));
-    tokio::join!(committer.run(&node), follow_metadata(&node, remote, &committer));
+    let packer = Arc::new(Packer::new(remote.settings));
+    tokio::join!(
+        committer.run(&node),
+        packer.run(&node, remote),
+        follow_metadata(&node, remote, &committer, &packer)
+    );
 }
 
-async fn follow_metadata(node: &Arc<Node>, remote: &Arc<RemoteStorage>, committer: &Arc<Committer>) {
+async fn follow_metadata(
+    node: &Arc<Node>,
+    remote: &Arc<RemoteStorage>,
+    committer: &Arc<Committer>,
+    packer: &Arc<Packer>,
+) {
     let mut leaders: HashMap<(PartitionId, LeaderEpoch), OwnedTask> = HashMap::new();
     let mut before = Arc::<Image>::default();
     loop {
@@ -65,6 +76,7 @@ async fn follow_metadata(node: &Arc<Node>, remote: &Arc<RemoteStorage>, committe
                         Arc::clone(node),
                         Arc::clone(remote),
                         Arc::clone(committer),
+                        Arc::clone(packer),
                         leadership,
                     )))
                 };

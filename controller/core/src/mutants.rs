@@ -59,6 +59,8 @@ metadata::define_mutants! {
     RemoteCommitIgnoresVersion = "remote_commit_ignores_version",
     /// A flush also releases the WALs that were closed after it began.
     UnknownWalsReleased = "unknown_wals_released",
+    /// A pointer is committed although it uses a pack that the collector may delete.
+    PackFloorIgnored = "pack_floor_ignored",
     /// A broker may trim its WAL after it was closed.
     ClosedWalTrimmed = "closed_wal_trimmed",
 }

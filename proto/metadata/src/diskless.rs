@@ -32,16 +32,18 @@ pub(crate) fn wal_records(wal: &WalImage) -> impl Iterator<Item = Record> {
         .reports
         .iter()
         .map(|(id, it)| WalChange::Reported(*id, Some(*it)));
+    let floor = (MetadataOffset(0) < wal.pack_floor).then_some(WalChange::PackFloor(wal.pack_floor));
     release_records(wal.released.clone())
         .into_iter()
-        .chain(logs.chain(reports).map(Record::WalChanged))
+        .chain(logs.chain(reports).chain(floor).map(Record::WalChanged))
 }
 
 /// Returns the records that remove what is left after the last diskless topic was deleted.
 pub(crate) fn removal_records(wal: &WalImage) -> impl Iterator<Item = Record> {
     let logs = wal.logs.keys().map(|id| WalChange::Set(*id, None));
     let reports = wal.reports.keys().map(|id| WalChange::Reported(*id, None));
-    logs.chain(reports).map(Record::WalChanged)
+    let floor = (MetadataOffset(0) < wal.pack_floor).then_some(WalChange::PackFloor(MetadataOffset(0)));
+    logs.chain(reports).chain(floor).map(Record::WalChanged)
 }
 
 impl Image {
@@ -79,6 +81,19 @@ impl Image {
     #[must_use]
     pub fn has_lost_wals(&self, id: PartitionId) -> bool {
         self.predates_rollback(id, self.wal.released_below(id))
+    }
+
+    /// Returns the highest pack floor that the pointers allow. It covers a pack that was written with this very image.
+    #[must_use]
+    pub fn pack_floor_max(&self) -> MetadataOffset {
+        // After a rollback, any pack may hold the newest manifest of a partition.
+        if self.diskless_partitions().any(|id| self.is_remote_log_stale(id)) {
+            return self.wal.pack_floor;
+        }
+        let in_use = self.remote.logs.values().filter_map(|log| log.packs);
+        in_use
+            .map(|it| it.oldest)
+            .fold(self.next_offset.next(), MetadataOffset::min)
     }
 
     /// Returns true if closed WALs may have records of this diskless partition that its remote log lacks.

@@ -51,6 +51,23 @@ pub struct RemoteLog {
     pub largest_timestamp: i64,
     /// `None` if the remote log is empty.
     pub manifest: Option<ObjectRef>,
+    /// Set if the manifest and some of the segments are in packs. Only diskless partitions use packs.
+    pub packs: Option<PackUsage>,
+}
+
+/// The packs that a remote log depends on. A pack is an object that holds small objects of many partitions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PackUsage {
+    pub manifest: PackPosition,
+    /// The lowest [`ObjectId::written_at`] of these packs.
+    pub oldest: MetadataOffset,
+}
+
+/// The start of a segment or a manifest within a pack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PackPosition {
+    pub pack: ObjectId,
+    pub position: u32,
 }
 
 /// The unique part of an object's key.

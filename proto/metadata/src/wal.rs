@@ -45,6 +45,8 @@ pub struct WalImage {
     pub released: OrdMap<PartitionId, MetadataOffset>,
     /// The latest report of each broker since it was unfenced.
     pub reports: OrdMap<BrokerId, StoreReport>,
+    /// No pointer uses a pack that was written below this offset, and the controller rejects one that does.
+    pub pack_floor: MetadataOffset,
 }
 
 /// The content of a record.
@@ -55,6 +57,7 @@ pub enum WalChange {
     /// Each partition has flushed the WALs that were closed below its offset.
     Released(Vec<(PartitionId, MetadataOffset)>),
     Reported(BrokerId, Option<StoreReport>),
+    PackFloor(MetadataOffset),
 }
 
 /// A request of a broker to the controller.
@@ -70,6 +73,8 @@ pub enum WalRequest {
         first_live: u64,
     },
     Report(StoreReport),
+    /// Raises the pack floor as far towards this offset as the pointers allow.
+    RaisePackFloor(MetadataOffset),
     /// A request that only the current leader of a partition may make.
     Leader(PartitionId, LeaderEpoch, LeaderRequest),
 }

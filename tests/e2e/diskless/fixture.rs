@@ -32,7 +32,10 @@ pub fn start(builder: ClusterBuilder, keys: &[(&str, &str)]) -> TieredCluster {
 
 /// Like `start`, on this bucket.
 pub fn start_on(bucket: Bucket, builder: ClusterBuilder, keys: &[(&str, &str)]) -> TieredCluster {
-    let tiered = TieredCluster::start(builder.set("diskless.wal.interval.ms", 10), bucket, keys).unwrap();
+    let builder = builder
+        .set("diskless.wal.interval.ms", 10)
+        .set("diskless.merge.interval.ms", 1000);
+    let tiered = TieredCluster::start(builder, bucket, keys).unwrap();
     let topic = diskless_topic("orders", 1).with("internal.segment.bytes", "4096");
     queries::create_topic(&tiered.bootstrap, topic).unwrap();
     tiered

@@ -3,6 +3,7 @@
 mod cleanup;
 mod config;
 mod fixture;
+mod packs;
 mod restore;
 mod store_faults;
 mod takeover;

@@ -224,6 +224,12 @@ marks! {
     StoreConflict = "store_conflict",
     /// A leader committed a compacted remote log.
     RemoteLogCompacted = "remote_log_compacted",
+    /// A merge read a packed segment from the local log.
+    MergedFromLocalLog = "merged_from_local_log",
+    /// Packs below the pack floor were deleted.
+    PackDeleted = "pack_deleted",
+    /// A leader found packed segments again after a metadata rollback.
+    PacksRecovered = "packs_recovered",
     /// A coordinator loaded records from the object store.
     CoordinatorReadRemote = "coordinator_read_remote",
     /// All brokers lost their disks at once.

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use ids::PartitionId;
-use metadata::remote::ObjectId;
+use metadata::remote::RemoteLog;
 use millrace_proto::backup::Backup;
 use remote_log::format::{Manifest, Page};
 use remote_log::keys::{self, ObjectKind};
@@ -14,16 +14,14 @@ use super::bucket::Bucket;
 use super::cluster::TieredCluster;
 use crate::wait;
 
-/// Fails if an object of a topic is an orphan or is missing. Returns the keys of all topics' objects.
+/// Fails if an object of a topic or a pack is an orphan or is missing. Returns the keys of all these objects.
 pub fn check(tiered: &TieredCluster) -> Result<BTreeSet<String>> {
     let image = Backup::decode(&std::fs::read(tiered.back_up_metadata()?)?.into())?.image()?;
     let mut named = BTreeSet::new();
     for (partition, log) in &image.remote.logs {
-        if let Some(manifest) = log.manifest {
-            named.extend(named_keys(&tiered.bucket, *partition, manifest.id)?);
-        }
+        named.extend(named_keys(&tiered.bucket, *partition, log)?);
     }
-    let stored = tiered.bucket.list(keys::TOPICS)?;
+    let stored = &tiered.bucket.list(keys::TOPICS)? | &tiered.bucket.list(keys::PACKS)?;
     for (what, keys) in [
         ("missing objects", &named - &stored),
         ("orphans", &stored - &named),
@@ -47,22 +45,36 @@ pub fn wait_for_none(tiered: &TieredCluster) -> Result<BTreeSet<String>> {
     )
 }
 
-/// Returns the keys of a manifest, its pages and its segments.
-fn named_keys(bucket: &Bucket, partition: PartitionId, manifest: ObjectId) -> Result<Vec<String>> {
-    let key = |kind: ObjectKind, id| kind.named(id).key(partition);
-    let mut named = vec![key(ObjectKind::Manifest, manifest)];
-    let Manifest {
-        pages, mut segments, ..
-    } = Manifest::decode(&bucket.read(&named[0])?)?;
+/// Returns the keys of the objects that hold a remote log's manifest, pages and segments.
+fn named_keys(bucket: &Bucket, partition: PartitionId, log: &RemoteLog) -> Result<Vec<String>> {
+    let Some(manifest) = log.manifest else {
+        return Ok(Vec::new());
+    };
+    let (key, range) = ObjectKind::Manifest.named(manifest.id).locate(
+        partition,
+        log.packs.map(|it| it.manifest),
+        0..manifest.size_bytes.into(),
+    );
+    let object = bucket.read(&key)?;
+    let bytes = object
+        .get(range.start as usize..range.end as usize)
+        .with_context(|| format!("{key} is too short"))?;
+    let (
+        Manifest {
+            pages, mut segments, ..
+        },
+        mut named,
+    ) = (Manifest::decode(bytes)?, vec![key]);
     for entry in &pages {
-        let page = key(ObjectKind::Page, entry.object.id);
+        let page = ObjectKind::Page.named(entry.object.id).key(partition);
         segments.extend_from_slice(Page::decode(&bucket.read(&page)?)?.live_segments(entry));
         named.push(page);
     }
-    named.extend(
-        segments
-            .iter()
-            .map(|segment| key(ObjectKind::Segment, segment.id)),
-    );
+    named.extend(segments.iter().map(|it| {
+        ObjectKind::Segment
+            .named(it.id)
+            .locate(partition, it.packed, 0..0)
+            .0
+    }));
     Ok(named)
 }

@@ -31,7 +31,7 @@ pub struct ClosedSegment {
 }
 
 /// Consecutive batches of one closed segment, and everything else that their readers need.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogExcerpt {
     pub offsets: Range<Offset>,
     /// Whole batches with valid checksums. Batches that compaction has emptied are left out.

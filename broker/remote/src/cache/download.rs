@@ -1,11 +1,15 @@
 //! The download of one part of an object, and its verification.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use ids::PartitionId;
+use metadata::remote::PackPosition;
 
-use crate::format::{Chunk, FormatError, Manifest, Page, SegmentIndex, decode_snapshot};
+use crate::format::{
+    Chunk, FormatError, Manifest, Page, SegmentEntry, SegmentIndex, SegmentParts, decode_snapshot,
+};
 use crate::keys::ObjectName;
 use crate::step::{Outcome, StoreRequest};
 
@@ -24,6 +28,8 @@ pub(crate) enum PartKind {
     Page,
     Index,
     Snapshot,
+    /// A whole packed segment, for a merge.
+    Segment(SegmentEntry),
     /// `window_bytes` is how far the reader that asked for the chunks reads ahead.
     Batches {
         chunks: Vec<Chunk>,
@@ -38,6 +44,7 @@ pub(crate) enum Part {
     Page(Arc<Page>),
     Index(Arc<SegmentIndex>),
     Snapshot(Bytes),
+    Segment(Box<SegmentParts>),
     Batches(Block),
 }
 
@@ -67,6 +74,7 @@ pub struct UnreadableObject {
 #[derive(Clone, Debug)]
 pub struct Download {
     pub(crate) key: PartKey,
+    pub(crate) packed: Option<PackPosition>,
     pub(crate) size_bytes: u64,
     pub(crate) kind: PartKind,
 }
@@ -79,16 +87,21 @@ pub struct Downloaded {
     pub(super) result: Option<Result<Part, FormatError>>,
 }
 
-impl PartKey {
-    pub(crate) fn unreadable(&self, reason: FormatError) -> UnreadableObject {
-        UnreadableObject {
-            key: self.object.key(self.partition),
-            reason,
-        }
-    }
-}
-
 impl Download {
+    pub(crate) fn unreadable(&self, reason: FormatError) -> UnreadableObject {
+        let (key, _) = self.location();
+        UnreadableObject { key, reason }
+    }
+
+    fn location(&self) -> (String, Range<u64>) {
+        let PartKey {
+            partition,
+            object,
+            position,
+        } = self.key;
+        object.locate(partition, self.packed, position..position + self.size_bytes)
+    }
+
     /// Returns the partition whose readers wait for the download.
     pub fn partition(&self) -> PartitionId {
         self.key.partition
@@ -96,10 +109,8 @@ impl Download {
 
     /// Returns the request to send.
     pub fn request(&self) -> StoreRequest {
-        StoreRequest::Get {
-            key: self.key.object.key(self.key.partition),
-            range: self.key.position..self.key.position + self.size_bytes,
-        }
+        let (key, range) = self.location();
+        StoreRequest::Get { key, range }
     }
 
     /// Verifies and decodes the response. This reads every byte, so do not hold a lock on the cache meanwhile.
@@ -124,22 +135,18 @@ impl Download {
             PartKind::Page => Part::Page(Page::decode(&bytes)?.into()),
             PartKind::Index => Part::Index(SegmentIndex::decode(&bytes)?.into()),
             PartKind::Snapshot => Part::Snapshot(decode_snapshot(&bytes)?),
+            PartKind::Segment(entry) => Part::Segment(SegmentParts::decode(entry, &bytes)?.into()),
             PartKind::Batches { chunks, window_bytes } => {
                 let position = self.key.position;
-                let range = |chunk: &Chunk| {
-                    (chunk.positions.start - position) as usize..(chunk.positions.end - position) as usize
-                };
-                let is_intact =
-                    |chunk: &&Chunk| bytes.get(range(chunk)).map(crc32c::crc32c) == Some(chunk.crc);
                 // A reader gets the chunks before a damaged one, and an error when it reaches that one.
                 let last = chunks
                     .iter()
-                    .take_while(is_intact)
+                    .take_while(|chunk| chunk.is_intact(&bytes, position))
                     .last()
                     .ok_or(FormatError::Damaged)?;
                 Part::Batches(Block {
                     position,
-                    bytes: bytes.slice(..range(last).end).into(),
+                    bytes: bytes.slice(..(last.positions.end - position) as usize).into(),
                     window_bytes: *window_bytes,
                 })
             }
@@ -150,10 +157,6 @@ impl Download {
 impl Downloaded {
     /// Returns the object if it turned out to be missing or damaged.
     pub fn unreadable(&self) -> Option<UnreadableObject> {
-        Some(
-            self.download
-                .key
-                .unreadable(*self.result.as_ref()?.as_ref().err()?),
-        )
+        Some(self.download.unreadable(*self.result.as_ref()?.as_ref().err()?))
     }
 }

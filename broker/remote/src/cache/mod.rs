@@ -7,8 +7,7 @@ mod download;
 mod pool;
 
 use std::collections::VecDeque;
-
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use ids::{Moment, Offset, PartitionId};
 
@@ -29,36 +28,44 @@ pub enum RemoteError {
     Unreadable(UnreadableObject),
 }
 
+/// Limits how many partitions of a broker do one kind of work at once. Dropping a permit returns it.
+#[derive(Debug, Default)]
+pub(crate) struct Permits(Arc<()>);
+
+impl Permits {
+    /// Returns a permit unless `limit` of them are in use.
+    pub(crate) fn try_acquire(&self, limit: usize) -> Option<Arc<()>> {
+        (Arc::strong_count(&self.0) <= limit).then(|| Arc::clone(&self.0))
+    }
+}
+
 /// The parts of objects that were read recently.
 #[derive(Debug)]
 #[doc(alias = "RemoteIndexCache")]
 pub struct RemoteCache {
-    /// Alive while a partition is being compacted.
-    compaction: Weak<()>,
+    pub(crate) compactions: Permits,
+    pub(crate) merges: Permits,
     pub(crate) settings: RemoteSettings,
     records: Pool,
     /// Separate, so that a scan of records evicts nothing that finds them.
     indexes: Pool,
+    /// The downloads that a merge has not taken yet.
+    merge_inputs: Pool,
     queued: Vec<Download>,
     /// The offsets at which sequential readers continue, each with the size of its next download.
     sequential_reads: VecDeque<((PartitionId, Offset), u32)>,
 }
 
 impl RemoteCache {
-    /// Returns the permit to download a whole remote log for its compaction, unless another partition holds it.
-    pub(crate) fn compaction_permit(&mut self) -> Option<Arc<()>> {
-        let permit = (self.compaction.strong_count() == 0).then(Arc::default)?;
-        self.compaction = Arc::downgrade(&permit);
-        Some(permit)
-    }
-
     /// Creates an empty cache.
     pub fn new(settings: RemoteSettings) -> Self {
         Self {
-            compaction: Weak::new(),
+            compactions: Permits::default(),
+            merges: Permits::default(),
             settings,
             records: Pool::new(settings.record_cache_bytes),
             indexes: Pool::new(settings.index_cache_bytes),
+            merge_inputs: Pool::new(settings.segment_bytes.into()),
             queued: Vec::new(),
             sequential_reads: VecDeque::new(),
         }
@@ -92,16 +99,23 @@ impl RemoteCache {
             .find(wanted.key, now)
             .map(|(key, entry)| (key, entry.result.clone()))
         {
+            // It must count as unread until its merge takes it, or the next prefetch could evict it.
+            Some((_, Some(Ok(part @ Part::Segment(_))))) => return Ok(part),
             Some((key, Some(Ok(part)))) => {
                 pool.touch(key, Usage::InUse, now);
                 return Ok(part);
             }
-            Some((key, Some(Err(reason)))) => return Err(RemoteError::Unreadable(key.unreadable(reason))),
+            Some((_, Some(Err(reason)))) => return Err(RemoteError::Unreadable(wanted.unreadable(reason))),
             Some((_, None)) => {}
             None if pool.reserve(wanted.key, wanted.size_bytes, now) => self.queued.push(wanted),
             None => {}
         }
         Err(RemoteError::Pending)
+    }
+
+    /// Frees a segment that a merge has taken.
+    pub(crate) fn release_merge_input(&mut self, key: PartKey) {
+        self.merge_inputs.remove(key);
     }
 
     /// Adds a manifest that this broker has written, which saves its download.
@@ -142,6 +156,7 @@ impl RemoteCache {
         match kind {
             PartKind::Manifest | PartKind::Page | PartKind::Index => &mut self.indexes,
             PartKind::Snapshot | PartKind::Batches { .. } => &mut self.records,
+            PartKind::Segment(_) => &mut self.merge_inputs,
         }
     }
 }

@@ -164,7 +164,7 @@ impl Pool {
         self.entries.insert(key, entry);
     }
 
-    fn remove(&mut self, key: PartKey) -> Option<Entry> {
+    pub(super) fn remove(&mut self, key: PartKey) -> Option<Entry> {
         let entry = self.entries.remove(&key)?;
         self.used_bytes -= entry.charged_bytes;
         self.eviction_order.remove(&entry.rank(key));

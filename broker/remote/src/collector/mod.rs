@@ -1,11 +1,12 @@
 //! The work on the object store that belongs to no partition: verifying its identity, keeping a copy of the metadata in
-//! it, and deleting old copies, flushed write-ahead logs and the objects of deleted topics.
+//! it, and deleting old copies, flushed write-ahead logs, unused packs and the objects of deleted topics.
 //!
 //! Every broker runs this machine. A broker waits longer the higher its ID is, so the first one whose store works
 //! writes each copy, and that broker also cleans up. Two at once do no harm.
 
 mod context;
 mod identity;
+mod packs;
 mod schedule;
 mod topics;
 mod wals;
@@ -21,6 +22,7 @@ use metadata::wal::WalImage;
 
 pub use self::context::{ClusterName, CollectorContext, CollectorStep};
 use self::identity::IdentityCheck;
+use self::packs::PackSweep;
 use self::schedule::CopySchedule;
 use self::topics::TopicSweep;
 use self::wals::WalSweep;
@@ -42,6 +44,7 @@ enum InFlight {
     OldCopies,
     Topics,
     Wals,
+    Packs,
 }
 
 /// The progress of deleting the metadata copies before the newest.
@@ -72,6 +75,7 @@ pub struct Collector {
     wals: Option<WalSweep>,
     /// The WALs in the image of the last sweep. `None` if a sweep is due even without a change.
     swept_wals: Option<WalImage>,
+    packs: PackSweep,
     sweep_at: Moment,
 }
 
@@ -93,6 +97,7 @@ impl Collector {
             topics: None,
             wals: None,
             swept_wals: None,
+            packs: PackSweep::new(settings),
             sweep_at: Moment::START,
         }
     }
@@ -129,6 +134,7 @@ impl Collector {
                 (self.problem, self.unattached_since) = (None, None);
                 self.plan_copy(ctx, store)
                     .or_else(|at| self.plan_cleanup(ctx, store).map_err(|other| at.min(other)))
+                    .or_else(|at| self.plan_packs(ctx, at))
             }
             _ => self.plan_identity(ctx),
         };
@@ -159,6 +165,7 @@ impl Collector {
             }
             (InFlight::OldCopies, Outcome::Listed(keys)) => self.old_copies = OldCopies::Listed(keys),
             (InFlight::OldCopies, _) => self.old_copies = OldCopies::Deleted,
+            (InFlight::Packs, outcome) => self.packs.complete(outcome, now),
             (InFlight::Wals, outcome) => {
                 if let Some(sweep) = &mut self.wals {
                     sweep.complete(outcome);
@@ -236,7 +243,10 @@ impl Collector {
         self.own_copy
             .take_if(|image| image.next_offset < store.copied_offset);
         match self.own_copy.clone() {
-            Some(image) if image.next_offset == store.copied_offset => self.maybe_start_sweep(image, ctx.now),
+            Some(image) if image.next_offset == store.copied_offset => {
+                self.packs.on_copied(&image, ctx.now);
+                self.maybe_start_sweep(image, ctx.now);
+            }
             Some(_) => return Err(never),
             None => {}
         }
@@ -263,6 +273,13 @@ impl Collector {
         }
     }
 
+    fn plan_packs(&mut self, ctx: &CollectorContext<'_>, idle_until: Moment) -> Planned {
+        match self.packs.next_step(ctx.image, ctx.now) {
+            Ok(step) => Ok((InFlight::Packs, step)),
+            Err(due_at) => Err(due_at.map_or(idle_until, |at| at.min(idle_until))),
+        }
+    }
+
     fn maybe_start_sweep(&mut self, image: Arc<Image>, now: Moment) {
         if self.topics.is_some() {
             return;
@@ -275,6 +292,7 @@ impl Collector {
         if has_deleted_topics || self.sweep_at <= now {
             self.sweep_at = now.after(self.settings.sweep_interval.min(SWEEP_INTERVAL_MAX));
             (self.old_copies, self.swept_wals) = (OldCopies::Unlisted, None);
+            self.packs.request_listing();
             self.topics = Some(TopicSweep::new(
                 image,
                 now.after(self.settings.delete_delay),

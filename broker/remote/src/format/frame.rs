@@ -6,7 +6,8 @@
 //! All numbers are big-endian. A list is a u32 count followed by its items.
 
 use bytes::{Buf, BufMut, Bytes, TryGetError};
-use ids::Offset;
+use ids::{MetadataOffset, Offset, PartitionId, PartitionIndex, TopicId, Uuid};
+use metadata::remote::ObjectId;
 
 /// The reason why bytes from the store cannot be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -64,6 +65,32 @@ pub(super) fn decode_versions<T>(
     require(body.is_empty()).map(|()| decoded)
 }
 
+/// Encodes the directory with which a WAL object or a pack starts: its size as u32, and then a framed list.
+pub(super) fn encode_directory<T>(magic: &[u8; 4], items: &[T], put: impl Fn(&T, &mut Vec<u8>)) -> Bytes {
+    let directory = encode(magic, |out| put_list(out, items, put));
+    [&(directory.len() as u32).to_be_bytes(), &directory[..]]
+        .concat()
+        .into()
+}
+
+/// Returns how many bytes from the start of a WAL object or a pack its directory takes.
+pub fn directory_bytes(start: &[u8]) -> u64 {
+    4 + start
+        .first_chunk()
+        .map_or(0, |size| u64::from(u32::from_be_bytes(*size)))
+}
+
+pub(super) fn decode_directory<T>(
+    magic: &[u8; 4],
+    start: &[u8],
+    get: impl Fn(&mut &[u8]) -> Decoded<T>,
+) -> Decoded<Vec<T>> {
+    let directory = start
+        .get(4..directory_bytes(start) as usize)
+        .ok_or(FormatError::Damaged)?;
+    decode(magic, directory, |body| get_list(body, get))
+}
+
 pub(super) fn require(condition: bool) -> Decoded<()> {
     condition.then_some(()).ok_or(FormatError::Damaged)
 }
@@ -91,4 +118,28 @@ pub(super) fn get_offset(body: &mut &[u8]) -> Decoded<Offset> {
 /// Reads a number for which −1 means none.
 pub(super) fn get_optional(body: &mut &[u8]) -> Decoded<Option<i64>> {
     Ok(Some(body.try_get_i64()?).filter(|it| 0 <= *it))
+}
+
+pub(super) fn put_id(id: ObjectId, out: &mut Vec<u8>) {
+    out.put_i64(id.written_at.0);
+    out.put_u64(id.random);
+}
+
+pub(super) fn get_id(body: &mut &[u8]) -> Decoded<ObjectId> {
+    Ok(ObjectId {
+        written_at: MetadataOffset(body.try_get_i64()?),
+        random: body.try_get_u64()?,
+    })
+}
+
+pub(super) fn put_partition(partition: PartitionId, out: &mut Vec<u8>) {
+    out.put_slice(&partition.topic.0.to_bytes());
+    out.put_i32(partition.index.0);
+}
+
+pub(super) fn get_partition(body: &mut &[u8]) -> Decoded<PartitionId> {
+    Ok(PartitionId {
+        topic: TopicId(Uuid::from_bytes(body.try_get_u128()?.to_be_bytes())),
+        index: PartitionIndex(body.try_get_i32()?),
+    })
 }

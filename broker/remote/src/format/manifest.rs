@@ -9,16 +9,19 @@
 //! summary:       start i64 | end i64 | bytes u64 | segments u32 | max timestamp i64 | timestamp for retention i64
 //! ```
 //! Only diskless topics need version 2. It appends one i64 for each entry, [`Summary::aborted_from`], and to a manifest
-//! also the cleaned offset i64 and the delete horizon i64. For each of these, −1 means none.
+//! also the cleaned offset i64 and the delete horizon i64. For each of these, −1 means none. A manifest then ends with a
+//! list of its packed segments: index of the segment entry u32 | object ID of the pack | position in the pack u32.
 
 use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes};
 use ids::{LeaderEpoch, MetadataOffset, Offset};
-use metadata::remote::{ObjectId, ObjectRef};
+use metadata::remote::{ObjectId, ObjectRef, PackPosition};
 use partition_log::{EpochEntry, LeaderEpochCache};
 
-use super::frame::{self, Decoded, FormatError, get_list, get_offset, get_optional, put_list, require};
+use super::frame::{
+    self, Decoded, FormatError, get_id, get_list, get_offset, get_optional, put_id, put_list, require,
+};
 
 const MANIFEST_MAGIC: &[u8; 4] = b"MRMF";
 const PAGE_MAGIC: &[u8; 4] = b"MRPG";
@@ -64,6 +67,8 @@ pub struct SegmentEntry {
     pub index_bytes: u32,
     /// Zero unless the segment ends where a local segment did.
     pub snapshot_bytes: u32,
+    /// Set if the segment has no object of its own. A page never lists such a segment.
+    pub packed: Option<PackPosition>,
 }
 
 /// The totals of one segment or of consecutive ones.
@@ -95,6 +100,14 @@ impl Manifest {
             .chain(self.segments.iter().map(|it| it.summary))
     }
 
+    /// Returns the offset at which the oldest pack with one of its segments was written.
+    pub(crate) fn oldest_pack(&self) -> Option<MetadataOffset> {
+        self.segments
+            .iter()
+            .filter_map(|it| Some(it.packed?.pack.written_at))
+            .min()
+    }
+
     /// Encodes the manifest.
     ///
     /// # Panics
@@ -104,8 +117,9 @@ impl Manifest {
             is_contiguous(self.summaries()),
             "a remote segment must start where the previous one ends"
         );
-        let is_extended =
-            self.cleaned != Cleaned::default() || self.summaries().any(|it| it.aborted_from.is_some());
+        let is_extended = self.cleaned != Cleaned::default()
+            || self.oldest_pack().is_some()
+            || self.summaries().any(|it| it.aborted_from.is_some());
         frame::encode_version(MANIFEST_MAGIC, 1 + u16::from(is_extended), |out| {
             put_list(out, self.epochs.entries(), |entry, out| {
                 out.put_i32(entry.epoch.0);
@@ -114,9 +128,7 @@ impl Manifest {
             put_list(out, &self.pages, PageEntry::put);
             put_list(out, &self.segments, SegmentEntry::put);
             if is_extended {
-                self.summaries().for_each(|it| it.put_extension(out));
-                out.put_i64(self.cleaned.end.0);
-                out.put_i64(self.cleaned.delete_horizon.unwrap_or(-1));
+                self.put_extension(out);
             }
         })
     }
@@ -140,21 +152,44 @@ impl Manifest {
                 cleaned: Cleaned::default(),
             };
             if version == 2 {
-                manifest
-                    .pages
-                    .iter_mut()
-                    .try_for_each(|it| it.summary.get_extension(body))?;
-                manifest
-                    .segments
-                    .iter_mut()
-                    .try_for_each(|it| it.summary.get_extension(body))?;
-                manifest.cleaned = Cleaned {
-                    end: get_offset(body)?,
-                    delete_horizon: get_optional(body)?,
-                };
+                manifest.get_extension(body)?;
             }
             require(is_contiguous(manifest.summaries())).map(|()| manifest)
         })
+    }
+
+    fn put_extension(&self, out: &mut Vec<u8>) {
+        self.summaries().for_each(|it| it.put_extension(out));
+        out.put_i64(self.cleaned.end.0);
+        out.put_i64(self.cleaned.delete_horizon.unwrap_or(-1));
+        let numbered = self.segments.iter().zip(0..);
+        let packed: Vec<_> = numbered
+            .filter_map(|(it, index)| Some((index, it.packed?)))
+            .collect();
+        put_list(out, &packed, |(index, it), out| {
+            out.put_u32(*index);
+            put_id(it.pack, out);
+            out.put_u32(it.position);
+        });
+    }
+
+    fn get_extension(&mut self, body: &mut &[u8]) -> Decoded<()> {
+        let pages = self.pages.iter_mut().map(|it| &mut it.summary);
+        for summary in pages.chain(self.segments.iter_mut().map(|it| &mut it.summary)) {
+            summary.get_extension(body)?;
+        }
+        self.cleaned = Cleaned {
+            end: get_offset(body)?,
+            delete_horizon: get_optional(body)?,
+        };
+        for _ in 0..body.try_get_u32()? {
+            let entry = self.segments.get_mut(body.try_get_u32()? as usize);
+            entry.ok_or(FormatError::Damaged)?.packed = Some(PackPosition {
+                pack: get_id(body)?,
+                position: body.try_get_u32()?,
+            });
+        }
+        Ok(())
     }
 }
 
@@ -241,6 +276,7 @@ impl SegmentEntry {
             summary: Summary::get(body)?,
             index_bytes: body.try_get_u32()?,
             snapshot_bytes: body.try_get_u32()?,
+            packed: None,
         };
         require(u32::try_from(entry.summary.size_bytes).is_ok()).map(|()| entry)
     }
@@ -301,16 +337,4 @@ fn is_contiguous(summaries: impl Iterator<Item = Summary> + Clone) -> bool {
         .clone()
         .zip(summaries.skip(1))
         .all(|(one, next)| one.end == next.start)
-}
-
-fn put_id(id: ObjectId, out: &mut Vec<u8>) {
-    out.put_i64(id.written_at.0);
-    out.put_u64(id.random);
-}
-
-fn get_id(body: &mut &[u8]) -> Decoded<ObjectId> {
-    Ok(ObjectId {
-        written_at: MetadataOffset(body.try_get_i64()?),
-        random: body.try_get_u64()?,
-    })
 }

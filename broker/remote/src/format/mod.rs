@@ -1,13 +1,19 @@
 //! The byte formats of the objects. A released format version never changes; a new one needs a feature level.
 
+mod copy_job;
 mod frame;
 mod identity;
 mod manifest;
+mod pack;
 mod segment;
+mod segment_parts;
 mod wal;
 
-pub use self::frame::FormatError;
+pub use self::copy_job::{CopiedSegment, CopyJob};
+pub use self::frame::{FormatError, directory_bytes};
 pub use self::identity::StoreIdentity;
 pub use self::manifest::{Cleaned, Manifest, Page, PageEntry, SegmentEntry, Summary};
-pub use self::segment::{Chunk, CopiedSegment, CopyJob, SegmentIndex, decode_snapshot};
+pub use self::pack::{PackDirectory, PackItem, PackedManifest};
+pub use self::segment::{Chunk, SegmentIndex, decode_snapshot};
+pub(crate) use self::segment_parts::SegmentParts;
 pub use self::wal::{WalDirectory, WalObject, WalSlice};

@@ -9,13 +9,11 @@
 use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes};
-use ids::{Offset, PartitionId, ProducerId};
-use metadata::remote::ObjectId;
-use partition_log::{AbortedTxn, BatchBuffer, LeaderEpochCache, LogExcerpt};
+use ids::{Offset, ProducerId};
+use partition_log::AbortedTxn;
 
 use super::frame::{self, Decoded, FormatError, get_list, get_offset, put_list, require};
-use super::manifest::{SegmentEntry, Summary};
-use crate::keys::ObjectKind;
+use super::manifest::Summary;
 
 const INDEX_MAGIC: &[u8; 4] = b"MRIX";
 const SNAPSHOT_MAGIC: &[u8; 4] = b"MRPS";
@@ -39,104 +37,16 @@ pub struct Chunk {
     pub crc: u32,
 }
 
-/// The upload of one segment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CopyJob {
-    pub partition: PartitionId,
-    pub id: ObjectId,
-    /// The first argument of [`partition_log::ReadView::excerpt`].
-    pub from: Offset,
-    /// The second argument of [`partition_log::ReadView::excerpt`].
-    pub max_bytes: u32,
-    pub chunk_bytes: u32,
-    /// Earlier segments may have been written while a transaction was open.
-    pub is_diskless: bool,
-}
-
-/// A segment that is ready to be added to a manifest.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CopiedSegment {
-    pub entry: SegmentEntry,
-    pub epochs: LeaderEpochCache,
-}
-
-impl CopyJob {
-    /// Returns the key of the object.
-    pub fn key(&self) -> String {
-        ObjectKind::Segment.named(self.id).key(self.partition)
-    }
-
-    /// Returns the parts of the object, and its description. The batches are not copied.
-    pub fn encode(&self, excerpt: LogExcerpt) -> (Vec<Bytes>, CopiedSegment) {
-        let chunks = split_into_chunks(&BatchBuffer(excerpt.batches.clone()), self.chunk_bytes);
-        let max_timestamp = chunks.iter().map(|chunk| chunk.max_timestamp).max().unwrap_or(-1);
-        let ended_here = excerpt
-            .aborted
-            .iter()
-            .filter(|it| self.is_diskless && it.last_offset < excerpt.offsets.end);
-        let aborted_from = ended_here
-            .map(|it| it.first_offset)
-            .min()
-            .filter(|it| *it < excerpt.offsets.start);
-        let index = SegmentIndex {
-            chunks,
-            aborted: excerpt.aborted,
-        }
-        .encode();
-        let snapshot = match excerpt.producer_snapshot.is_empty() {
-            true => Bytes::new(),
-            false => frame::encode(SNAPSHOT_MAGIC, |out| out.put_slice(&excerpt.producer_snapshot)),
-        };
-        let entry = SegmentEntry {
-            id: self.id,
-            summary: Summary {
-                start: excerpt.offsets.start,
-                end: excerpt.offsets.end,
-                size_bytes: excerpt.batches.len() as u64,
-                segments: 1,
-                max_timestamp,
-                largest_timestamp: if 0 <= max_timestamp {
-                    max_timestamp
-                } else {
-                    excerpt.largest_timestamp
-                },
-                aborted_from,
-            },
-            index_bytes: index.len() as u32,
-            snapshot_bytes: snapshot.len() as u32,
-        };
-        (
-            vec![excerpt.batches, index, snapshot],
-            CopiedSegment {
-                entry,
-                epochs: excerpt.epochs,
-            },
-        )
-    }
-}
-
-fn split_into_chunks(batches: &BatchBuffer, chunk_bytes: u32) -> Vec<Chunk> {
-    let (mut chunks, mut start, mut max_timestamp) = (Vec::new(), 0, -1);
-    for (position, header) in batches.headers() {
-        let end = position + header.size();
-        max_timestamp = header.max_timestamp.max(max_timestamp);
-        if chunk_bytes as usize <= end - start || end == batches.0.len() {
-            chunks.push(Chunk {
-                positions: start as u64..end as u64,
-                end: Offset(header.last_offset()).next(),
-                max_timestamp,
-                crc: crc32c::crc32c(&batches.0[start..end]),
-            });
-            (start, max_timestamp) = (end, -1);
-        }
-    }
-    chunks
-}
-
 impl Chunk {
     /// Returns the size of its batches.
     pub fn size_bytes(&self) -> u64 {
         self.positions.end - self.positions.start
+    }
+
+    /// Returns true if `batches` have this chunk unchanged. They start at `position` of the segment.
+    pub(crate) fn is_intact(&self, batches: &[u8], position: u64) -> bool {
+        let range = (self.positions.start - position) as usize..(self.positions.end - position) as usize;
+        batches.get(range).map(crc32c::crc32c) == Some(self.crc)
     }
 
     /// Reads a chunk as if it were the first of its segment.
@@ -152,6 +62,18 @@ impl Chunk {
 }
 
 impl SegmentIndex {
+    /// Returns false if this is the index of another segment.
+    pub(crate) fn matches(&self, segment: &Summary) -> bool {
+        match self.chunks.last() {
+            Some(last) => {
+                last.positions.end == segment.size_bytes
+                    && segment.start < last.end
+                    && last.end <= segment.end
+            }
+            None => segment.size_bytes == 0,
+        }
+    }
+
     /// Encodes the index.
     pub fn encode(&self) -> Bytes {
         frame::encode(INDEX_MAGIC, |out| {
@@ -196,6 +118,13 @@ impl SegmentIndex {
             })?;
             Ok(Self { chunks, aborted })
         })
+    }
+}
+
+pub(super) fn encode_snapshot(producer_snapshot: &[u8]) -> Bytes {
+    match producer_snapshot.is_empty() {
+        true => Bytes::new(),
+        false => frame::encode(SNAPSHOT_MAGIC, |out| out.put_slice(producer_snapshot)),
     }
 }
 

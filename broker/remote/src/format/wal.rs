@@ -9,9 +9,9 @@
 use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes};
-use ids::{LeaderEpoch, Offset, PartitionId, PartitionIndex, TopicId, Uuid};
+use ids::{LeaderEpoch, Offset, PartitionId};
 
-use super::frame::{self, Decoded, FormatError, get_list, get_offset, put_list, require};
+use super::frame::{self, Decoded, FormatError, get_offset, get_partition, put_partition, require};
 
 const MAGIC: &[u8; 4] = b"MRWD";
 
@@ -46,12 +46,8 @@ impl WalObject {
     /// Encodes slices and their batches.
     pub fn new(parts: Vec<(WalSlice, Bytes)>) -> Self {
         let (slices, batches): (Vec<_>, Vec<Bytes>) = parts.into_iter().unzip();
-        let directory = frame::encode(MAGIC, |out| put_list(out, &slices, WalSlice::put));
-        let size = (directory.len() as u32).to_be_bytes();
-        let parts: Vec<&[u8]> = [&size[..], &directory]
-            .into_iter()
-            .chain(batches.iter().map(|it| &it[..]))
-            .collect();
+        let directory = frame::encode_directory(MAGIC, &slices, WalSlice::put);
+        let parts: Vec<Bytes> = [directory].into_iter().chain(batches).collect();
         Self {
             bytes: parts.concat().into(),
             slices,
@@ -61,21 +57,13 @@ impl WalObject {
 }
 
 impl WalDirectory {
-    /// Returns how many bytes from the start of an object [`Self::decode`] needs.
-    pub fn size_bytes(start: &[u8]) -> u64 {
-        4 + start
-            .first_chunk()
-            .map_or(0, |size| u64::from(u32::from_be_bytes(*size)))
-    }
-
     /// Decodes the directory at the start of an object.
     ///
     /// # Errors
     /// It is damaged or has an unknown version.
     pub fn decode(start: &[u8]) -> Result<Self, FormatError> {
-        let mut position = Self::size_bytes(start);
-        let directory = start.get(4..position as usize).ok_or(FormatError::Damaged)?;
-        let slices = frame::decode(MAGIC, directory, |body| get_list(body, WalSlice::get))?;
+        let mut position = frame::directory_bytes(start);
+        let slices = frame::decode_directory(MAGIC, start, WalSlice::get)?;
         let located = slices.into_iter().map(|slice| {
             let positions = position..position + u64::from(slice.size_bytes);
             position = positions.end;
@@ -87,8 +75,7 @@ impl WalDirectory {
 
 impl WalSlice {
     fn put(&self, out: &mut Vec<u8>) {
-        out.put_slice(&self.partition.topic.0.to_bytes());
-        out.put_i32(self.partition.index.0);
+        put_partition(self.partition, out);
         out.put_i32(self.leader_epoch.0);
         for offset in [
             self.epoch_start,
@@ -105,10 +92,7 @@ impl WalSlice {
 
     fn get(body: &mut &[u8]) -> Decoded<Self> {
         let slice = Self {
-            partition: PartitionId {
-                topic: TopicId(Uuid::from_bytes(body.try_get_u128()?.to_be_bytes())),
-                index: PartitionIndex(body.try_get_i32()?),
-            },
+            partition: get_partition(body)?,
             leader_epoch: LeaderEpoch(body.try_get_i32()?),
             epoch_start: get_offset(body)?,
             committed: get_offset(body)?..get_offset(body)?,

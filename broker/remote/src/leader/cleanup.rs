@@ -110,7 +110,7 @@ impl Cleanup {
     pub(super) fn next_request(
         &mut self,
         ctx: &mut LeaderContext<'_>,
-        staged: [&[CopiedSegment]; 2],
+        staged: [&[CopiedSegment]; 3],
     ) -> Option<StoreRequest> {
         if ctx.now < self.paused_until {
             return None;
@@ -142,7 +142,7 @@ impl Cleanup {
     fn continue_sweep(
         &mut self,
         ctx: &mut LeaderContext<'_>,
-        staged: [&[CopiedSegment]; 2],
+        staged: [&[CopiedSegment]; 3],
     ) -> Result<Option<StoreRequest>, RemoteError> {
         if self.is_sweep_due(ctx.now) {
             self.sweep = Some(Sweep::start(ctx, staged)?);
@@ -199,7 +199,7 @@ impl Cleanup {
 }
 
 impl Sweep {
-    fn start(ctx: &mut LeaderContext<'_>, staged: [&[CopiedSegment]; 2]) -> Result<Self, RemoteError> {
+    fn start(ctx: &mut LeaderContext<'_>, staged: [&[CopiedSegment]; 3]) -> Result<Self, RemoteError> {
         let manifest = ctx.reader().manifest()?;
         let segments = manifest
             .segments

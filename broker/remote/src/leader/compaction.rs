@@ -9,7 +9,7 @@ use ids::Offset;
 
 use super::compaction_step::{CompactionStep, RangeEnd};
 use super::context::{LeaderContext, LeaderStep};
-use super::update::Update;
+use super::update::{Update, UpdateKind};
 use crate::cache::RemoteError;
 use crate::format::{Cleaned, CopiedSegment, Manifest, Summary};
 use crate::reader::RemoteRead;
@@ -87,7 +87,7 @@ impl Compaction {
         else {
             return Ok(None);
         };
-        let permit = ctx.cache.compaction_permit().ok_or(RemoteError::Pending)?;
+        let permit = ctx.cache.compactions.try_acquire(1).ok_or(RemoteError::Pending)?;
         let producer_snapshot = match offset == ctx.log().end {
             true => ctx.reader().restart_point(offset)?.producer_snapshot,
             false => Bytes::new(),
@@ -189,12 +189,7 @@ impl Compaction {
         let epochs = ctx.reader().manifest()?.epochs.clone();
         let later = ctx.reader().segments(|it| self.end.offset < it.end)?;
         let entries = self.staged.iter().map(|it| it.entry).chain(later);
-        let segments: Vec<_> = entries
-            .map(|entry| CopiedSegment {
-                entry,
-                epochs: Default::default(),
-            })
-            .collect();
+        let segments: Vec<_> = entries.map(CopiedSegment::from).collect();
         let manifest = Manifest {
             epochs,
             cleaned: self.cleaned,
@@ -202,7 +197,7 @@ impl Compaction {
         };
         Ok(Update {
             needs_sweep: true,
-            is_compaction: true,
+            kind: UpdateKind::Compaction,
             ..Update::for_manifest(ctx, manifest, &segments)?
         })
     }

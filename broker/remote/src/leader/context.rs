@@ -1,14 +1,17 @@
 //! The inputs and the steps of a leader's task.
 
+use std::sync::Arc;
+
 use ids::{Moment, Offset, PartitionId};
 use metadata::image::Image;
 use metadata::remote::{ObjectId, RemoteChange, RemoteLog};
 use partition_log::{LeaderEpochCache, RestartPoint};
 
 use super::compaction_step::CompactionStep;
-use crate::cache::RemoteCache;
-use crate::format::CopyJob;
+use crate::cache::{RemoteCache, UnreadableObject};
+use crate::format::{CopyJob, PackItem};
 use crate::keys::partition_prefix;
+use crate::pack_catalog::PackCatalog;
 use crate::reader::RemoteReader;
 use crate::replica::LocalLog;
 use crate::settings::{RemoteSettings, TopicPolicy};
@@ -25,6 +28,8 @@ pub struct LeaderContext<'a> {
     pub is_serving: bool,
     /// [`crate::Collector::is_store_verified`].
     pub is_store_verified: bool,
+    /// [`crate::WalStatus::packs`], which a diskless partition needs after a metadata rollback.
+    pub packs: Option<Result<Arc<PackCatalog>, UnreadableObject>>,
     pub cache: &'a mut RemoteCache,
     pub now: Moment,
     pub wall_ms: i64,
@@ -39,8 +44,13 @@ pub enum LeaderStep {
     Wait(Moment),
     /// Report [`partition_log::ReadView::tail`] at this offset as `Inspected`.
     Inspect(Offset),
-    /// Read the excerpt, encode it, and upload it. The outcome is `Copied`, or `Rejected` if there is no excerpt.
+    /// Read the excerpt, encode it, and upload it, through the [`crate::PackQueue`] if the job says so. The outcome is
+    /// `Copied`, or `Rejected` if there is no excerpt.
     Copy(CopyJob),
+    /// Only read the excerpt. The outcome is `Excerpt`, or `Rejected` if there is none.
+    Read(CopyJob),
+    /// Add the item to the [`crate::PackQueue`]. The outcome is `Packed` or `Failed`.
+    Pack(PackItem),
     Store(StoreRequest),
     /// Send the change to the controller. The outcome is `Done`, `Rejected`, or `Failed` without a response.
     Commit(RemoteChange),
@@ -93,6 +103,7 @@ impl LeaderContext<'_> {
             max_bytes: self.settings().segment_bytes,
             chunk_bytes: self.settings().chunk_bytes,
             is_diskless: self.is_diskless(),
+            is_packed: false,
         }
     }
 

@@ -6,6 +6,7 @@ use ids::{Moment, Offset};
 use partition_log::{ClosedSegment, LogTail};
 
 use super::context::LeaderContext;
+use crate::cache::RemoteError;
 use crate::format::{CopiedSegment, CopyJob};
 
 /// A long backlog is committed at least this often, so that local retention can follow it.
@@ -58,6 +59,21 @@ impl Copier {
             && (settings.page_segments <= self.staged.len()
                 || COMMIT_AFTER <= ctx.now.since(self.first_staged_at));
         (self.is_within_segment() || (is_due && !must_commit)).then(|| ctx.copy_job(self.position(ctx)))
+    }
+
+    /// Returns true if the rest of the local log is small enough for a pack. A partition whose merges have fallen far behind
+    /// stops packing, which limits the size of its manifest.
+    pub(super) fn can_pack(&self, ctx: &mut LeaderContext<'_>, tail: LogTail) -> Result<bool, RemoteError> {
+        let settings = ctx.settings().packs;
+        if !ctx.is_diskless() || u64::from(settings.item_bytes_max) <= tail.size_bytes {
+            return Ok(false);
+        }
+        let manifest = ctx.reader().manifest()?;
+        let entries = manifest
+            .segments
+            .iter()
+            .chain(self.staged.iter().map(|it| &it.entry));
+        Ok(entries.filter(|it| it.packed.is_some()).count() < 2 * settings.merge_segments)
     }
 
     pub(super) fn on_copied(&mut self, segment: CopiedSegment, now: Moment) {

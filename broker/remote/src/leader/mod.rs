@@ -4,7 +4,7 @@
 //!  every task interval:  inspect the log ─► commit the log start that retention requires
 //!                                        ─► upload segments ─► upload a manifest ─► commit the pointer
 //!  in between:           delete dropped objects, sweep for orphans
-//!  diskless partitions:  upload each closed segment at once, and compact the remote log
+//!  diskless partitions:  upload each closed segment at once, merge packed segments, and compact the remote log
 //! ```
 //!
 //! The task has one step in flight, and derives the next one from the current image. A commit stays in doubt until the
@@ -15,6 +15,7 @@ mod compaction;
 mod compaction_step;
 mod context;
 mod copy;
+mod merge;
 mod plan;
 mod recovery;
 mod update;
@@ -32,8 +33,9 @@ use self::compaction::Compaction;
 pub use self::compaction_step::CompactionStep;
 pub use self::context::{LeaderContext, LeaderStep};
 use self::copy::Copier;
+use self::merge::Merger;
 use self::recovery::Recovery;
-use self::update::Update;
+use self::update::{Update, UpdateKind};
 use crate::cache::{RemoteError, UnreadableObject};
 use crate::replica::LocalLog;
 use crate::settings::RemoteSettings;
@@ -53,6 +55,7 @@ enum InFlight {
     Recovery,
     LogRepair,
     Compaction,
+    Merge,
     Resignation,
 }
 
@@ -76,6 +79,7 @@ pub struct LeaderTask {
     copier: Copier,
     cleanup: Cleanup,
     recovery: Recovery,
+    merger: Merger,
     compaction: Option<Compaction>,
     is_compaction_due: bool,
     /// A compaction up to this offset has found nothing to clean.
@@ -120,6 +124,7 @@ impl LeaderTask {
             copier: Copier::default(),
             cleanup: Cleanup::new(settings, now),
             recovery: Recovery::default(),
+            merger: Merger::default(),
             compaction: None,
             is_compaction_due: false,
             fruitless_end: Offset::ZERO,
@@ -132,7 +137,7 @@ impl LeaderTask {
 
     /// Returns the object that keeps the task from making progress.
     pub fn problem(&self) -> Option<&UnreadableObject> {
-        self.problem.as_ref()
+        self.problem.as_ref().or(self.merger.problem.as_ref())
     }
 
     /// Returns the number of segments that wait for their deletion.
@@ -199,6 +204,11 @@ impl LeaderTask {
         );
         match (in_flight, outcome, &mut self.update) {
             (InFlight::Compaction, outcome, _) => self.continue_compaction(outcome, now),
+            (InFlight::Merge, outcome, _) => {
+                if !self.merger.complete(outcome, &self.settings, now) {
+                    self.cleanup.request_sweep(now);
+                }
+            }
             (InFlight::Cleanup, outcome, _) => self.cleanup.complete(outcome, now),
             (InFlight::Recovery, outcome, _) => self.recovery.complete(outcome),
             (InFlight::Inspection(from), Outcome::Inspected(tail), _) => {
@@ -206,6 +216,9 @@ impl LeaderTask {
             }
             (InFlight::Copy, Outcome::Copied(segment), _) => self.copier.on_copied(segment, now),
             (InFlight::Upload, Outcome::Done, Some(update)) => drop(update.uploads.pop()),
+            (InFlight::Upload, Outcome::Packed(position), Some(update)) => {
+                update.on_manifest_packed(position)
+            }
             (InFlight::Copy | InFlight::Upload, Outcome::Failed, _) => {
                 self.update = None;
                 self.cleanup.request_sweep(now);
@@ -244,8 +257,10 @@ impl LeaderTask {
         if log.manifest.is_some() && log.manifest != before.manifest {
             self.copier.staged.clear();
         }
-        if update.is_compaction {
-            (self.compaction, self.must_evict) = (None, true);
+        match update.kind {
+            UpdateKind::Ordinary => {}
+            UpdateKind::Compaction => (self.compaction, self.must_evict) = (None, true),
+            UpdateKind::Merge => _ = self.merger.stop(),
         }
         if update.needs_sweep {
             self.cleanup.request_sweep(now);
@@ -271,6 +286,7 @@ impl LeaderTask {
 
     fn abandon_uploads(&mut self, now: Moment) {
         (self.update, self.copier, self.compaction) = (None, Copier::default(), None);
+        self.merger.stop();
         self.cleanup.request_sweep(now);
     }
 }

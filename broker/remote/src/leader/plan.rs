@@ -7,11 +7,12 @@ use partition_log::LogTail;
 
 use super::compaction::Compaction;
 use super::context::{LeaderContext, LeaderStep};
+use super::merge::MergeStep;
 use super::recovery::RecoveryStep;
 use super::update::Update;
 use super::{InFlight, LeaderTask};
 use crate::cache::RemoteError;
-use crate::format::Manifest;
+use crate::format::{CopyJob, Manifest};
 use crate::mutants::{self, Mutant};
 
 type Planned = Result<Option<(InFlight, LeaderStep)>, RemoteError>;
@@ -71,10 +72,11 @@ impl LeaderTask {
             leader_epoch: self.leader_epoch,
             log: update.log,
         };
-        match update.uploads.last() {
-            Some(upload) => Ok(Some((InFlight::Upload, LeaderStep::Store(upload.clone())))),
-            None if update.is_accepted => Err(RemoteError::Pending),
-            None => Ok(Some((InFlight::Commit, LeaderStep::Commit(change)))),
+        match (update.uploads.last(), &update.unpacked_manifest) {
+            (Some(upload), _) => Ok(Some((InFlight::Upload, LeaderStep::Store(upload.clone())))),
+            (None, Some((item, _))) => Ok(Some((InFlight::Upload, LeaderStep::Pack(item.clone())))),
+            (None, None) if update.is_accepted => Err(RemoteError::Pending),
+            (None, None) => Ok(Some((InFlight::Commit, LeaderStep::Commit(change)))),
         }
     }
 
@@ -103,6 +105,7 @@ impl LeaderTask {
             Self::plan_epochs,
             Self::plan_retention,
             Self::plan_cleanup,
+            Self::plan_merge,
             Self::plan_copy,
             Self::plan_compaction,
         ] {
@@ -161,13 +164,39 @@ impl LeaderTask {
             return self.continue_update(ctx, Update::for_pointer(ctx.log()));
         }
         let compacted = self.compaction.as_ref().map_or(&[][..], |it| &it.staged);
-        let request = self.cleanup.next_request(ctx, [&self.copier.staged, compacted]);
+        let request = self
+            .cleanup
+            .next_request(ctx, [&self.copier.staged, compacted, self.merger.staged()]);
         Ok(request.map(|request| (InFlight::Cleanup, LeaderStep::Store(request))))
+    }
+
+    /// A merge and a compaction exclude each other, because each replaces whole segments.
+    fn plan_merge(&mut self, ctx: &mut LeaderContext<'_>, _: LogTail) -> Planned {
+        require_store(ctx)?;
+        if self.merger.is_obsolete(ctx) && self.merger.stop() {
+            self.cleanup.request_sweep(ctx.now);
+        }
+        if self.compaction.is_some() || !self.copier.staged.is_empty() {
+            return Ok(None);
+        }
+        match self.merger.next_step(ctx)? {
+            Some(MergeStep::Execute(step)) => Ok(Some((InFlight::Merge, step))),
+            Some(MergeStep::Commit(update)) => self.continue_update(ctx, update),
+            None => Ok(None),
+        }
     }
 
     fn plan_copy(&mut self, ctx: &mut LeaderContext<'_>, tail: LogTail) -> Planned {
         require_store(ctx)?;
         if let Some(job) = tail.closed.and_then(|segment| self.copier.next_job(ctx, segment)) {
+            let is_packed = self.copier.can_pack(ctx, tail)?;
+            // The broker reserves this much memory for the upload.
+            let max_bytes = job.max_bytes.min(tail.size_bytes.try_into().unwrap_or(u32::MAX));
+            let job = CopyJob {
+                is_packed,
+                max_bytes,
+                ..job
+            };
             return Ok(Some((InFlight::Copy, LeaderStep::Copy(job))));
         }
         if self.copier.is_within_segment()
@@ -189,7 +218,7 @@ impl LeaderTask {
         if let Some(policy) = ctx
             .policy
             .compaction
-            .filter(|_| self.is_compaction_due && self.compaction.is_none())
+            .filter(|_| self.is_compaction_due && self.compaction.is_none() && !self.merger.is_running())
         {
             self.compaction = Compaction::start(ctx, policy, self.fruitless_end)?;
             self.is_compaction_due = false;

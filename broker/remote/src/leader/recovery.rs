@@ -3,15 +3,18 @@
 //! A manifest is uploaded after its segments and has only committed records, so the newest one is usable even if its own
 //! commit never happened. The leader keeps as much of it as its local log agrees with.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use ids::Offset;
 
 use super::context::LeaderContext;
 use super::update::Update;
 use crate::cache::{RemoteError, UnreadableObject};
-use crate::format::{FormatError, Manifest, SegmentEntry};
+use crate::format::{FormatError, Manifest, PackedManifest, SegmentEntry};
 use crate::keys::{ObjectKind, ObjectName, partition_prefix};
+use crate::mutants::{self, Mutant};
+use crate::pack_catalog::PackCatalog;
 use crate::step::{Outcome, StoreRequest};
 
 /// Enough for a hundred million segments.
@@ -19,7 +22,11 @@ const MANIFEST_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 #[derive(Debug, Default)]
 pub(super) struct Recovery {
+    /// The partition's own objects, and its manifests in packs.
     stored: BTreeSet<ObjectName>,
+    packed_manifests: BTreeMap<ObjectName, PackedManifest>,
+    /// Set for a diskless partition.
+    catalog: Option<Arc<PackCatalog>>,
     listed_to: Option<String>,
     is_listed: bool,
     /// The manifest that is being examined, once it has been read.
@@ -40,24 +47,33 @@ impl Recovery {
         if !self.is_listed {
             return Ok(RecoveryStep::Request(ctx.list_request(self.listed_to.clone())));
         }
+        if ctx.is_diskless() && self.catalog.is_none() {
+            self.add_packs(ctx)?;
+        }
         while let Some(name) = self.newest_manifest(ctx) {
-            let key = name.key(ctx.partition);
+            let packed = self.packed_manifests.get(&name);
+            let size_bytes = packed.map_or(MANIFEST_BYTES_MAX, |it| it.object.size_bytes.into());
+            let (key, range) = name.locate(ctx.partition, packed.map(|it| it.position), 0..size_bytes);
             let reason = match self.candidate.clone() {
-                None => {
-                    return Ok(RecoveryStep::Request(StoreRequest::Get {
-                        key,
-                        range: 0..MANIFEST_BYTES_MAX,
-                    }));
-                }
+                None => return Ok(RecoveryStep::Request(StoreRequest::Get { key, range })),
                 Some(Ok(manifest)) if self.is_complete(ctx, &manifest) => return self.finish(ctx, manifest),
-                Some(Ok(_)) => FormatError::Damaged,
+                // The sweep that deleted its objects could not delete a manifest in a pack.
+                Some(Ok(manifest))
+                    if packed.is_some() && !own_objects(&manifest).any(|it| self.stored.contains(&it)) =>
+                {
+                    None
+                }
+                Some(Ok(_)) => Some(FormatError::Damaged),
                 // No local log shows what an older manifest would lose.
                 Some(Err(reason)) if ctx.is_diskless() => {
                     return Err(RemoteError::Unreadable(UnreadableObject { key, reason }));
                 }
-                Some(Err(reason)) => reason,
+                Some(Err(reason)) => Some(reason),
             };
-            self.skipped.get_or_insert(UnreadableObject { key, reason });
+            self.skipped = self
+                .skipped
+                .take()
+                .or(reason.map(|reason| UnreadableObject { key, reason }));
             self.stored.remove(&name);
             self.candidate = None;
         }
@@ -106,6 +122,36 @@ impl Recovery {
         }
     }
 
+    fn add_packs(&mut self, ctx: &LeaderContext<'_>) -> Result<(), RemoteError> {
+        let catalog = ctx
+            .packs
+            .clone()
+            .ok_or(RemoteError::Pending)?
+            .map_err(RemoteError::Unreadable)?;
+        if ctx.image.rollback.last.map(|it| it.floor.next_offset) != Some(catalog.written_below) {
+            return Err(RemoteError::Pending);
+        }
+        let manifests = catalog.manifests_of(ctx.partition).filter(|it| {
+            !mutants::is_selected(Mutant::PackedManifestsIgnored) || ctx.log().manifest == Some(it.object)
+        });
+        self.packed_manifests = manifests
+            .map(|it| (ObjectKind::Manifest.named(it.object.id), *it))
+            .collect();
+        self.stored.extend(self.packed_manifests.keys());
+        self.catalog = Some(catalog);
+        Ok(())
+    }
+
+    fn has_segment(&self, segment: &SegmentEntry) -> bool {
+        match segment.packed {
+            Some(it) => self
+                .catalog
+                .as_ref()
+                .is_some_and(|catalog| catalog.packs.contains(&it.pack)),
+            None => self.stored.contains(&ObjectKind::Segment.named(segment.id)),
+        }
+    }
+
     /// Manifests that the old pointer had already replaced do not count.
     fn newest_manifest(&self, ctx: &LeaderContext<'_>) -> Option<ObjectName> {
         let log = ctx.log();
@@ -120,8 +166,7 @@ impl Recovery {
 
     /// An uncommitted compaction can lose its oldest segments to a sweep, so a diskless manifest is never used in part.
     fn is_complete(&self, ctx: &LeaderContext<'_>, manifest: &Manifest) -> bool {
-        let is_stored = |it: &SegmentEntry| self.stored.contains(&ObjectKind::Segment.named(it.id));
-        (!ctx.is_diskless() || manifest.segments.iter().all(is_stored))
+        (!ctx.is_diskless() || manifest.segments.iter().all(|it| self.has_segment(it)))
             && manifest
                 .pages
                 .iter()
@@ -149,10 +194,7 @@ impl Recovery {
 
     /// Removes the segments at the end that a sweep has deleted as orphans, or from which the serving log has diverged.
     fn truncate(&self, ctx: &mut LeaderContext<'_>, manifest: &mut Manifest) -> Result<(), RemoteError> {
-        let is_swept = |it: &SegmentEntry| {
-            ctx.local.local_start <= it.summary.start
-                && !self.stored.contains(&ObjectKind::Segment.named(it.id))
-        };
+        let is_swept = |it: &SegmentEntry| ctx.local.local_start <= it.summary.start && !self.has_segment(it);
         if let Some(index) = manifest.segments.iter().position(is_swept) {
             manifest.segments.truncate(index);
         }
@@ -173,4 +215,14 @@ impl Recovery {
             manifest.segments = ctx.reader().page(&entry)?.live_segments(&entry).to_vec();
         }
     }
+}
+
+/// Returns the pages and segments that a manifest lists and that are not in packs.
+fn own_objects(manifest: &Manifest) -> impl Iterator<Item = ObjectName> {
+    let pages = manifest
+        .pages
+        .iter()
+        .map(|it| ObjectKind::Page.named(it.object.id));
+    let segments = manifest.segments.iter().filter(|it| it.packed.is_none());
+    pages.chain(segments.map(|it| ObjectKind::Segment.named(it.id)))
 }

@@ -1,26 +1,36 @@
 //! Builds the next version of a remote log: the objects to upload, the pointer to commit, and the objects that it drops.
 
 use bytes::Bytes;
-use ids::Offset;
-use metadata::remote::{ObjectRef, RemoteLog};
+use ids::{MetadataOffset, Offset};
+use metadata::remote::{ObjectRef, PackPosition, PackUsage, RemoteLog};
 
 use super::context::LeaderContext;
 use crate::cache::RemoteError;
-use crate::format::{CopiedSegment, Manifest, Page, PageEntry, SegmentEntry, Summary};
+use crate::format::{CopiedSegment, Manifest, PackItem, Page, PageEntry, SegmentEntry, Summary};
 use crate::keys::{ObjectKind, ObjectName};
 use crate::step::StoreRequest;
+
+/// The work that an update completes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum UpdateKind {
+    Ordinary,
+    Compaction,
+    Merge,
+}
 
 /// A change to a remote log that is not committed yet.
 #[derive(Debug)]
 pub(super) struct Update {
     /// The remaining uploads. The last one is sent first, so that the manifest is stored after its pages.
     pub uploads: Vec<StoreRequest>,
+    /// A manifest that follows the uploads into a pack, and the oldest pack of its segments.
+    pub unpacked_manifest: Option<(PackItem, MetadataOffset)>,
     /// The new pointer, with the version that it replaces.
     pub log: RemoteLog,
     pub dropped: Vec<ObjectName>,
     /// The update drops more than `dropped` lists.
     pub needs_sweep: bool,
-    pub is_compaction: bool,
+    pub kind: UpdateKind,
     /// The controller has committed it, and the image will show that.
     pub is_accepted: bool,
 }
@@ -30,10 +40,11 @@ impl Update {
     pub fn for_pointer(log: RemoteLog) -> Self {
         Self {
             uploads: Vec::new(),
+            unpacked_manifest: None,
             log,
             dropped: Vec::new(),
             needs_sweep: false,
-            is_compaction: false,
+            kind: UpdateKind::Ordinary,
             is_accepted: false,
         }
     }
@@ -63,9 +74,10 @@ impl Update {
         copied: &[CopiedSegment],
     ) -> Result<Self, RemoteError> {
         let mut update = Self::for_pointer(ctx.log());
+        let own_manifest = ctx.log().manifest.filter(|_| ctx.log().packs.is_none());
         update
             .dropped
-            .extend(ctx.log().manifest.map(|it| ObjectKind::Manifest.named(it.id)));
+            .extend(own_manifest.map(|it| ObjectKind::Manifest.named(it.id)));
         update.trim_pages(ctx, &mut manifest.pages)?;
         // The new segments stay in the manifest itself, where a recovery checks that they exist.
         update.drop_expired(ctx.log_start(), &mut manifest.segments);
@@ -90,7 +102,7 @@ impl Update {
             manifest.epochs.truncate_from_start(summary.start),
             manifest.epochs.truncate_from_end(summary.end),
         );
-        let object = update.add_upload(ctx, ObjectKind::Manifest, manifest.encode());
+        let object = update.add_manifest(ctx, &manifest);
         update.log = RemoteLog {
             version: ctx.log().version,
             start: ctx.log_start().max(summary.start),
@@ -100,9 +112,34 @@ impl Update {
             segments: summary.segments,
             largest_timestamp: summary.largest_timestamp,
             manifest: Some(object),
+            packs: None,
         };
         ctx.reader().cache_manifest(object, manifest);
         Ok(update)
+    }
+
+    /// Completes the pointer once a pack has its manifest.
+    pub fn on_manifest_packed(&mut self, manifest: PackPosition) {
+        self.log.packs = self.unpacked_manifest.take().map(|(_, oldest)| PackUsage {
+            manifest,
+            oldest: oldest.min(manifest.pack.written_at),
+        });
+    }
+
+    /// A manifest without packed segments gets its own object, so that an idle partition keeps no pack from its deletion.
+    fn add_manifest(&mut self, ctx: &mut LeaderContext<'_>, manifest: &Manifest) -> ObjectRef {
+        let bytes = manifest.encode();
+        let Some(oldest_pack) = manifest.oldest_pack() else {
+            return self.add_upload(ctx, ObjectKind::Manifest, bytes);
+        };
+        let (id, size_bytes) = (ctx.new_object_id(), bytes.len() as u32);
+        let item = PackItem {
+            partition: ctx.partition,
+            name: ObjectKind::Manifest.named(id),
+            parts: vec![bytes],
+        };
+        self.unpacked_manifest = Some((item, oldest_pack));
+        ObjectRef { id, size_bytes }
     }
 
     /// Reads at most the first and the last affected page. A sweep finds the segments of those in between.
@@ -133,13 +170,16 @@ impl Update {
         self.dropped.extend(
             segments
                 .drain(..expired)
+                .filter(|it| it.packed.is_none())
                 .map(|it| ObjectKind::Segment.named(it.id)),
         );
     }
 
     fn write_pages(&mut self, ctx: &mut LeaderContext<'_>, manifest: &mut Manifest) {
         let count = ctx.settings().page_segments;
-        while count < manifest.segments.len() {
+        while count < manifest.segments.len()
+            && manifest.segments[..count].iter().all(|it| it.packed.is_none())
+        {
             let page = Page(manifest.segments.drain(..count).collect());
             let summary = Summary::from_segments(&page.0).expect("a page must have at least one segment");
             let object = self.add_upload(ctx, ObjectKind::Page, page.encode());

@@ -10,14 +10,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ids::{Moment, Offset, PartitionId};
 use metadata::image::Image;
-use metadata::remote::{ObjectRef, RemoteLog};
+use metadata::remote::{ObjectRef, PackPosition, RemoteLog};
 use partition_log::RestartPoint;
 
 pub use self::batches::RemoteBatches;
 pub use self::records::RemoteRead;
 pub use self::retention::Expiry;
-use crate::cache::{Download, Part, PartKey, PartKind, RemoteCache, RemoteError};
-use crate::format::{FormatError, Manifest, Page, PageEntry, SegmentEntry, SegmentIndex, Summary};
+use crate::cache::{Download, Part, PartKey, PartKind, RemoteCache, RemoteError, UnreadableObject};
+use crate::format::{
+    FormatError, Manifest, Page, PageEntry, SegmentEntry, SegmentIndex, SegmentParts, Summary,
+};
 use crate::keys::{ObjectKind, ObjectName};
 
 /// A remote log as one metadata image shows it.
@@ -69,11 +71,7 @@ impl<'a> RemoteReader<'a> {
             SegmentEntry::has_snapshot,
         )?;
         let segment = found.ok_or(RemoteError::Pending)?;
-        match self.get(
-            ObjectKind::Segment.named(segment.id),
-            segment.snapshot_range(),
-            PartKind::Snapshot,
-        )? {
+        match self.get_of_segment(&segment, segment.snapshot_range(), PartKind::Snapshot)? {
             Part::Snapshot(producer_snapshot) => Ok(RestartPoint {
                 log_start,
                 offset: segment.summary.end,
@@ -154,6 +152,7 @@ impl<'a> RemoteReader<'a> {
         };
         match self.get(
             ObjectKind::Manifest.named(object.id),
+            self.log.packs.map(|it| it.manifest),
             0..object.size_bytes.into(),
             PartKind::Manifest,
         )? {
@@ -175,6 +174,7 @@ impl<'a> RemoteReader<'a> {
     pub(crate) fn page(&mut self, entry: &PageEntry) -> Result<Arc<Page>, RemoteError> {
         match self.get(
             ObjectKind::Page.named(entry.object.id),
+            None,
             0..entry.object.size_bytes.into(),
             PartKind::Page,
         )? {
@@ -183,38 +183,60 @@ impl<'a> RemoteReader<'a> {
         }
     }
 
-    fn index(&mut self, segment: &SegmentEntry) -> Result<Arc<SegmentIndex>, RemoteError> {
-        let Summary {
-            start,
-            end,
-            size_bytes,
-            ..
-        } = segment.summary;
-        let fits = |index: &SegmentIndex| match index.chunks.last() {
-            Some(last) => last.positions.end == size_bytes && start < last.end && last.end <= end,
-            None => size_bytes == 0,
+    /// Starts the download of a whole segment for a merge.
+    pub(crate) fn prefetch_segment(&mut self, segment: &SegmentEntry) -> Result<Part, RemoteError> {
+        self.get_of_segment(
+            segment,
+            0..segment.snapshot_range().end,
+            PartKind::Segment(*segment),
+        )
+    }
+
+    /// Returns a whole segment, which then leaves the cache.
+    pub(crate) fn take_segment(&mut self, segment: &SegmentEntry) -> Result<SegmentParts, RemoteError> {
+        let Part::Segment(parts) = self.prefetch_segment(segment)? else {
+            unreachable!("the inputs of merges have their own pool")
         };
-        match self.get(
-            ObjectKind::Segment.named(segment.id),
-            segment.index_range(),
-            PartKind::Index,
-        )? {
-            Part::Index(index) if fits(&index) => Ok(index),
+        self.cache
+            .release_merge_input(self.key(ObjectKind::Segment.named(segment.id), 0));
+        Ok(*parts)
+    }
+
+    fn index(&mut self, segment: &SegmentEntry) -> Result<Arc<SegmentIndex>, RemoteError> {
+        match self.get_of_segment(segment, segment.index_range(), PartKind::Index)? {
+            Part::Index(index) if index.matches(&segment.summary) => Ok(index),
             // The object was replaced by another segment.
             _ => Err(self.damaged(segment)),
         }
     }
 
     fn damaged(&self, segment: &SegmentEntry) -> RemoteError {
-        RemoteError::Unreadable(
-            self.key(ObjectKind::Segment.named(segment.id), 0)
-                .unreadable(FormatError::Damaged),
-        )
+        let (key, _) = ObjectKind::Segment
+            .named(segment.id)
+            .locate(self.partition, segment.packed, 0..0);
+        let reason = FormatError::Damaged;
+        RemoteError::Unreadable(UnreadableObject { key, reason })
     }
 
-    fn get(&mut self, object: ObjectName, range: Range<u64>, kind: PartKind) -> Result<Part, RemoteError> {
+    fn get_of_segment(
+        &mut self,
+        segment: &SegmentEntry,
+        range: Range<u64>,
+        kind: PartKind,
+    ) -> Result<Part, RemoteError> {
+        self.get(ObjectKind::Segment.named(segment.id), segment.packed, range, kind)
+    }
+
+    fn get(
+        &mut self,
+        object: ObjectName,
+        packed: Option<PackPosition>,
+        range: Range<u64>,
+        kind: PartKind,
+    ) -> Result<Part, RemoteError> {
         let wanted = Download {
             key: self.key(object, range.start),
+            packed,
             size_bytes: range.end - range.start,
             kind,
         };

@@ -169,11 +169,7 @@ impl RemoteReader<'_> {
             chunks: later[..count].to_vec(),
             window_bytes,
         };
-        match self.get(
-            self.chunk_key(location).object,
-            start..later[count - 1].positions.end,
-            kind,
-        )? {
+        match self.get_of_segment(&location.segment, start..later[count - 1].positions.end, kind)? {
             Part::Batches(block) => Ok(block),
             _ => Err(self.damaged(&location.segment)),
         }

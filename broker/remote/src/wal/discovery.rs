@@ -11,7 +11,7 @@ use super::seal::Sealer;
 use super::step::TakeoverPurpose;
 use super::tail::{ObjectPlace, Piece};
 use crate::cache::UnreadableObject;
-use crate::format::{FormatError, WalDirectory};
+use crate::format::{FormatError, WalDirectory, directory_bytes};
 use crate::keys::{WAL, parse_wal_object, wal_object};
 use crate::settings::WalSettings;
 use crate::step::{Outcome, StoreRequest};
@@ -141,12 +141,11 @@ impl Discovery {
                 let requested = self.requested_bytes.remove(&(wal, number)).unwrap_or_default();
                 match outcome {
                     Outcome::Read(Some(bytes))
-                        if bytes.len() as u64 == requested
-                            && requested < WalDirectory::size_bytes(&bytes) =>
+                        if bytes.len() as u64 == requested && requested < directory_bytes(&bytes) =>
                     {
                         self.directory_bytes = self
                             .directory_bytes
-                            .max(WalDirectory::size_bytes(&bytes).min(8 * requested));
+                            .max(directory_bytes(&bytes).min(8 * requested));
                     }
                     Outcome::Read(bytes) => {
                         return self

@@ -11,6 +11,7 @@
 mod discovery;
 mod encode;
 mod flush;
+mod pack_scan;
 mod probe;
 mod seal;
 mod step;
@@ -20,6 +21,7 @@ mod uploads;
 mod writer;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ids::{BrokerId, LeaderEpoch, MetadataOffset, Moment, PartitionId};
@@ -27,11 +29,14 @@ use metadata::wal::{LeaderRequest, WalRequest};
 
 pub use self::encode::EncodeJob;
 use self::flush::Flusher;
+use self::pack_scan::PackScanner;
 use self::probe::Prober;
 pub use self::step::{Appended, LocalReplica, LogCommand, WalContext, WalStep, WalTicket};
 use self::step::{Leadership, Poll, Purpose, RETRY_PAUSE, Retry, TakeoverPurpose};
 use self::takeover::Takeover;
 use self::writer::Writer;
+use crate::cache::UnreadableObject;
+use crate::pack_catalog::PackCatalog;
 use crate::settings::WalSettings;
 use crate::step::Outcome;
 
@@ -49,6 +54,8 @@ pub struct WalStatus {
     pub ignores_conditions: bool,
     /// The reasons why takeovers have failed.
     pub problems: BTreeMap<PartitionId, String>,
+    /// The input for [`crate::LeaderContext::packs`].
+    pub packs: Option<Result<Arc<PackCatalog>, UnreadableObject>>,
 }
 
 /// The state machine of one broker process.
@@ -66,6 +73,7 @@ pub struct WalManager {
     prober: Prober,
     writer: Writer,
     flusher: Flusher,
+    pack_scanner: PackScanner,
     takeover: Option<Takeover>,
     takeovers: u64,
     /// The partitions whose takeover has failed, with the time of the next attempt and the reason.
@@ -89,6 +97,7 @@ impl WalManager {
             prober: Prober::default(),
             writer: Writer::default(),
             flusher: Flusher::default(),
+            pack_scanner: PackScanner::default(),
             takeover: None,
             takeovers: 0,
             failed: BTreeMap::new(),
@@ -130,7 +139,9 @@ impl WalManager {
             self.writer.follow_image(&mut poll, self.writer_id);
             self.check_store(&mut poll);
             self.scan_partitions(&mut poll);
+            self.pack_scanner.poll(&mut poll);
         }
+        self.pack_scanner.send_requests(&mut poll);
         if self.can_write(&poll) {
             self.writer.poll(&mut poll);
         }
@@ -167,6 +178,7 @@ impl WalManager {
                 .iter()
                 .filter_map(|((id, _), (_, reason))| Some((*id, reason.clone()?)))
                 .collect(),
+            packs: self.pack_scanner.result.clone(),
         }
     }
 
@@ -208,6 +220,10 @@ impl WalManager {
                 if let Some(takeover) = self.takeover.as_mut().filter(|it| it.number == number) {
                     takeover.complete(purpose, outcome);
                 }
+            }
+            (Purpose::PackScan(number, request), outcome) => {
+                self.pack_scanner
+                    .complete(number, request, outcome, &self.settings, now)
             }
             (Purpose::Log(_) | Purpose::Encode(_), _) => {}
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::image::Image;
-use metadata::remote::RemoteChange;
+use metadata::remote::{ObjectId, RemoteChange};
 use metadata::wal::{WalId, WalRequest};
 use partition_log::{ReadView, RestartPoint};
 
@@ -106,6 +106,15 @@ pub(super) enum Purpose {
     Log(Leadership),
     /// A step of the takeover with this number.
     Takeover(u64, TakeoverPurpose),
+    /// A request of the scan with this number.
+    PackScan(u64, PackRequest),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum PackRequest {
+    List,
+    /// Reads this many bytes from the start of a pack.
+    Directory(ObjectId, u64),
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -1,4 +1,4 @@
-//! A broker with one tiered partition, which executes every step at once.
+//! A broker with one tiered or diskless partition, which executes every step at once.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -10,8 +10,9 @@ use host::{SeededEntropy, SimDisk, WallMs};
 use ids::{BrokerId, DirectoryId, LeaderEpoch, Moment, Offset, PartitionId, PartitionIndex, TopicId, Uuid};
 use metadata::image::{Image, Partition};
 use metadata::record::{ConfigResource, PartitionCreated, Record};
-use metadata::remote::{REMOTE_STORAGE_ENABLE, RemoteChange, RemoteLog};
+use metadata::remote::{PackPosition, REMOTE_STORAGE_ENABLE, RemoteChange, RemoteLog};
 use metadata::rollback::Rollback;
+use metadata::wal::{WalChange, WalRequest};
 use partition_log::{AppendOrigin, LeaderAppendParams, Log, LogConfig, LogHost, RemoteTier};
 use remote_log::*;
 use wire::batch::{Batch, BatchBuilder};
@@ -34,6 +35,11 @@ pub fn settings() -> RemoteSettings {
         page_segments: 3,
         download_bytes_min: 100,
         download_bytes_max: 400,
+        packs: PackSettings {
+            item_bytes_max: 300,
+            linger: Duration::ZERO,
+            ..PackSettings::new(60 * SECOND)
+        },
         ..RemoteSettings::default()
     }
 }
@@ -53,6 +59,7 @@ pub struct Fixture {
     /// If set, a pointer is not committed, and the leader gets this outcome.
     pub commit_outcome: Option<Outcome>,
     pub commits: Vec<RemoteChange>,
+    pub packs: Option<Result<Arc<PackCatalog>, UnreadableObject>>,
     pub copies: usize,
     pub gets: usize,
     pub most_keys_in_a_request: usize,
@@ -97,6 +104,7 @@ impl Fixture {
             loses_copy_responses: false,
             commit_outcome: None,
             commits: Vec::new(),
+            packs: None,
             copies: 0,
             gets: 0,
             most_keys_in_a_request: 0,
@@ -255,6 +263,7 @@ impl Fixture {
             local: LocalLog::from(&self.log.view()),
             is_serving: true,
             is_store_verified: self.collector.is_store_verified(&self.image),
+            packs: self.packs.clone(),
             cache: &mut self.cache,
             now: self.now,
             wall_ms: 1000,
@@ -263,20 +272,11 @@ impl Fixture {
         let outcome = match step {
             LeaderStep::Wait(_) => return false,
             LeaderStep::Inspect(from) => Outcome::Inspected(self.log.view().tail(from).unwrap()),
-            LeaderStep::Copy(job) => {
-                let (parts, segment) =
-                    job.encode(self.log.view().excerpt(job.from, job.max_bytes).unwrap().unwrap());
-                self.execute(StoreRequest::Put {
-                    key: job.key(),
-                    parts,
-                });
-                self.copies += 1;
-                if self.loses_copy_responses {
-                    Outcome::Failed
-                } else {
-                    Outcome::Copied(segment)
-                }
+            LeaderStep::Copy(job) => self.copy(job),
+            LeaderStep::Read(job) => {
+                Outcome::Excerpt(self.log.view().excerpt(job.from, job.max_bytes).unwrap().unwrap())
             }
+            LeaderStep::Pack(item) => Outcome::Packed(self.pack(item)),
             LeaderStep::Store(request) => self.execute(request),
             LeaderStep::Commit(change) => {
                 self.commits.push(change);
@@ -287,6 +287,31 @@ impl Fixture {
         let continues = outcome != Outcome::Failed;
         self.task.complete(outcome, self.now);
         continues
+    }
+
+    fn copy(&mut self, job: format::CopyJob) -> Outcome {
+        let (parts, mut segment) =
+            job.encode(self.log.view().excerpt(job.from, job.max_bytes).unwrap().unwrap());
+        match job.is_packed {
+            true => segment = segment.packed_at(self.pack(job.pack_item(parts))),
+            false => drop(self.execute(StoreRequest::Put {
+                key: job.key(),
+                parts,
+            })),
+        }
+        self.copies += 1;
+        match self.loses_copy_responses {
+            true => Outcome::Failed,
+            false => Outcome::Copied(segment),
+        }
+    }
+
+    fn pack(&mut self, item: format::PackItem) -> PackPosition {
+        let mut queue = PackQueue::new(settings());
+        queue.push(item, (), self.now);
+        let (request, senders) = queue.take_due(self.now, || self.random).unwrap();
+        self.execute(request);
+        senders[0].1
     }
 
     fn step_collector(&mut self) -> bool {
@@ -318,12 +343,15 @@ impl Fixture {
                 Record::RemoteLogsChanged(vec![(PARTITION, Some(RemoteLog { version, ..log }))])
             }
             RemoteChange::Store(store) => Record::ObjectStoreSet(Some(store)),
-            RemoteChange::Wal(request) => panic!("the partition is not diskless: {request:?}"),
+            RemoteChange::Wal(WalRequest::RaisePackFloor(floor)) => {
+                Record::WalChanged(WalChange::PackFloor(floor.min(self.image.pack_floor_max())))
+            }
+            RemoteChange::Wal(request) => panic!("the fixture has no WAL: {request:?}"),
         });
         Outcome::Done
     }
 
-    fn execute(&mut self, request: StoreRequest) -> Outcome {
+    pub fn execute(&mut self, request: StoreRequest) -> Outcome {
         match request {
             StoreRequest::Put { key, parts } => assert!(
                 self.objects.insert(key, parts.concat().into()).is_none(),

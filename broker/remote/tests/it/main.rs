@@ -5,5 +5,6 @@ mod fixture;
 mod formats;
 mod leader;
 mod limits;
+mod packs;
 mod reads;
 mod wal;

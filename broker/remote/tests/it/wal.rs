@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use ids::{BrokerId, LeaderEpoch, MetadataOffset, Offset};
 use metadata::record::Record;
+use metadata::remote::{ObjectId, PackPosition};
 use metadata::wal::{Wal, WalChange, WalId};
 use proptest::prelude::*;
 use remote_log::format::{Cleaned, FormatError, Manifest, Page, WalDirectory, WalObject, WalSlice};
@@ -50,16 +51,19 @@ fn a_wal_object_has_the_released_layout() {
 
 #[test]
 fn version_2_of_manifests_and_pages_extends_version_1() {
-    let extended = |v1: Bytes, extension: &[i64]| {
-        with_valid_checksum([&v1[..5], &[2], &v1[6..v1.len() - 4], &numbers(extension), &[0; 4]].concat())
+    let extended = |v1: Bytes, extension: &[u8]| {
+        with_valid_checksum([&v1[..5], &[2], &v1[6..v1.len() - 4], extension, &[0; 4]].concat())
     };
     let fixture = copied();
     let mut manifest = Manifest::decode(&fixture.objects[&fixture.keys(".manifest")[0]]).unwrap();
     manifest.pages.drain(..manifest.pages.len() - 1);
     manifest.segments.truncate(1);
     let (manifest_v2, page_v2) = (
-        extended(manifest.encode(), &[-1, 3, 4, 5]),
-        extended(Page(manifest.segments.clone()).encode(), &[3]),
+        extended(
+            manifest.encode(),
+            &[numbers(&[-1, 3, 4, 5, 1 << 32, 6, 7]), vec![0, 0, 0, 8]].concat(),
+        ),
+        extended(Page(manifest.segments.clone()).encode(), &numbers(&[3])),
     );
 
     manifest.segments[0].summary.aborted_from = Some(Offset(3));
@@ -69,6 +73,11 @@ fn version_2_of_manifests_and_pages_extends_version_1() {
     };
 
     let page = Page(manifest.segments.clone());
+    let pack = ObjectId {
+        written_at: MetadataOffset(6),
+        random: 7,
+    };
+    manifest.segments[0].packed = Some(PackPosition { pack, position: 8 });
     assert_eq!(
         (&manifest.encode()[..], &page.encode()[..]),
         (&manifest_v2[..], &page_v2[..])

@@ -20,6 +20,7 @@ pub struct WalCommit {
     report: Option<StoreReport>,
     released: BTreeMap<PartitionId, MetadataOffset>,
     resigned: BTreeSet<PartitionId>,
+    pack_floor: Option<MetadataOffset>,
 }
 
 impl WalCommit {
@@ -50,6 +51,7 @@ impl WalCommit {
             WalRequest::Report(report) => {
                 self.report = Some(report).filter(|it| image.wal.reports.get(&broker) != Some(it))
             }
+            WalRequest::RaisePackFloor(floor) => self.pack_floor = Some(floor),
             WalRequest::Leader(id, ..) if !image.is_diskless(id.topic) => return false,
             WalRequest::Leader(_, _, LeaderRequest::CheckEpoch) => {}
             WalRequest::Leader(id, _, LeaderRequest::Resign) => drop(self.resigned.insert(id)),
@@ -84,10 +86,21 @@ impl WalCommit {
         wal.is_some()
     }
 
-    /// Returns the records. Elections come last, because they close the WAL.
+    /// Returns the records. Elections come last, because they close the WAL. `new_packs` has the oldest pack of each
+    /// pointer in the same commit.
     #[must_use]
-    pub fn into_records(self, image: &Image, broker: BrokerId) -> Vec<Record> {
+    pub fn into_records(
+        self,
+        image: &Image,
+        broker: BrokerId,
+        new_packs: impl Iterator<Item = MetadataOffset>,
+    ) -> Vec<Record> {
+        let pack_floor = self
+            .pack_floor
+            .map(|floor| new_packs.fold(floor.min(image.pack_floor_max()), MetadataOffset::min))
+            .filter(|floor| image.wal.pack_floor < *floor);
         let changes = [
+            pack_floor.map(WalChange::PackFloor),
             self.log.map(|(id, wal)| WalChange::Set(id, Some(wal))),
             self.report
                 .map(|report| WalChange::Reported(broker, Some(report))),

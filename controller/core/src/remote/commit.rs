@@ -60,9 +60,11 @@ pub fn commit(
         }
     };
     let reply = Reply::RemoteCommitted(changes.iter().map(&mut accept).collect());
+    let new_packs = logs.values().filter_map(|log| Some(log.as_ref()?.packs?.oldest));
+    let wal_records = wal.into_records(image, broker, new_packs);
     let mut records = pointer_records(logs);
     records.extend((store != image.remote.store).then_some(Record::ObjectStoreSet(store)));
-    records.extend(wal.into_records(image, broker));
+    records.extend(wal_records);
     Ok(Decision {
         records,
         ..Decision::new(reply)
@@ -79,5 +81,11 @@ fn is_leader(image: &Image, partition: PartitionId, broker: BrokerId, epoch: Lea
 fn can_replace(image: &Image, partition: PartitionId, log: &RemoteLog) -> bool {
     let is_current = image.remote.log(partition).version == log.version
         || mutants::is_selected(Mutant::RemoteCommitIgnoresVersion);
-    is_current && (log.manifest.is_none() || (image.is_tiered(partition.topic) && log.start < log.end))
+    let has_valid_packs = log.packs.is_none_or(|it| {
+        image.is_diskless(partition.topic)
+            && (image.wal.pack_floor <= it.oldest || mutants::is_selected(Mutant::PackFloorIgnored))
+    });
+    is_current
+        && has_valid_packs
+        && (log.manifest.is_none() || (image.is_tiered(partition.topic) && log.start < log.end))
 }

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use controller_core::command::{Command, RegisterBroker, Reply};
-use ids::{BrokerId, PartitionId};
+use ids::{BrokerId, MetadataOffset, Offset, PartitionId};
 use metadata::delta::Delta;
 use metadata::image::Image;
-use metadata::remote::RemoteChange;
+use metadata::remote::{ObjectId, ObjectRef, PackPosition, PackUsage, RemoteChange, RemoteLog};
 use metadata::snapshot::snapshot_records;
 use metadata::wal::{LeaderRequest, StoreReport, WalId, WalRequest};
 
@@ -48,9 +48,14 @@ fn leader(cluster: &Fixture) -> i32 {
 
 /// Sends a request through its encoding, and returns true if it is accepted.
 fn request(cluster: &mut Fixture, broker: i32, request: WalRequest) -> bool {
-    let (broker, change) = (BrokerId(broker), RemoteChange::Wal(request));
-    assert_eq!(RemoteChange::decode(&change.encode()).unwrap(), change);
-    let (epoch, changes) = (cluster.image().brokers[&broker].epoch, vec![change]);
+    commit(cluster, BrokerId(broker), vec![RemoteChange::Wal(request)])
+}
+
+fn commit(cluster: &mut Fixture, broker: BrokerId, changes: Vec<RemoteChange>) -> bool {
+    for change in &changes {
+        assert_eq!(&RemoteChange::decode(&change.encode()).unwrap(), change);
+    }
+    let (epoch, accepted) = (cluster.image().brokers[&broker].epoch, vec![true; changes.len()]);
     cluster
         .call(Command::CommitRemote {
             broker,
@@ -58,7 +63,30 @@ fn request(cluster: &mut Fixture, broker: i32, request: WalRequest) -> bool {
             changes,
         })
         .unwrap()
-        == Reply::RemoteCommitted(vec![true])
+        == Reply::RemoteCommitted(accepted)
+}
+
+/// Returns a commit of a pointer whose only pack was written at this offset.
+fn packed_at(cluster: &Fixture, offset: i64) -> RemoteChange {
+    let (partition, oldest) = (orders(cluster), MetadataOffset(offset));
+    let id = ObjectId {
+        written_at: oldest,
+        random: 1,
+    };
+    let manifest = PackPosition {
+        pack: id,
+        position: 2,
+    };
+    RemoteChange::Log {
+        partition,
+        leader_epoch: cluster.image().partition(partition).unwrap().leader_epoch,
+        log: RemoteLog {
+            end: Offset(1),
+            manifest: Some(ObjectRef { id, size_bytes: 3 }),
+            packs: Some(PackUsage { manifest, oldest }),
+            ..cluster.image().remote.log(partition)
+        },
+    }
 }
 
 fn as_leader(cluster: &Fixture, request: LeaderRequest) -> WalRequest {
@@ -173,5 +201,28 @@ fn a_topic_stays_diskless() {
             .unwrap_err()
             .to_string()
             .contains("diskless topics")
+    );
+}
+
+#[test]
+fn the_pack_floor_never_passes_a_pointer_and_no_pointer_goes_below_it() {
+    let (mut cluster, leader) = (cluster(), BrokerId(1));
+    let raise = |offset| RemoteChange::Wal(WalRequest::RaisePackFloor(MetadataOffset(offset)));
+
+    let together = vec![raise(9), packed_at(&cluster, 5)];
+    assert!(commit(&mut cluster, leader, together));
+    assert!(commit(&mut cluster, leader, vec![raise(9)]));
+    assert!(commit(&mut cluster, leader, vec![raise(2)]));
+    assert_eq!(cluster.image().wal.pack_floor, MetadataOffset(5));
+
+    let [below, above] = [4, 7].map(|offset| vec![packed_at(&cluster, offset)]);
+    assert!(!commit(&mut cluster, leader, below));
+    assert!(commit(&mut cluster, leader, above));
+    assert!(commit(&mut cluster, leader, vec![raise(9)]));
+    let image = cluster.image();
+    assert_eq!(image.wal.pack_floor, MetadataOffset(7));
+    assert_eq!(
+        &Image::from_snapshot(image.snapshot_header(), snapshot_records(image)).unwrap(),
+        image
     );
 }

@@ -9,7 +9,7 @@ use super::error::{DecodeError, malformed};
 use super::fields::FieldReader;
 use super::wal;
 use crate::record::Record;
-use crate::remote::{AttachedStore, ObjectId, ObjectRef, RemoteChange, RemoteLog};
+use crate::remote::{AttachedStore, ObjectId, ObjectRef, PackPosition, PackUsage, RemoteChange, RemoteLog};
 
 const LOG_FIELDS: FieldReader = FieldReader {
     kind: RecordType::RemoteLogsChanged,
@@ -52,6 +52,20 @@ struct Pointer {
     largest_timestamp: i64,
     #[prost(message, optional, tag = "8")]
     manifest: Option<Object>,
+    #[prost(message, optional, tag = "9")]
+    packs: Option<Packs>,
+}
+
+#[derive(Clone, Copy, PartialEq, Message)]
+struct Packs {
+    #[prost(int64, tag = "1")]
+    written_at: i64,
+    #[prost(fixed64, tag = "2")]
+    random: u64,
+    #[prost(uint32, tag = "3")]
+    position: u32,
+    #[prost(int64, tag = "4")]
+    oldest: i64,
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]
@@ -167,6 +181,12 @@ fn encode_log(partition: PartitionId, log: Option<RemoteLog>) -> PartitionPointe
                 random: it.id.random,
                 size_bytes: it.size_bytes,
             }),
+            packs: log.packs.map(|it| Packs {
+                written_at: it.manifest.pack.written_at.0,
+                random: it.manifest.pack.random,
+                position: it.manifest.position,
+                oldest: it.oldest.0,
+            }),
         }),
     }
 }
@@ -191,6 +211,16 @@ fn decode_pointer(stored: Pointer) -> Result<RemoteLog, DecodeError> {
                 random: it.random,
             },
             size_bytes: it.size_bytes,
+        }),
+        packs: stored.packs.map(|it| PackUsage {
+            manifest: PackPosition {
+                pack: ObjectId {
+                    written_at: MetadataOffset(it.written_at),
+                    random: it.random,
+                },
+                position: it.position,
+            },
+            oldest: MetadataOffset(it.oldest),
         }),
     })
 }

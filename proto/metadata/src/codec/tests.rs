@@ -635,7 +635,18 @@ fn remote_records() -> Vec<(Record, &'static str)> {
             },
             size_bytes: 10,
         }),
+        packs: None,
     };
+    let packs = Some(crate::remote::PackUsage {
+        manifest: crate::remote::PackPosition {
+            pack: ObjectId {
+                written_at: MetadataOffset(11),
+                random: 12,
+            },
+            position: 13,
+        },
+        oldest: MetadataOffset(14),
+    });
     let store = AttachedStore {
         id: Uuid(9),
         copied_offset: MetadataOffset(2),
@@ -654,6 +665,14 @@ fn remote_records() -> Vec<(Record, &'static str)> {
             "08f00710011a140a10000000000000000000000000000000091002",
         ),
         (Record::ObjectStoreSet(None), "08f0071001"),
+        (
+            Record::RemoteLogsChanged(vec![(partition, Some(RemoteLog { packs, ..log }))]),
+            "08ef0710011a460a440a100000000000000000000000000000000910011a2e0801100218032004280530063807420d0808110900000000000000180a4a0f080b110c00000000000000180d200e",
+        ),
+        (
+            Record::WalChanged(WalChange::PackFloor(MetadataOffset(8))),
+            "08f10710011a023008",
+        ),
         (
             Record::WalChanged(WalChange::Set(
                 WalId {

@@ -13,7 +13,7 @@ const FIELDS: FieldReader = FieldReader {
     kind: RecordType::WalChanged,
 };
 
-/// The record sets a WAL if it has `id`, a report if it has `reporter`, and releases partitions otherwise.
+/// The record sets a WAL if it has `id`, a report if it has `reporter`, or the pack floor. Otherwise it releases partitions.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct WalChanged {
     #[prost(message, optional, tag = "1")]
@@ -26,6 +26,8 @@ pub(super) struct WalChanged {
     report: Option<Report>,
     #[prost(message, repeated, tag = "5")]
     released: Vec<Partition>,
+    #[prost(int64, optional, tag = "6")]
+    pack_floor: Option<i64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]
@@ -66,7 +68,7 @@ struct Partition {
     released_below: Option<i64>,
 }
 
-/// One of `open`, `trim`, `report` and `partition` is set.
+/// One of `open`, `trim`, `report`, `partition` and `pack_floor` is set.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Request {
     #[prost(fixed64, optional, tag = "1")]
@@ -83,6 +85,8 @@ pub(super) struct Request {
     leader_epoch: i32,
     #[prost(bool, tag = "7")]
     resigns: bool,
+    #[prost(int64, optional, tag = "8")]
+    pack_floor: Option<i64>,
 }
 
 pub(super) fn encode_change(change: &WalChange) -> WalChanged {
@@ -94,6 +98,7 @@ pub(super) fn encode_change(change: &WalChange) -> WalChanged {
         WalChange::Reported(broker, report) => {
             (stored.reporter, stored.report) = (Some(broker.0), report.map(encode_report))
         }
+        WalChange::PackFloor(floor) => stored.pack_floor = Some(floor.0),
         WalChange::Released(released) => {
             stored.released = released
                 .iter()
@@ -109,15 +114,16 @@ pub(super) fn decode_change(stored: &WalChanged) -> Result<WalChange, DecodeErro
         let upto = it.released_below.ok_or(FIELDS.invalid("released_below"))?;
         Ok((decode_partition(it)?, MetadataOffset(upto)))
     };
-    Ok(match (stored.id, stored.reporter) {
-        (Some(id), _) => WalChange::Set(
+    Ok(match (stored.id, stored.reporter, stored.pack_floor) {
+        (Some(id), ..) => WalChange::Set(
             decode_id(id),
             stored.state.as_ref().map(decode_state).transpose()?,
         ),
-        (_, Some(broker)) => WalChange::Reported(
+        (_, Some(broker), _) => WalChange::Reported(
             FIELDS.broker("reporter", broker)?,
             stored.report.map(decode_report),
         ),
+        (.., Some(floor)) => WalChange::PackFloor(MetadataOffset(floor)),
         _ => WalChange::Released(
             stored
                 .released
@@ -136,6 +142,7 @@ pub(super) fn encode_request(request: WalRequest) -> Request {
             (stored.trim, stored.first_live) = (Some(encode_id(wal)), first_live)
         }
         WalRequest::Report(report) => stored.report = Some(encode_report(report)),
+        WalRequest::RaisePackFloor(floor) => stored.pack_floor = Some(floor.0),
         WalRequest::Leader(partition, epoch, request) => {
             let upto = match request {
                 LeaderRequest::Release(upto) => Some(upto),
@@ -169,7 +176,9 @@ pub(super) fn decode_request(stored: &Request) -> Result<WalRequest, DecodeError
                     request,
                 )
             }
-            _ => return Err(FIELDS.invalid("request")),
+            _ => WalRequest::RaisePackFloor(MetadataOffset(
+                stored.pack_floor.ok_or(FIELDS.invalid("request"))?,
+            )),
         },
     )
 }

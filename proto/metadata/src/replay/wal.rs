@@ -14,6 +14,7 @@ impl Image {
             WalChange::Set(id, None) => drop(self.wal.logs.remove(id)),
             WalChange::Reported(broker, Some(report)) => drop(self.wal.reports.insert(*broker, *report)),
             WalChange::Reported(broker, None) => drop(self.wal.reports.remove(broker)),
+            WalChange::PackFloor(floor) => self.wal.pack_floor = *floor,
             WalChange::Released(released) => {
                 if let Some((unknown, _)) = released.iter().find(|(id, _)| self.partition(*id).is_none()) {
                     return Err(ReplayErrorKind::UnknownPartition(*unknown));

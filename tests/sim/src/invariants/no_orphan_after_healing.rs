@@ -1,5 +1,6 @@
 //! After healing, the store holds only its identity, one metadata copy, and the objects to which the pointers lead. With
-//! diskless topics, it also holds the probe, the live objects of the write-ahead logs in the image, and seals.
+//! diskless topics, it also holds the probe, the live objects of the write-ahead logs in the image, seals, and the packs from
+//! the oldest one in use.
 
 use super::Invariant;
 use crate::observation::Observation;

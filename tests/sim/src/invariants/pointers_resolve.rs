@@ -3,7 +3,7 @@
 //! A pointer that a metadata rollback has brought back is exempt, because no broker follows it.
 
 use ids::PartitionId;
-use remote_log::keys::{METADATA, partition_prefix};
+use remote_log::keys::{METADATA, PACKS, partition_prefix};
 
 use super::Invariant;
 use super::newest_image::NewestImage;
@@ -77,8 +77,11 @@ impl Invariant for PointersResolve {
             TieringEvent::MetadataCopied { .. } => self.check_copy(|_| true),
             TieringEvent::Deleted(keys) => {
                 let is_affected = |id| {
-                    keys.iter()
-                        .any(|key| key.starts_with(METADATA) || key.starts_with(&partition_prefix(id)))
+                    keys.iter().any(|key| {
+                        key.starts_with(METADATA)
+                            || key.starts_with(PACKS)
+                            || key.starts_with(&partition_prefix(id))
+                    })
                 };
                 self.check_image(is_affected)
                     .and_then(|()| self.check_copy(is_affected))

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use metadata::wal::WalId;
 use remote_log::WalSettings;
-use remote_log::format::WalDirectory;
+use remote_log::format::directory_bytes;
 use remote_log::keys::parse_wal_object;
 use wire::batch::Batches;
 
@@ -36,7 +36,7 @@ impl WalWithinLimits {
             return Err(format!("{key} is written before object {earlier}"));
         }
         // The last batch may exceed the size.
-        let batches = bytes.slice(WalDirectory::size_bytes(bytes) as usize..);
+        let batches = bytes.slice(directory_bytes(bytes) as usize..);
         let last = Batches::new(batches.clone()).map_while(Result::ok).last();
         let size_bytes = batches.len() - last.map_or(0, |it| it.bytes.len());
         check(key, size_bytes as u64, self.settings.object_bytes.into())

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use metadata::diskless::DISKLESS_ENABLE;
 use metadata::tiering::INTERNAL_TOPICS;
-use remote_log::RemoteSettings;
+use remote_log::{PackSettings, RemoteSettings};
 
 use super::diskless::{DisklessPlan, TopicKind};
 use crate::message::LEDGER;
@@ -72,6 +72,7 @@ impl TieringPlan {
                 download_bytes_max: 1200,
                 record_cache_bytes: *rng.pick(&[8_000, 32_000]),
                 index_cache_bytes: *rng.pick(&[24_000, 200_000]),
+                packs: pack_settings(seed),
             },
             segment_bytes: *rng.pick(&[400, 700, 1500]),
             check_interval: millis(*rng.pick(&[200, 700])),
@@ -134,6 +135,17 @@ impl TieringPlan {
                 .chain([(DISKLESS_ENABLE.to_owned(), true.to_string())])
                 .collect(),
         }
+    }
+}
+
+fn pack_settings(seed: u64) -> PackSettings {
+    let (mut rng, millis) = (Rng::new(seed, "packs"), Duration::from_millis);
+    PackSettings {
+        item_bytes_max: *rng.pick(&[300, 1000, 4000]),
+        linger: millis(*rng.pick(&[5, 40])),
+        merge_interval: millis(*rng.pick(&[500, 4000])),
+        merge_segments: *rng.pick(&[3, 8, 24]),
+        floor_delay: millis(*rng.pick(&[100, 1500])),
     }
 }
 

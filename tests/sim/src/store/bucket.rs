@@ -7,8 +7,8 @@ use bytes::Bytes;
 use ids::{Offset, PartitionId};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
-use metadata::remote::{ObjectRef, REMOTE_STORAGE_ENABLE, RemoteLog};
-use remote_log::format::{Cleaned, Manifest, Page, SegmentEntry};
+use metadata::remote::{ObjectRef, PackPosition, PackUsage, REMOTE_STORAGE_ENABLE, RemoteLog};
+use remote_log::format::{Cleaned, Manifest, PackDirectory, PackedManifest, Page, SegmentEntry};
 use remote_log::keys::{self, ObjectKind, ObjectName};
 
 use super::event::TieringEvent;
@@ -19,6 +19,8 @@ pub struct Bucket {
     pub objects: BTreeMap<String, Bytes>,
     /// The contents of the metadata copies, whose encoding is not simulated.
     copies: BTreeMap<String, Arc<Image>>,
+    /// The directory of each pack.
+    packed_manifests: BTreeMap<String, Vec<PackedManifest>>,
 }
 
 /// The objects to which a pointer leads.
@@ -37,6 +39,10 @@ impl Bucket {
         match event {
             TieringEvent::Written { key, bytes } => {
                 self.objects.insert(key.clone(), bytes.clone());
+                let directory =
+                    keys::parse_pack(key).and_then(|pack| PackDirectory::decode(pack, bytes).ok());
+                self.packed_manifests
+                    .extend(directory.map(|it| (key.clone(), it.0)));
             }
             TieringEvent::MetadataCopied { key, image } => {
                 self.objects.insert(key.clone(), Bytes::new());
@@ -46,6 +52,7 @@ impl Bucket {
                 for key in keys {
                     self.objects.remove(key);
                     self.copies.remove(key);
+                    self.packed_manifests.remove(key);
                 }
             }
             _ => {}
@@ -73,28 +80,38 @@ impl Bucket {
         let Some(object) = log.manifest else {
             return Ok(resolved);
         };
-        let mut get = |name: ObjectName| {
-            let key = name.key(partition);
-            let bytes = self
+        let mut get = |name: ObjectName, packed: Option<PackPosition>, size_bytes: u64| {
+            let (key, range) = name.locate(partition, packed, 0..size_bytes);
+            let object = self
                 .objects
                 .get(&key)
-                .cloned()
-                .ok_or_else(|| format!("{key} is missing"));
+                .ok_or_else(|| format!("{key} is missing"))?;
             resolved.keys.push(key);
-            bytes
+            Ok::<_, String>(packed.map_or(object.clone(), |_| {
+                object.slice(range.start as usize..range.end as usize)
+            }))
         };
         let invalid = |error| format!("the manifest of {partition} or one of its pages {error}");
-        let manifest = Manifest::decode(&get(ObjectKind::Manifest.named(object.id))?).map_err(invalid)?;
+        let bytes = get(
+            ObjectKind::Manifest.named(object.id),
+            log.packs.map(|it| it.manifest),
+            object.size_bytes.into(),
+        )?;
+        let manifest = Manifest::decode(&bytes).map_err(invalid)?;
         resolved.is_compacted = manifest.cleaned != Cleaned::default();
         let mut entries = Vec::new();
         for entry in &manifest.pages {
-            let page = Page::decode(&get(ObjectKind::Page.named(entry.object.id))?).map_err(invalid)?;
+            let page =
+                Page::decode(&get(ObjectKind::Page.named(entry.object.id), None, 0)?).map_err(invalid)?;
             entries.extend_from_slice(page.live_segments(entry));
         }
         for entry in entries.into_iter().chain(manifest.segments) {
-            resolved
-                .segments
-                .push((entry, get(ObjectKind::Segment.named(entry.id))?));
+            let bytes = get(
+                ObjectKind::Segment.named(entry.id),
+                entry.packed,
+                entry.snapshot_range().end,
+            )?;
+            resolved.segments.push((entry, bytes));
         }
         Ok(resolved)
     }
@@ -104,18 +121,34 @@ impl Bucket {
     pub fn recoverable_end(&self, partition: PartitionId) -> Offset {
         let prefix = keys::partition_prefix(partition);
         let names = self.keys_under(&prefix).filter_map(|key| ObjectName::parse(key));
-        let ends = names
+        let own = names
             .filter(|name| name.kind == ObjectKind::Manifest)
-            .filter_map(|name| {
-                let log = RemoteLog {
-                    manifest: Some(ObjectRef {
+            .map(|name| {
+                (
+                    ObjectRef {
                         id: name.id,
                         size_bytes: 0,
-                    }),
-                    ..RemoteLog::default()
-                };
-                Some(self.resolve(partition, &log).ok()?.segments.last()?.0.summary.end)
+                    },
+                    None,
+                )
             });
+        let packed = self
+            .packed_manifests
+            .values()
+            .flatten()
+            .filter(|it| it.partition == partition);
+        let manifests = own.chain(packed.map(|it| (it.object, Some(it.position))));
+        let ends = manifests.filter_map(|(object, position)| {
+            let log = RemoteLog {
+                manifest: Some(object),
+                packs: position.map(|manifest| PackUsage {
+                    manifest,
+                    oldest: manifest.pack.written_at,
+                }),
+                ..RemoteLog::default()
+            };
+            Some(self.resolve(partition, &log).ok()?.segments.last()?.0.summary.end)
+        });
         ends.max().unwrap_or_default()
     }
 
@@ -128,6 +161,18 @@ impl Bucket {
             .iter()
             .filter_map(|(id, log)| self.resolve(*id, log).ok());
         let mut named: BTreeSet<String> = logs.flat_map(|log| log.keys).collect();
+        // Packs are deleted in the order in which they were written.
+        let oldest_in_use = named
+            .iter()
+            .filter_map(|key| keys::parse_pack(key))
+            .map(|it| it.written_at)
+            .min();
+        let is_kept = |key: &&String| {
+            keys::parse_pack(key)
+                .zip(oldest_in_use)
+                .is_some_and(|(it, oldest)| oldest <= it.written_at)
+        };
+        named.extend(self.keys_under(keys::PACKS).filter(is_kept).cloned());
         named.extend([keys::IDENTITY, keys::PROBE].map(str::to_owned));
         let is_live = |(id, number)| {
             image

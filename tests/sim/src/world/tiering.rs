@@ -4,6 +4,7 @@ use controller_core::command::{AlterConfigs, Command, ConfigAlteration, ConfigCh
 use ids::{BrokerId, Offset, PartitionId};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
+use remote_log::keys::PACKS;
 
 use super::{NodeSlot, World};
 use crate::client::{self, Consumer};
@@ -117,6 +118,9 @@ impl World {
             TieringEvent::Deleted(keys) if keys.iter().any(|key| key.ends_with(".page")) => {
                 self.coverage.hit(Mark::PageDeleted)
             }
+            TieringEvent::Deleted(keys) if keys.iter().any(|key| key.starts_with(PACKS)) => {
+                self.coverage.hit(Mark::PackDeleted)
+            }
             _ => {}
         }
     }
@@ -130,6 +134,7 @@ impl World {
             ));
             self.track_log_start(id, is.start);
             let mark = match (was.manifest, is.manifest) {
+                _ if is.packs.is_some() && before.is_remote_log_stale(id) => Mark::PacksRecovered,
                 (_, Some(_)) if before.is_remote_log_stale(id) => Mark::RemoteLogRecovered,
                 (Some(_), None) if after.partition(id).is_none() => Mark::TieredTopicDeleted,
                 (Some(_), None) if !after.is_tiered(id.topic) => Mark::TieringDisabled,

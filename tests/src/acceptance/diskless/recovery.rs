@@ -95,11 +95,18 @@ pub fn new_broker(stored_mib: i64) -> Result<String> {
 /// Deletes all nodes under load, and measures from the start of empty controllers until every partition is writable.
 pub fn restore() -> Result<String> {
     let builder = Cluster::builder().controllers(3).brokers(3);
-    let mut tiered = start(builder, 1_000, &[("object.store.delete.delay.ms", "5000")])?;
+    let mut tiered = start(
+        builder,
+        1_000,
+        &[
+            ("object.store.delete.delay.ms", "5000"),
+            ("diskless.merge.interval.ms", "30000"),
+        ],
+    )?;
     wait_for_metadata_copy(&tiered, 1)?;
     let workload = Workload::moderate(1_000);
     let load = workload.start(&tiered.bootstrap)?;
-    // One flush falls into this time, so the records are in segments and in WALs.
+    // One flush falls into this time, so the records are in packs and in WALs.
     wait::sleep(3 * LOAD_TIME);
     delete_nodes(&mut tiered.cluster)?;
     let acks = load.finish()?;

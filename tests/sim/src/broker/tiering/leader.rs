@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ids::{LeaderEpoch, PartitionId};
-use partition_log::{LogFault, ScratchEnvironment};
+use ids::{LeaderEpoch, Moment, PartitionId};
+use partition_log::{LogExcerpt, LogFault, ScratchEnvironment};
+use remote_log::format::CopyJob;
 use remote_log::{CompactionStep, LeaderContext, LeaderStep, LocalLog, Outcome, StoreRequest};
 
 use super::state::Waiter;
@@ -42,6 +43,7 @@ impl Broker {
             local: LocalLog::from(&local.log.view()),
             is_serving: local.tiering.deferred_leadership.is_none(),
             is_store_verified: self.tiering.collector.is_store_verified(&self.applied),
+            packs: self.tiering.wal.as_ref().and_then(|it| it.status().packs),
             cache: &mut self.tiering.cache,
             now,
             wall_ms: at.wall_ms,
@@ -72,6 +74,7 @@ impl Broker {
         step: LeaderStep,
         out: &mut Vec<Output>,
     ) -> Result<Option<Outcome>, LogFault> {
+        let now = self.now(at);
         let local = self.partitions.get_mut(&partition).expect("the caller has it");
         let waiter = Waiter::Leader(partition, epoch);
         match step {
@@ -81,16 +84,14 @@ impl Broker {
                 let Some(excerpt) = local.log.view().excerpt(job.from, job.max_bytes)? else {
                     return Ok(Some(Outcome::Rejected));
                 };
-                let (parts, segment) = job.encode(excerpt);
-                let request = StoreRequest::Put {
-                    key: job.key(),
-                    parts,
-                };
-                self.tiering.enqueue(
-                    StoreCall::Request(request),
-                    Waiter::Copy(partition, epoch, segment),
-                );
+                self.upload_segment(job, excerpt, epoch, now);
             }
+            LeaderStep::Read(job) => {
+                out.push(Output::Mark(Mark::MergedFromLocalLog));
+                let excerpt = local.log.view().excerpt(job.from, job.max_bytes)?;
+                return Ok(Some(excerpt.map_or(Outcome::Rejected, Outcome::Excerpt)));
+            }
+            LeaderStep::Pack(item) => self.tiering.packs.push(item, waiter, now),
             LeaderStep::Store(request) => self.tiering.enqueue(StoreCall::Request(request), waiter),
             LeaderStep::Commit(change) => {
                 self.report_retention_check(at, partition, out);
@@ -102,7 +103,6 @@ impl Broker {
             LeaderStep::Restart(point) if local.log.can_restart_at(&point) => {
                 self.restart_from_remote(at, partition, &point, out)?;
                 out.push(Output::Mark(Mark::LeaderRestartedFromRemote));
-                let now = self.now(at);
                 let local = self.partitions.get_mut(&partition).expect("the caller has it");
                 let assignment = local
                     .tiering
@@ -132,6 +132,17 @@ impl Broker {
             }
         }
         Ok(None)
+    }
+
+    fn upload_segment(&mut self, job: CopyJob, excerpt: LogExcerpt, epoch: LeaderEpoch, now: Moment) {
+        let (parts, segment) = job.encode(excerpt);
+        let (key, waiter) = (job.key(), Waiter::Copy(job.partition, epoch, segment));
+        match job.is_packed {
+            true => self.tiering.packs.push(job.pack_item(parts), waiter, now),
+            false => self
+                .tiering
+                .enqueue(StoreCall::Request(StoreRequest::Put { key, parts }), waiter),
+        }
     }
 
     fn compact(

@@ -25,6 +25,10 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Broker {
     pub(super) fn send_store_requests(&mut self, now: Moment, out: &mut Vec<Output>) {
+        while let Some((request, senders)) = self.tiering.packs.take_due(now, || self.rng.next_u64()) {
+            self.tiering
+                .enqueue(StoreCall::Request(request), Waiter::Pack(senders));
+        }
         for download in self.tiering.cache.take_downloads() {
             let (record_bytes, index_bytes) = (
                 self.tiering.cache.record_bytes(),
@@ -185,15 +189,21 @@ impl Broker {
     ) {
         let now = self.now(at);
         match waiter {
-            Waiter::Copy(partition, epoch, segment) if outcome == Outcome::Done => {
-                self.complete_step(
-                    at,
-                    Waiter::Leader(partition, epoch),
-                    Outcome::Copied(segment),
-                    out,
-                );
+            Waiter::Pack(senders) => {
+                for (sender, position) in senders {
+                    let packed = (outcome == Outcome::Done).then_some(Outcome::Packed(position));
+                    self.complete_step(at, sender, packed.unwrap_or(Outcome::Failed), out);
+                }
             }
-            Waiter::Leader(partition, epoch) | Waiter::Copy(partition, epoch, _) => {
+            Waiter::Copy(partition, epoch, segment) => {
+                let outcome = match outcome {
+                    Outcome::Done => Outcome::Copied(segment),
+                    Outcome::Packed(position) => Outcome::Copied(segment.packed_at(position)),
+                    failed => failed,
+                };
+                self.complete_step(at, Waiter::Leader(partition, epoch), outcome, out);
+            }
+            Waiter::Leader(partition, epoch) => {
                 if let Some(running) = self
                     .tiering
                     .leaders

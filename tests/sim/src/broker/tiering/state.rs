@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use ids::{BrokerId, LeaderEpoch, MetadataOffset, Moment, Offset, PartitionId};
 use metadata::image::Image;
+use metadata::remote::PackPosition;
 use partition_log::ScratchLog;
 use remote_log::format::CopiedSegment;
 use remote_log::{
-    Collector, CommitQueue, Download, LeaderTask, RemoteCache, RequestKind, StoreHealth, WalManager,
-    WalTicket,
+    Collector, CommitQueue, Download, LeaderTask, PackQueue, RemoteCache, RequestKind, StoreHealth,
+    WalManager, WalTicket,
 };
 
 use crate::event_queue::EventQueue;
@@ -35,6 +36,7 @@ pub struct Tiering {
     /// The takeovers that wait for a restart point, each with its deadline.
     pub(super) wal_restarts: Vec<(WalTicket, PartitionId, LeaderEpoch, Moment)>,
     pub(super) commits: CommitQueue<Waiter>,
+    pub(super) packs: PackQueue<Waiter>,
     /// One for each [`RequestKind`].
     pub(super) pools: [RequestPool; 4],
     pub(super) calls: BTreeMap<CallKey, Call>,
@@ -74,6 +76,8 @@ pub(super) enum Waiter {
     Collector,
     Download(Download),
     Wal(WalTicket),
+    /// The senders of the items in a pack.
+    Pack(Vec<(Waiter, PackPosition)>),
 }
 
 pub(super) struct StartedRequest {
@@ -106,6 +110,7 @@ impl Tiering {
             wal_polled_with: None,
             wal_restarts: Vec::new(),
             commits: CommitQueue::default(),
+            packs: PackQueue::new(settings),
             pools: Default::default(),
             calls: BTreeMap::new(),
             backoffs: EventQueue::default(),
@@ -127,6 +132,7 @@ impl Tiering {
         let timers = [
             self.collector_wakes_at,
             self.commits.due_at(),
+            self.packs.due_at(),
             self.wal.as_ref().and_then(WalManager::next_poll_at),
             self.backoffs.next_at().map(Moment::from_start),
         ];

@@ -7,11 +7,13 @@ use bytes::Bytes;
 use ids::{BrokerId, ControllerId, LeaderEpoch, MetadataOffset, Offset};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
-use metadata::remote::{ObjectId, ObjectRef, REMOTE_STORAGE_ENABLE, RemoteChange, RemoteLog};
+use metadata::remote::{
+    ObjectId, ObjectRef, PackPosition, PackUsage, REMOTE_STORAGE_ENABLE, RemoteChange, RemoteLog,
+};
 use partition_log::RetentionLimits;
 use remote_log::RemoteSettings;
 use remote_log::format::{Cleaned, Manifest, SegmentEntry, Summary};
-use remote_log::keys::{ObjectKind, metadata_copy};
+use remote_log::keys::{ObjectKind, metadata_copy, pack};
 use wire::batch::{Batch, BatchBuilder, Batches};
 use wire::codec::Codec;
 
@@ -133,6 +135,7 @@ fn copy_cleaned(committed_offsets: Range<i64>, copied: [i64; 3], cleaned: Cleane
         summary,
         index_bytes: 0,
         snapshot_bytes: 0,
+        packed: None,
     }];
     vec![
         committed(tiered_image(RemoteLog::default())),
@@ -172,6 +175,39 @@ fn deleting_an_object_that_the_image_or_its_copy_names_is_rejected() {
     assert_eq!(
         after_copy(&[metadata, disabled(), deleted(ObjectKind::Manifest)]),
         expected
+    );
+}
+
+#[test]
+fn deleting_a_pack_that_the_image_names_is_rejected() {
+    let (key, bytes) = (pack(OBJECT), Manifest::default().encode());
+    let packed = |version| RemoteLog {
+        manifest: Some(ObjectRef {
+            id: OBJECT,
+            size_bytes: bytes.len() as u32,
+        }),
+        packs: Some(PackUsage {
+            manifest: PackPosition {
+                pack: OBJECT,
+                position: 0,
+            },
+            oldest: OBJECT.written_at,
+        }),
+        ..pointer(version)
+    };
+    let mut history = vec![
+        Tiering(TieringEvent::Written {
+            key: key.clone(),
+            bytes: bytes.clone(),
+        }),
+        requested(3, packed(10)),
+        committed(tiered_image(packed(20))),
+    ];
+    assert_eq!(after_copy(&history), ACCEPTED);
+    history.push(Tiering(TieringEvent::Deleted(vec![key])));
+    assert_eq!(
+        after_copy(&history),
+        ["every pointer leads to objects that exist"]
     );
 }
 

@@ -1,0 +1,135 @@
+//! A whole remote segment in memory. Consecutive ones can be joined without copying or reading their batches.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use ids::Offset;
+use metadata::remote::ObjectId;
+use partition_log::{BatchBuffer, LogExcerpt};
+
+use super::frame::{Decoded, FormatError, require};
+use super::manifest::{SegmentEntry, Summary};
+use super::segment::{Chunk, SegmentIndex, decode_snapshot, encode_snapshot};
+use crate::mutants::{self, Mutant};
+
+#[derive(Clone, Debug)]
+pub(crate) struct SegmentParts {
+    pub summary: Summary,
+    batches: Vec<Bytes>,
+    index: SegmentIndex,
+    producer_snapshot: Bytes,
+}
+
+impl SegmentParts {
+    pub(crate) fn from_excerpt(excerpt: &LogExcerpt, chunk_bytes: u32) -> Self {
+        let chunks = split_into_chunks(&BatchBuffer(excerpt.batches.clone()), chunk_bytes);
+        let max_timestamp = chunks.iter().map(|chunk| chunk.max_timestamp).max().unwrap_or(-1);
+        let Range { start, end } = excerpt.offsets;
+        let ended_here = excerpt.aborted.iter().filter(|it| it.last_offset < end);
+        Self {
+            summary: Summary {
+                start,
+                end,
+                size_bytes: excerpt.batches.len() as u64,
+                segments: 1,
+                max_timestamp,
+                largest_timestamp: if 0 <= max_timestamp {
+                    max_timestamp
+                } else {
+                    excerpt.largest_timestamp
+                },
+                aborted_from: ended_here
+                    .map(|it| it.first_offset)
+                    .min()
+                    .filter(|it| *it < start),
+            },
+            batches: vec![excerpt.batches.clone()],
+            index: SegmentIndex {
+                chunks,
+                aborted: excerpt.aborted.clone(),
+            },
+            producer_snapshot: excerpt.producer_snapshot.clone(),
+        }
+    }
+
+    /// Verifies every byte of a downloaded segment.
+    pub(crate) fn decode(entry: &SegmentEntry, object: &Bytes) -> Decoded<Self> {
+        let part = |range: Range<u64>| {
+            let bytes = object.get(range.start as usize..range.end as usize);
+            bytes.map(|it| object.slice_ref(it)).ok_or(FormatError::Damaged)
+        };
+        let (batches, index) = (
+            part(0..entry.summary.size_bytes)?,
+            SegmentIndex::decode(&part(entry.index_range())?)?,
+        );
+        require(index.matches(&entry.summary) && index.chunks.iter().all(|it| it.is_intact(&batches, 0)))?;
+        Ok(Self {
+            summary: entry.summary,
+            batches: vec![batches],
+            index,
+            producer_snapshot: match entry.has_snapshot() {
+                true => decode_snapshot(&part(entry.snapshot_range())?)?,
+                false => Bytes::new(),
+            },
+        })
+    }
+
+    /// Joins this segment and the next one.
+    pub(crate) fn followed_by(mut self, next: Self) -> Self {
+        let (shift, boundary) = (self.summary.size_bytes, self.summary.end);
+        self.index
+            .chunks
+            .extend(next.index.chunks.into_iter().map(|chunk| Chunk {
+                positions: chunk.positions.start + shift..chunk.positions.end + shift,
+                ..chunk
+            }));
+        // A transaction that ends after the boundary overlaps the next segment, whose index is the one to list it.
+        self.index.aborted.retain(|it| it.last_offset < boundary);
+        self.index.aborted.extend(next.index.aborted);
+        self.index
+            .aborted
+            .retain(|_| !mutants::is_selected(Mutant::MergeOmitsAborts));
+        self.batches.extend(next.batches);
+        let joined = self.summary.followed_by(next.summary);
+        Self {
+            summary: Summary {
+                segments: 1,
+                aborted_from: joined.aborted_from.filter(|from| *from < joined.start),
+                ..joined
+            },
+            producer_snapshot: next.producer_snapshot,
+            ..self
+        }
+    }
+
+    /// Returns the parts of the object, and its entry in a manifest.
+    pub(crate) fn encode(self, id: ObjectId) -> (Vec<Bytes>, SegmentEntry) {
+        let (index, snapshot) = (self.index.encode(), encode_snapshot(&self.producer_snapshot));
+        let entry = SegmentEntry {
+            id,
+            summary: self.summary,
+            index_bytes: index.len() as u32,
+            snapshot_bytes: snapshot.len() as u32,
+            packed: None,
+        };
+        (self.batches.into_iter().chain([index, snapshot]).collect(), entry)
+    }
+}
+
+fn split_into_chunks(batches: &BatchBuffer, chunk_bytes: u32) -> Vec<Chunk> {
+    let (mut chunks, mut start, mut max_timestamp) = (Vec::new(), 0, -1);
+    for (position, header) in batches.headers() {
+        let end = position + header.size();
+        max_timestamp = header.max_timestamp.max(max_timestamp);
+        if chunk_bytes as usize <= end - start || end == batches.0.len() {
+            chunks.push(Chunk {
+                positions: start as u64..end as u64,
+                end: Offset(header.last_offset()).next(),
+                max_timestamp,
+                crc: crc32c::crc32c(&batches.0[start..end]),
+            });
+            (start, max_timestamp) = (end, -1);
+        }
+    }
+    chunks
+}
