@@ -18,7 +18,7 @@ use partition_log::{CleanupPolicy, LogConfig, RemoteTier};
 use crate::broker::{CLUSTER, Config, CoordinatorConfig, LineageFile};
 use crate::client::HEARTBEAT_INTERVAL;
 use crate::message::LEDGER;
-use crate::plan::{FaultKind, Plan, TieringMode, TopicKind};
+use crate::plan::{DisklessPlan, FaultKind, Plan, TieringMode, TopicKind};
 use crate::quorum::{ELECTION_TIMEOUT_MAX, ELECTION_TIMEOUT_MIN};
 
 /// `metadata.max.idle.interval.ms`.
@@ -72,6 +72,9 @@ pub fn log_config(config: &Config, image: &Image, partition: PartitionId, topic:
         }
         if settings.is_diskless {
             log.flush_messages = u64::MAX;
+        }
+        if settings.is_diskless && topic == GROUP_METADATA_TOPIC {
+            log.segment_bytes = log.segment_bytes.max(DisklessPlan::OFFSETS_SEGMENT_BYTES_MIN);
         }
         log.retention_bytes = settings.retention_bytes;
         log.retention_ms = settings.retention.map(millis);

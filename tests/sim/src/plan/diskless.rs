@@ -33,6 +33,9 @@ pub struct DisklessPlan {
 }
 
 impl DisklessPlan {
+    /// A log rejects a batch that exceeds its segments, and a group then needs one WAL write for each of its records.
+    pub const OFFSETS_SEGMENT_BYTES_MIN: u32 = 8 * 1024;
+
     pub(super) fn generate(seed: u64) -> Self {
         use TopicKind::{Classic, Diskless, Tiered};
         let (mut rng, millis) = (Rng::new(seed, "diskless"), Duration::from_millis);

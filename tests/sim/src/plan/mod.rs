@@ -281,7 +281,7 @@ impl Plan {
             groups.member_config.commit_interval += Duration::from_millis(300);
             if let Some(group) = &mut groups.consumer_group {
                 // A coordinator writes one batch at a time. With tiny batches, a rebalance would outlast the tiny sessions.
-                group.batch_limit = BatchLimit::default();
+                group.batch_limit = BatchLimit::for_log(DisklessPlan::OFFSETS_SEGMENT_BYTES_MIN);
             }
         }
     }

@@ -65,3 +65,15 @@ fn a_reassignment_does_not_elect_an_offline_replica() {
         },
     );
 }
+
+/// The tiny segments of the offsets topic made a consumer group write one record per WAL object, so it never settled.
+#[test]
+fn a_consumer_group_settles_on_a_compacted_offsets_topic() {
+    assert_passes_as_given(
+        20_000_071,
+        &Constraints {
+            diskless: true,
+            ..Constraints::default()
+        },
+    );
+}
