@@ -280,7 +280,7 @@ pub const ALL: &[Mutant] = &[
     by_sim_with(
         "copied_past_last_stable",
         "--tiered --only flaky-store --topology 1+1",
-        "no aborted read",
+        "atomic across partitions",
     ),
     by_sim_with("remote_aborts_omitted", FLAKY_STORE, "no aborted read"),
     by_sim_with(
@@ -341,6 +341,21 @@ pub const ALL: &[Mutant] = &[
         "log_kept_across_epochs",
         "--diskless --only cut-controllers,store-outage --topology 1+1 --without groups",
         WAL_END,
+    ),
+    by_sim_with(
+        "merge_omits_aborts",
+        "--diskless --only wipe-all --topology 1+2",
+        "no aborted read",
+    ),
+    by_sim_with(
+        "packed_manifests_ignored",
+        "--diskless --only rollback --topology 1+2 --without groups",
+        "no log start passes retained records",
+    ),
+    by_sim_with(
+        "pack_floor_ignored",
+        "--diskless --only cut-controllers,flaky-store,store-outage --topology 1+3 --without groups",
+        "every pointer leads to objects that exist",
     ),
     by_sim_with(
         "fenced_offsets_accepted",
