@@ -19,6 +19,7 @@ pub(super) struct Packer {
 }
 
 impl Packer {
+    /// Creates an empty queue.
     pub fn new(settings: RemoteSettings) -> Self {
         Self {
             queue: Mutex::new(PackQueue::new(settings)),

@@ -28,14 +28,15 @@ pub enum RemoteError {
     Unreadable(UnreadableObject),
 }
 
-/// Limits how many partitions of a broker do one kind of work at once. Dropping a permit returns it.
+/// Limits how much of one kind of work the partitions of a broker do at once. Dropping a permit returns it.
 #[derive(Debug, Default)]
 pub(crate) struct Permits(Arc<()>);
 
 impl Permits {
-    /// Returns a permit unless `limit` of them are in use.
-    pub(crate) fn try_acquire(&self, limit: usize) -> Option<Arc<()>> {
-        (Arc::strong_count(&self.0) <= limit).then(|| Arc::clone(&self.0))
+    /// Returns `count` permits, unless more than `limit` would then be in use.
+    pub(crate) fn try_acquire(&self, count: usize, limit: usize) -> Option<Vec<Arc<()>>> {
+        let in_use = Arc::strong_count(&self.0) - 1;
+        (in_use + count <= limit).then(|| vec![Arc::clone(&self.0); count])
     }
 }
 

@@ -33,7 +33,7 @@ enum Phase {
 #[derive(Debug)]
 pub(super) struct Compaction {
     /// A broker compacts one partition at a time.
-    _permit: Arc<()>,
+    _permit: Vec<Arc<()>>,
     start: Offset,
     pub end: RangeEnd,
     cleaned: Cleaned,
@@ -87,7 +87,11 @@ impl Compaction {
         else {
             return Ok(None);
         };
-        let permit = ctx.cache.compactions.try_acquire(1).ok_or(RemoteError::Pending)?;
+        let permit = ctx
+            .cache
+            .compactions
+            .try_acquire(1, 1)
+            .ok_or(RemoteError::Pending)?;
         let producer_snapshot = match offset == ctx.log().end {
             true => ctx.reader().restart_point(offset)?.producer_snapshot,
             false => Bytes::new(),

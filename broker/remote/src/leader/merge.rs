@@ -15,10 +15,11 @@ use crate::keys::ObjectKind;
 use crate::settings::RemoteSettings;
 use crate::step::{Outcome, StoreRequest};
 
-/// The concurrent merges of a broker. Each holds up to one remote segment in memory.
-const MERGES_MAX: usize = 2;
-/// The concurrent downloads of one merge.
-const DOWNLOADS_MAX: usize = 8;
+/// A merge needs one permit for each such part of a full remote segment that it holds in memory.
+const PERMITS_PER_SEGMENT: u64 = 4;
+/// The permits of a broker: enough for two full segments, or for eight small merges.
+const PERMITS_MAX: usize = 8;
+const DOWNLOADS_PER_PERMIT: usize = 2;
 /// An internal topic merges after this fraction of the usual number of segments, because a coordinator loads all of them.
 const INTERNAL_TOPIC_DIVISOR: usize = 8;
 
@@ -35,7 +36,7 @@ pub(super) struct Merger {
 #[derive(Debug)]
 struct Merge {
     /// Returned once the upload has freed the memory.
-    permit: Option<Arc<()>>,
+    permits: Vec<Arc<()>>,
     /// The end of the first segment.
     first_end: Offset,
     unread: VecDeque<SegmentEntry>,
@@ -101,7 +102,7 @@ impl Merger {
     /// Returns false if the upload has failed.
     pub(super) fn complete(&mut self, outcome: Outcome, settings: &RemoteSettings, now: Moment) -> bool {
         match (&mut self.merge, outcome) {
-            (Some(merge), Outcome::Done) => (merge.permit, self.problem) = (None, None),
+            (Some(merge), Outcome::Done) => (merge.permits, self.problem) = (Vec::new(), None),
             (Some(merge), Outcome::Excerpt(excerpt)) => {
                 merge.on_local_read(SegmentParts::from_excerpt(&excerpt, settings.chunk_bytes))
             }
@@ -133,13 +134,14 @@ impl Merger {
         if can_grow && ctx.now.since(since) < ctx.settings().packs.merge_interval {
             return Ok(None);
         }
+        let size_bytes: u64 = run.iter().map(|it| it.summary.size_bytes).sum();
+        let count = (size_bytes * PERMITS_PER_SEGMENT).div_ceil(ctx.settings().segment_bytes.into());
+        let permits = ctx
+            .cache
+            .merges
+            .try_acquire(count.clamp(1, PERMITS_PER_SEGMENT) as usize, PERMITS_MAX);
         Ok(Some(Merge {
-            permit: Some(
-                ctx.cache
-                    .merges
-                    .try_acquire(MERGES_MAX)
-                    .ok_or(RemoteError::Pending)?,
-            ),
+            permits: permits.ok_or(RemoteError::Pending)?,
             first_end: first.summary.end,
             unread: run,
             uses_local_log: true,
@@ -161,7 +163,12 @@ impl Merge {
                     ..ctx.copy_job(next.summary.start)
                 }));
             }
-            for segment in self.unread.iter().take(DOWNLOADS_MAX).filter(|it| !is_local(it)) {
+            for segment in self
+                .unread
+                .iter()
+                .take(DOWNLOADS_PER_PERMIT * self.permits.len())
+                .filter(|it| !is_local(it))
+            {
                 // The merge gets any error when it arrives there.
                 let _ = ctx.reader().prefetch_segment(segment);
             }

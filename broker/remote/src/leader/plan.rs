@@ -35,7 +35,7 @@ impl LeaderTask {
             require_store(ctx)?;
             return match self.recovery.next_step(ctx)? {
                 RecoveryStep::Request(request) => Ok(Some((InFlight::Recovery, LeaderStep::Store(request)))),
-                RecoveryStep::Finished(update) => self.continue_update(ctx, update),
+                RecoveryStep::Finished(update) => self.continue_update(ctx, *update),
             };
         }
         if ctx.is_diskless() && (!ctx.is_serving || self.has_log_failed) {

@@ -37,7 +37,7 @@ pub(super) struct Recovery {
 
 pub(super) enum RecoveryStep {
     Request(StoreRequest),
-    Finished(Update),
+    Finished(Box<Update>),
 }
 
 impl Recovery {
@@ -81,10 +81,9 @@ impl Recovery {
         if ctx.is_diskless() {
             return match self.skipped.clone() {
                 Some(object) => Err(RemoteError::Unreadable(object)),
-                None => Ok(RecoveryStep::Finished(Update::for_log_start(
-                    log,
-                    log.start.max(log.end),
-                ))),
+                None => Ok(RecoveryStep::Finished(
+                    Update::for_log_start(log, log.start.max(log.end)).into(),
+                )),
             };
         }
         // An empty pointer has dropped every older segment.
@@ -186,10 +185,10 @@ impl Recovery {
         {
             return Err(RemoteError::Unreadable(skipped.clone()));
         }
-        Ok(RecoveryStep::Finished(Update {
+        Ok(RecoveryStep::Finished(Box::new(Update {
             needs_sweep: true,
             ..Update::for_manifest(ctx, manifest, &[])?
-        }))
+        })))
     }
 
     /// Removes the segments at the end that a sweep has deleted as orphans, or from which the serving log has diverged.

@@ -101,6 +101,7 @@ fn golden() -> Vec<(Record, &'static str)> {
         golden_rollback(),
         restart_records(),
         remote_records(),
+        wal_records(),
     ]
     .concat()
 }
@@ -669,6 +670,15 @@ fn remote_records() -> Vec<(Record, &'static str)> {
             Record::RemoteLogsChanged(vec![(partition, Some(RemoteLog { packs, ..log }))]),
             "08ef0710011a460a440a100000000000000000000000000000000910011a2e0801100218032004280530063807420d0808110900000000000000180a4a0f080b110c00000000000000180d200e",
         ),
+    ]
+}
+
+fn wal_records() -> Vec<(Record, &'static str)> {
+    let partition = PartitionId {
+        topic: TopicId(Uuid(9)),
+        index: PartitionIndex(1),
+    };
+    vec![
         (
             Record::WalChanged(WalChange::PackFloor(MetadataOffset(8))),
             "08f10710011a023008",

@@ -136,7 +136,7 @@ impl Broker {
 
     fn upload_segment(&mut self, job: CopyJob, excerpt: LogExcerpt, epoch: LeaderEpoch, now: Moment) {
         let (parts, segment) = job.encode(excerpt);
-        let (key, waiter) = (job.key(), Waiter::Copy(job.partition, epoch, segment));
+        let (key, waiter) = (job.key(), Waiter::Copy(job.partition, epoch, Box::new(segment)));
         match job.is_packed {
             true => self.tiering.packs.push(job.pack_item(parts), waiter, now),
             false => self

@@ -197,7 +197,7 @@ impl Broker {
             }
             Waiter::Copy(partition, epoch, segment) => {
                 let outcome = match outcome {
-                    Outcome::Done => Outcome::Copied(segment),
+                    Outcome::Done => Outcome::Copied(*segment),
                     Outcome::Packed(position) => Outcome::Copied(segment.packed_at(position)),
                     failed => failed,
                 };

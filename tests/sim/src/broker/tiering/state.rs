@@ -72,7 +72,7 @@ pub(super) struct RequestPool {
 /// The receiver of an outcome.
 pub(super) enum Waiter {
     Leader(PartitionId, LeaderEpoch),
-    Copy(PartitionId, LeaderEpoch, CopiedSegment),
+    Copy(PartitionId, LeaderEpoch, Box<CopiedSegment>),
     Collector,
     Download(Download),
     Wal(WalTicket),
