@@ -10,7 +10,7 @@ use host::{SeededEntropy, SimDisk, WallMs};
 use ids::{BrokerId, DirectoryId, LeaderEpoch, Moment, Offset, PartitionId, PartitionIndex, TopicId, Uuid};
 use metadata::image::{Image, Partition};
 use metadata::record::{ConfigResource, PartitionCreated, Record};
-use metadata::remote::{PackPosition, REMOTE_STORAGE_ENABLE, RemoteChange, RemoteLog};
+use metadata::remote::{DISKLESS_ENABLE, PackPosition, REMOTE_STORAGE_ENABLE, RemoteChange, RemoteLog};
 use metadata::rollback::Rollback;
 use metadata::wal::{WalChange, WalRequest};
 use partition_log::{AppendOrigin, LeaderAppendParams, Log, LogConfig, LogHost, RemoteTier};
@@ -443,5 +443,20 @@ fn topic_records() -> [Record; 3] {
 pub fn copied() -> Fixture {
     let mut fixture = Fixture::new(81);
     fixture.run(30);
+    fixture
+}
+
+/// Returns a diskless partition with this many records in its local log.
+pub fn diskless(records: i64) -> Fixture {
+    let mut fixture = Fixture::new(records);
+    fixture.replay(&Record::FeatureLevelSet {
+        name: "millrace.version".into(),
+        level: 6,
+    });
+    fixture.replay(&Record::ConfigChanged {
+        resource: ConfigResource::Topic("orders".into()),
+        key: DISKLESS_ENABLE.into(),
+        value: Some("true".into()),
+    });
     fixture
 }

@@ -8,3 +8,4 @@ mod limits;
 mod packs;
 mod reads;
 mod wal;
+mod wal_manager;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use host::WallMs;
 use ids::{BrokerId, MetadataOffset, Moment, Offset, PartitionId, PartitionIndex};
-use metadata::record::{ConfigResource, Record};
-use metadata::remote::{DISKLESS_ENABLE, ObjectId};
+use metadata::record::Record;
+use metadata::remote::ObjectId;
 use metadata::wal::{StoreReport, WalChange};
 use proptest::prelude::*;
 use remote_log::format::{FormatError, PackDirectory, PackItem};
@@ -17,7 +17,7 @@ use remote_log::{
     WalStep,
 };
 
-use crate::fixture::{Fixture, PARTITION, settings};
+use crate::fixture::{Fixture, PARTITION, diskless, settings};
 use crate::formats::with_valid_checksum;
 
 const PACK: ObjectId = ObjectId {
@@ -57,25 +57,15 @@ fn small_pack() -> (Vec<u8>, Vec<u32>) {
 
 /// Returns a diskless partition that has flushed this many segments of one record each.
 fn flushed(segments: i64) -> Fixture {
-    let mut fixture = Fixture::new(0);
+    let mut fixture = diskless(0);
     let report = StoreReport {
         is_working: true,
         checked_at: MetadataOffset(0),
     };
-    for record in [
-        Record::FeatureLevelSet {
-            name: "millrace.version".into(),
-            level: 6,
-        },
-        Record::ConfigChanged {
-            resource: ConfigResource::Topic("orders".into()),
-            key: DISKLESS_ENABLE.into(),
-            value: Some("true".into()),
-        },
-        Record::WalChanged(WalChange::Reported(BrokerId(1), Some(report))),
-    ] {
-        fixture.replay(&record);
-    }
+    fixture.replay(&Record::WalChanged(WalChange::Reported(
+        BrokerId(1),
+        Some(report),
+    )));
     fixture.run(10);
     (0..segments).for_each(|_| flush(&mut fixture, 1));
     fixture
