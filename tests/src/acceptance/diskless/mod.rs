@@ -8,6 +8,7 @@ mod workload;
 
 use super::{Report, exactly_once};
 use crate::cluster::Cluster;
+use costs::Period;
 use recovery::Fault;
 
 /// Runs all checks, each on its own cluster.
@@ -26,8 +27,10 @@ pub fn run_suite(report: &mut Report) {
     report.check("new broker: 100 MiB", || recovery::new_broker(100));
     report.check("new broker: 5 GiB", || recovery::new_broker(5 << 10));
     report.check("cost: network", costs::network);
-    report.check("cost: 12 partitions", || costs::per_gib(12, 0.002));
-    report.check("cost: 1000 partitions", || costs::per_gib(1_000, 0.006));
+    report.check("cost: 12 partitions", || costs::per_gib(12, Period::FLUSH, 0.002));
+    report.check("cost: 1000 partitions", || {
+        costs::per_gib(1_000, Period::MERGE, 0.006)
+    });
     report.check("cost: trickle", costs::trickle);
     report.check("cost: idle", costs::idle);
     report.check("restore", recovery::restore);
