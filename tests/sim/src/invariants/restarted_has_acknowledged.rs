@@ -8,13 +8,17 @@ use ids::{Offset, PartitionId};
 use metadata::image::Image;
 
 use super::Invariant;
+use super::newest_image::NewestImage;
 use crate::observation::Observation;
 
 /// Tracks the acknowledged end offsets and the latest image.
 #[derive(Default)]
 pub struct RestartedHasAcknowledged {
     acknowledged: BTreeMap<PartitionId, Offset>,
-    newest: Arc<Image>,
+    newest: NewestImage,
+    /// The last image that was committed. A rollback does not replace it, because brokers can still be applying the lost
+    /// history until the controllers commit again.
+    image: Arc<Image>,
 }
 
 impl Invariant for RestartedHasAcknowledged {
@@ -31,14 +35,13 @@ impl Invariant for RestartedHasAcknowledged {
     }
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        if self.newest.advance(observation).is_some() {
+            self.image = Arc::clone(&self.newest.image);
+        }
         match observation {
             Observation::Acknowledged { partition, end, .. } => {
                 let existing = self.acknowledged.entry(*partition).or_default();
                 *existing = (*existing).max(*end);
-            }
-            Observation::RolledBack(image) => self.newest = Arc::clone(image),
-            Observation::Committed { image, .. } if self.newest.next_offset < image.next_offset => {
-                self.newest = Arc::clone(image);
             }
             Observation::Opened {
                 by,
@@ -46,17 +49,17 @@ impl Invariant for RestartedHasAcknowledged {
                 partition,
                 log_end,
             } => {
-                let existing = self.newest.brokers.get(&by.broker);
+                let existing = self.image.brokers.get(&by.broker);
                 let is_same_incarnation =
                     existing.is_some_and(|existing| existing.incarnation == *registered);
                 let may_lead = self
-                    .newest
+                    .image
                     .partition(*partition)
                     .is_some_and(|state| state.isr.contains(&by.broker) || state.elr.contains(&by.broker));
                 if let Some(end) = self.acknowledged.get(partition)
                     && is_same_incarnation
                     && may_lead
-                    && !self.newest.is_diskless(partition.topic)
+                    && !self.image.is_diskless(partition.topic)
                     && log_end < end
                 {
                     return Err(format!(

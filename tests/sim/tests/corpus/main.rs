@@ -762,3 +762,9 @@ fn a_removal_around_a_failover_releases_partitions() {
         assert_passes_as_given(seed, &Constraints::default());
     }
 }
+
+/// A broker opened a new replica of the lost history, and was judged by the ISR to which the rollback had returned.
+#[test]
+fn a_replica_that_opens_during_a_rollback_belongs_to_the_lost_history() {
+    assert_passes_as_given(20_101_078, &Constraints::default());
+}
