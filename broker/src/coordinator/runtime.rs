@@ -179,6 +179,10 @@ impl CoordinatorRuntime {
                     "removed a member from its group, because {reason}"
                 );
             }
+            GroupNotice::StatePartitionsTooLarge => warn!(
+                group,
+                "the share group cannot store its list of partitions; raise max.message.bytes of __consumer_offsets"
+            ),
         }
     }
 

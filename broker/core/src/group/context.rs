@@ -71,6 +71,8 @@ pub enum GroupNotice {
     Migrated(GroupType),
     /// A member of a consumer group or a share group was removed for this reason.
     MemberFenced(MemberId, &'static str),
+    /// The list of a share group's partitions does not fit into a batch, so the group assigns nothing new.
+    StatePartitionsTooLarge,
 }
 
 /// The expired offsets of a group, for which tombstones are being written.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::context::{AfterWrite, Effect, GroupContext, Timer};
+use super::context::{AfterWrite, Effect, GroupContext, GroupNotice, Timer};
 use super::record::Record;
 use super::refusal::Refusal;
 use super::reply::{JoinGroupError, Reply};
@@ -84,16 +84,18 @@ impl Shard {
             // The write is in the log, so its final outcome is still to come.
             WriteOutcome::TimedOut => self.fail_queue_waiters(out, group, WriteError::NotEnoughReplicas),
             WriteOutcome::Failed(WriteError::Invalid) => self.drop_rejected_record(out, at, group),
-            WriteOutcome::Failed(error) => {
-                self.fail_queue_waiters(out, group, error);
-                if let Some(queue) = self.services.write_queues.get_mut(group) {
-                    queue.abort_write();
-                }
-                let retry = Timer::RetryWrite(group.clone());
-                self.services.timers.set(retry, at.now.after(RETRY_BACKOFF));
-            }
+            WriteOutcome::Failed(error) => self.retry_write(out, at, group, error),
         }
         self.services.context(out, at).schedule_queue_timeout(group);
+    }
+
+    fn retry_write(&mut self, out: &mut Vec<Effect>, at: Now, group: &GroupId, error: WriteError) {
+        self.fail_queue_waiters(out, group, error);
+        if let Some(queue) = self.services.write_queues.get_mut(group) {
+            queue.abort_write();
+        }
+        let retry = Timer::RetryWrite(group.clone());
+        self.services.timers.set(retry, at.now.after(RETRY_BACKOFF));
     }
 
     fn continue_queue(&mut self, out: &mut Vec<Effect>, at: Now, group: &GroupId) {
@@ -118,13 +120,20 @@ impl Shard {
     }
 
     /// Gives up a record that is too large for the log, because a retry would block the group for ever. Its member
-    /// cannot be stored, and is removed.
+    /// cannot be stored, and is removed. Only a share group's list of partitions is retried until it fits.
     fn drop_rejected_record(&mut self, out: &mut Vec<Effect>, at: Now, group: &GroupId) {
         let Some(queue) = self.services.write_queues.get_mut(group) else {
             return;
         };
         if queue.split_write() {
             return self.services.context(out, at).write_queued(group);
+        }
+        if queue.is_writing_state_partitions() {
+            if queue.error.is_none() {
+                let mut ctx = self.services.context(out, at);
+                ctx.notify(group, GroupNotice::StatePartitionsTooLarge);
+            }
+            return self.retry_write(out, at, group, WriteError::NotEnoughReplicas);
         }
         let member = queue.discard_first_record();
         if let Some(member) = &member {

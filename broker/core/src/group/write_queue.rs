@@ -13,6 +13,7 @@ use super::consumer_record::ConsumerRecord;
 use super::record::Record;
 use super::reply::Reply;
 use super::request::Request;
+use super::share_record::ShareRecord;
 use super::types::{MemberId, ReplyId};
 use crate::shard::{BatchLimit, WriteError};
 
@@ -104,6 +105,18 @@ impl WriteQueue {
         has_several
     }
 
+    /// Returns true if the record in flight lists a share group's partitions. It must not be skipped, because the next
+    /// coordinator would initialise those partitions again, and so deliver acknowledged records again.
+    pub fn is_writing_state_partitions(&self) -> bool {
+        matches!(
+            self.records.front(),
+            Some(Record::Share {
+                record: ShareRecord::StatePartitions(Some(_)),
+                ..
+            })
+        )
+    }
+
     /// Prepares to skip the record in flight, and returns its member. A current assignment becomes a tombstone instead,
     /// because later records may give away the partitions that it released.
     pub fn discard_first_record(&mut self) -> Option<MemberId> {
@@ -135,6 +148,13 @@ impl WriteQueue {
     /// Removes and returns all held replies.
     pub fn take_replies(&mut self) -> impl Iterator<Item = (ReplyId, Reply)> {
         self.replies.drain(..).map(|held| (held.to, held.reply))
+    }
+
+    /// Returns true if the current assignment of this share group member is still queued.
+    pub fn has_share_assignment_of(&self, member: &MemberId) -> bool {
+        self.records.iter().any(|record| {
+            matches!(record, Record::Share { record: ShareRecord::Current(id, _), .. } if id == member)
+        })
     }
 
     /// Returns true if a queued record is about this member.

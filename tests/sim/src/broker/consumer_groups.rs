@@ -144,6 +144,7 @@ fn mark_for(notice: &GroupNotice) -> Option<Mark> {
         GroupNotice::MemberFenced(..) => Some(Mark::MemberFenced),
         GroupNotice::Migrated(GroupType::Share)
         | GroupNotice::Rebalanced(_)
+        | GroupNotice::StatePartitionsTooLarge
         | GroupNotice::OffsetsCommitted(_) => None,
     }
 }

@@ -6,6 +6,7 @@
 )]
 
 mod diskless;
+mod share_groups;
 mod tiering;
 
 use std::time::Duration;

@@ -129,8 +129,11 @@ impl ShareGroup {
                 self.advance(ctx);
                 needs_assignment |= self.reconcile(&id);
             }
-            // Members that need no new record keep consuming while `__consumer_offsets` is unavailable.
-            Err(_) if member.metadata == metadata => {}
+            // Members that need no new record keep consuming while `__consumer_offsets` is unavailable. An
+            // uncommitted assignment is withheld, because the next coordinator could initialise its partitions again.
+            Err(_)
+                if member.metadata == metadata
+                    && !ctx.write_queues[&self.id].has_share_assignment_of(&id) => {}
             Err(reason) => return Err(reason),
         }
         let result = self.result_with_assignment(&id);

@@ -16,6 +16,7 @@ pub(crate) mod images;
 mod membership;
 mod offsets;
 mod share_groups;
+mod share_writes;
 mod stalled_writes;
 mod static_members;
 mod txn_offsets;

@@ -15,7 +15,7 @@ use crate::group::{
 use crate::shard::{ReplyId, WriteError, WriteOutcome};
 
 /// Returns a shard with a topic of two partitions, no assignment interval, and room for three members.
-fn shard() -> Fixture {
+pub(super) fn shard() -> Fixture {
     let mut settings = settings();
     settings.share.defaults.assignment_interval = Duration::ZERO;
     settings.share.members_max = 3;
@@ -24,7 +24,7 @@ fn shard() -> Fixture {
     fixture
 }
 
-fn beat(member: &str, epoch: i32) -> Request {
+pub(super) fn beat(member: &str, epoch: i32) -> Request {
     Request::ShareHeartbeat(Box::new(ShareHeartbeat {
         group: GROUP.into(),
         member: member.into(),
@@ -60,7 +60,7 @@ impl Fixture {
         self.response(to).unwrap().clone()
     }
 
-    fn share_beat(&mut self, member: &str, epoch: i32) -> Result<HeartbeatResult, Refusal> {
+    pub(super) fn share_beat(&mut self, member: &str, epoch: i32) -> Result<HeartbeatResult, Refusal> {
         match self.settle(beat(member, epoch)) {
             Reply::ShareHeartbeat(result) => result,
             other => panic!("{other:?}"),
@@ -74,7 +74,7 @@ impl Fixture {
         }
     }
 
-    fn share_group(&mut self) -> Option<ShareGroupDescription> {
+    pub(super) fn share_group(&mut self) -> Option<ShareGroupDescription> {
         match self.request(Request::ShareDescribe(GROUP.into())) {
             Reply::ShareDescribe(found) => found,
             other => panic!("{other:?}"),
