@@ -16,6 +16,8 @@ pub struct NoReuseAfterRollback {
     lost: Used,
     /// The offset to which the metadata was last rolled back.
     rolled_back_to: Option<MetadataOffset>,
+    /// The registrations that the rollback kept. A broker that retries one gets the same epoch.
+    kept_registrations: BTreeSet<BrokerEpoch>,
 }
 
 #[derive(Clone, Default)]
@@ -33,6 +35,7 @@ impl NoReuseAfterRollback {
             Grant::ProducerIds(first) if Some(first) <= lost.last_block => {
                 Err(format!("producer ID {first} is reused"))
             }
+            Grant::Registration(epoch) if self.kept_registrations.contains(&epoch) => Ok(()),
             Grant::Registration(epoch) if Some(epoch) <= lost.broker_epoch => {
                 Err(format!("broker epoch {epoch} is reused"))
             }
@@ -89,6 +92,7 @@ impl Invariant for NoReuseAfterRollback {
             Observation::Committed { image, .. } => self.check_image(image),
             Observation::RolledBack(image) => {
                 (self.lost, self.rolled_back_to) = (self.current.clone(), Some(image.next_offset));
+                self.kept_registrations = image.brokers.values().map(|broker| broker.epoch).collect();
                 Ok(())
             }
             _ => Ok(()),

@@ -77,3 +77,15 @@ fn a_consumer_group_settles_on_a_compacted_offsets_topic() {
         },
     );
 }
+
+/// A broker retried a registration that a rollback had kept, and its epoch was mistaken for one of the lost history.
+#[test]
+fn a_registration_that_a_rollback_kept_may_be_retried() {
+    assert_passes_as_given(
+        20_101_474,
+        &Constraints {
+            diskless: true,
+            ..Constraints::default()
+        },
+    );
+}
