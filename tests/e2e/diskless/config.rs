@@ -1,5 +1,6 @@
 //! The placement of leaders, the topic and broker keys, and the feature level.
 
+use tests::clients::millrace;
 use tests::cluster::broker;
 use tests::diskless::{diskless_topic, led_by};
 use tests::raw::requests::NewTopic;
@@ -154,4 +155,16 @@ fn the_flush_interval_and_the_cache_size_decide_where_records_are() {
         offset(&cached.bootstrap, ORDERS, OffsetSpec::EarliestLocal).unwrap(),
         0
     );
+}
+
+#[test]
+fn a_roll_plan_warns_of_a_diskless_partition_only_if_no_other_broker_can_lead_it() {
+    for (count, is_warned) in [(1, true), (2, false)] {
+        let tiered = start(brokers(count), UNFLUSHED);
+        write(&tiered.bootstrap, 0..1);
+
+        let plan = millrace(&tiered.bootstrap, "roll plan").unwrap();
+
+        assert_eq!(plan.contains("too few replicas"), is_warned, "{plan}");
+    }
 }

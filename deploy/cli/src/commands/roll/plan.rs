@@ -110,10 +110,12 @@ impl<'a> Planner<'a> {
 
 /// Returns the partitions that no order of restarting these nodes can keep writable.
 pub fn never_safe(image: &Image, nodes: &[ClusterNode]) -> BTreeSet<PartitionId> {
+    // Any other broker can take over a diskless partition.
+    let brokers = image.brokers.keys().copied().collect();
     nodes
         .iter()
         .filter_map(|node| node.broker())
-        .flat_map(|id| broker_impact(image, id, &BTreeSet::new(), 0).never_safe)
+        .flat_map(|id| broker_impact(image, id, &brokers, 0).never_safe)
         .collect()
 }
 
