@@ -12,8 +12,9 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
 /// openraft logs many events that are not state changes, and logs an error when a voter change must be retried, which
-/// the controller reports itself.
-const LOG_LEVELS: &str = "info,openraft=error,openraft::raft::api::management=off,sled=warn";
+/// the controller reports itself. Its heartbeat tasks log only one error, which means that the node is shutting down.
+const LOG_LEVELS: &str =
+    "info,openraft=error,openraft::core::heartbeat=off,openraft::raft::api::management=off,sled=warn";
 
 /// A Millrace controller.
 #[derive(Debug, Parser)]
