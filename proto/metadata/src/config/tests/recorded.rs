@@ -104,6 +104,48 @@ fn differences(resource: &str, described: &[ConfigDescription], left_out: &[&str
     found
 }
 
+/// The broker keys that the recording lacks, or has with other values.
+const UNRECORDED_BROKER_KEYS: &[&str] = &[
+    "log.flush.interval.ms",
+    "process.roles",
+    "listeners",
+    "controller.quorum.voters",
+    "log.retention.hours",
+    "log.retention.minutes",
+    "broker.session.disconnect.grace.ms",
+    "broker.session.silence.ms",
+    "broker.session.witnesses.enable",
+    "cluster.id",
+    "controller.listener.trusted.network",
+    "diskless.cache.bytes",
+    "diskless.flush.interval.ms",
+    "diskless.merge.interval.ms",
+    "diskless.wal.interval.ms",
+    "initial.feature.levels",
+    "initial.scram.credentials",
+    "log.dirs.ephemeral",
+    "log.diskless.enable",
+    "metrics.listener",
+    "object.store.access.key.id",
+    "object.store.cache.bytes",
+    "object.store.credentials",
+    "object.store.delete.delay.ms",
+    "object.store.endpoint",
+    "object.store.region",
+    "object.store.secret.access.key",
+    "object.store.session.token",
+    "object.store.sweep.interval.ms",
+    "object.store.url",
+    "restart.lease.isr.margin",
+    "restart.lease.timeout.ms",
+    "restart.lease.wait.ms",
+    "unclean.leader.election.wait.ms",
+    // Millrace has its own defaults for these.
+    "controller.quorum.election.timeout.ms",
+    "controller.quorum.fetch.timeout.ms",
+    "queued.max.request.bytes",
+];
+
 #[test]
 fn topic_broker_and_cluster_descriptions_match_the_recording() {
     let node = broker(&FILE).unwrap();
@@ -131,49 +173,9 @@ fn topic_broker_and_cluster_descriptions_match_the_recording() {
         Vec::<String>::new()
     );
 
-    let left_out = [
-        "log.flush.interval.ms",
-        "process.roles",
-        "listeners",
-        "controller.quorum.voters",
-        "log.retention.hours",
-        "log.retention.minutes",
-        "broker.session.disconnect.grace.ms",
-        "broker.session.silence.ms",
-        "broker.session.witnesses.enable",
-        "cluster.id",
-        "controller.listener.trusted.network",
-        "diskless.cache.bytes",
-        "diskless.flush.interval.ms",
-        "diskless.merge.interval.ms",
-        "diskless.wal.interval.ms",
-        "initial.feature.levels",
-        "initial.scram.credentials",
-        "log.dirs.ephemeral",
-        "log.diskless.enable",
-        "metrics.listener",
-        "object.store.access.key.id",
-        "object.store.cache.bytes",
-        "object.store.credentials",
-        "object.store.delete.delay.ms",
-        "object.store.endpoint",
-        "object.store.region",
-        "object.store.secret.access.key",
-        "object.store.session.token",
-        "object.store.sweep.interval.ms",
-        "object.store.url",
-        "restart.lease.isr.margin",
-        "restart.lease.timeout.ms",
-        "restart.lease.wait.ms",
-        "unclean.leader.election.wait.ms",
-        // Millrace has its own defaults for these.
-        "controller.quorum.election.timeout.ms",
-        "controller.quorum.fetch.timeout.ms",
-        "queued.max.request.bytes",
-    ];
     let broker_config = describe_broker(&node, &overrides, &all);
     assert_eq!(
-        differences("broker", &broker_config, &left_out),
+        differences("broker", &broker_config, UNRECORDED_BROKER_KEYS),
         Vec::<String>::new()
     );
 }
