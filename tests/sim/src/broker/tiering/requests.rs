@@ -56,9 +56,10 @@ impl Broker {
                 && let Some((call, waiter)) = pool.waiting.pop_front()
             {
                 let (key, kind) = (self.new_call_key(), call.kind());
-                self.tiering
-                    .calls
-                    .insert(key, Call::Store(StartedRequest { kind, number, waiter }));
+                self.tiering.calls.insert(
+                    key,
+                    Call::Store(Box::new(StartedRequest { kind, number, waiter })),
+                );
                 out.push(Output::Store(key, call));
             }
         }
@@ -101,10 +102,10 @@ impl Broker {
     ) {
         match (self.tiering.calls.remove(&key), response) {
             (Some(Call::Store(request)), Some(NodeResponse::Store(result))) => {
-                self.on_store_response(at, request, *result, out)
+                self.on_store_response(at, *request, *result, out)
             }
             (Some(Call::Store(request)), _) => {
-                self.on_store_response(at, request, Err(StoreError::Failed), out)
+                self.on_store_response(at, *request, Err(StoreError::Failed), out)
             }
             (Some(Call::Commit(waiters)), Some(NodeResponse::Command(result))) => {
                 self.on_remote_commit_response(at, waiters, Some(*result), out)

@@ -88,7 +88,7 @@ pub(super) struct StartedRequest {
 
 /// A request that awaits its response.
 pub(super) enum Call {
-    Store(StartedRequest),
+    Store(Box<StartedRequest>),
     Commit(Vec<Waiter>),
     LocalStart(PartitionId, LeaderEpoch),
 }
