@@ -17,7 +17,7 @@ const WAL: WalId = WalId {
     writer: 7,
 };
 
-/// A broker whose clock stands still, so that nothing that it does can depend on a timer.
+/// A broker whose clock never advances, so that nothing that it does can depend on a timer.
 struct Broker {
     fixture: Fixture,
     manager: WalManager,
