@@ -35,6 +35,8 @@ impl StoreRequest {
     /// Returns the kind of this request.
     pub fn kind(&self) -> RequestKind {
         match self {
+            // A listing of all WALs is a sweep, or the rare search after a rollback.
+            Self::ListSizes { prefix, .. } if prefix == WAL => RequestKind::Cleanup,
             Self::Create { key, .. } | Self::Get { key, .. } | Self::ListSizes { prefix: key, .. }
                 if key.starts_with(WAL) || key == PROBE =>
             {
@@ -130,5 +132,25 @@ impl StoreHealth {
         }
         let waited = now.since(*self.in_flight.values().next()?);
         (SLOW_AFTER <= waited).then(|| format!("a request has had no response for {} s", waited.as_secs()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The sweep once ran in the WAL pool, and so exceeded `remote.log.manager.expiration.thread.pool.size` by one.
+    #[test]
+    fn only_the_listing_of_a_single_wal_bypasses_the_cleanup_pool() {
+        let kind = |prefix: &str| {
+            let request = StoreRequest::ListSizes {
+                prefix: prefix.to_owned(),
+                after: None,
+                limit: 1,
+            };
+            request.kind()
+        };
+        assert_eq!(kind("wal/"), RequestKind::Cleanup);
+        assert_eq!(kind("wal/1-7/"), RequestKind::Wal);
     }
 }
