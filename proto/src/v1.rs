@@ -979,6 +979,22 @@ pub struct BrokerReport {
     /// The reasons why tiered storage does not work at this broker.
     #[prost(message, repeated, tag = "8")]
     pub tiering_problems: ::prost::alloc::vec::Vec<TieringProblem>,
+    /// Absent from releases that do not report it.
+    #[prost(message, optional, tag = "9")]
+    pub traffic: ::core::option::Option<TrafficTotals>,
+}
+/// Client traffic since the broker started.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TrafficTotals {
+    #[prost(uint64, tag = "1")]
+    pub records_in: u64,
+    #[prost(uint64, tag = "2")]
+    pub bytes_in: u64,
+    #[prost(uint64, tag = "3")]
+    pub bytes_out: u64,
+    /// The number of Produce requests in each bucket of `observe::LatencyHistogram`.
+    #[prost(uint64, repeated, tag = "4")]
+    pub produce_latency_buckets: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TieringProblem {

@@ -231,6 +231,12 @@ impl RequestMetrics {
         }
     }
 
+    /// Returns the bucket counts of the total time of Produce requests. Empty before the first request.
+    pub fn produce_latency_buckets(&self) -> Vec<u64> {
+        let histograms = self.by_api[api_index(ApiKey::Produce)].get();
+        histograms.map_or_else(Vec::new, |it| it.total.counts())
+    }
+
     fn count_errors(&self, slot: usize, errors: &ErrorCounts) {
         let none = || ErrorCode::ALL.iter().map(|_| AtomicU64::new(0)).collect();
         let totals = self.errors[slot].get_or_init(none);

@@ -120,6 +120,16 @@ impl BrokerTopicStats {
         created
     }
 
+    /// Returns the records and bytes from producers, and the bytes to consumers.
+    pub fn client_totals(&self) -> [u64; 3] {
+        [
+            TrafficCounter::MessagesIn,
+            TrafficCounter::BytesIn,
+            TrafficCounter::BytesOut,
+        ]
+        .map(|counter| self.all[counter as usize].load(Ordering::Relaxed))
+    }
+
     fn collect(&self, collected: &mut Collected) {
         let mut topics: Vec<Arc<TopicMetrics>> = Vec::new();
         self.topics.lock().retain(|_, topic| {

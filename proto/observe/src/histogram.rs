@@ -72,7 +72,8 @@ impl LatencyHistogram {
         self.counts().iter().sum()
     }
 
-    fn counts(&self) -> Vec<u64> {
+    /// Returns the number of durations in each bucket. Brokers report these, so the buckets must not change.
+    pub fn counts(&self) -> Vec<u64> {
         let counts = self.buckets.iter().map(|count| count.load(Ordering::Relaxed));
         counts.collect()
     }
@@ -128,7 +129,7 @@ fn bucket_upper_bound(bucket: usize) -> u64 {
 }
 
 /// Returns the upper bound of the quantile's bucket in milliseconds, or NaN if there are no samples.
-fn quantile_ms(counts: &[u64], fraction: f64) -> f64 {
+pub fn quantile_ms(counts: &[u64], fraction: f64) -> f64 {
     let total: u64 = counts.iter().sum();
     let rank = (fraction * total as f64).ceil() as u64;
     let mut seen = 0;

@@ -29,7 +29,7 @@ pub use certificates::register_certificates;
 pub use collector::Collected;
 pub use denials::{Denial, DenialLog};
 pub use endpoint::{HealthSource, MetricsEndpoint, NotReady, bind};
-pub use histogram::{LatencyHistogram, LatencyHistogramVec};
+pub use histogram::{LatencyHistogram, LatencyHistogramVec, quantile_ms};
 pub use log_writer::{LogWriter, stderr, stdout};
 pub use logging::log_filter;
 pub use metrics::{Counter, Gauge, Metrics};

@@ -33,11 +33,23 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
         not_serving: ctx.node.health.not_serving_reason(ctx.node.now()),
         security_problem: ctx.node.health.security_problem(),
         tiering_problems: tiering_problems(ctx),
+        traffic: Some(traffic_totals(ctx)),
         controller_addresses: controllers.known_addresses(),
         controllers: match request.include_controller_statuses {
             true => controllers.relay_statuses(ctx.cluster_id()).await,
             false => Vec::new(),
         },
+    }
+}
+
+fn traffic_totals(ctx: &RequestContext) -> v1::TrafficTotals {
+    let metrics = &ctx.node.metrics;
+    let [records_in, bytes_in, bytes_out] = metrics.traffic.client_totals();
+    v1::TrafficTotals {
+        records_in,
+        bytes_in,
+        bytes_out,
+        produce_latency_buckets: metrics.requests.produce_latency_buckets(),
     }
 }
 
