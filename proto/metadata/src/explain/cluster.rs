@@ -2,20 +2,19 @@
 
 use super::broker::broker;
 use super::event_index::EventIndex;
-use super::explanation::{Explanation, Finding, Health, pluralize};
-use super::topic::worst_partitions;
+use super::explanation::{Explanation, Health, pluralize};
+use super::topic::partitions;
 use crate::image::Image;
 
 /// Explains the worst problems of the cluster.
 #[must_use]
 pub fn cluster(image: &Image, events: &EventIndex) -> Explanation {
-    let (summary, worst) = worst_partitions(image, events, image.topics.values().map(AsRef::as_ref));
-    let text = format!(
-        "the cluster has {} and {summary}",
-        pluralize(image.brokers.len(), "broker")
+    let mut explanation = partitions(image, events, image.topics.values().map(AsRef::as_ref));
+    explanation.state.text = format!(
+        "the cluster has {} and {}",
+        pluralize(image.brokers.len(), "broker"),
+        explanation.state.text
     );
-    let mut explanation = Explanation::new(Health::Healthy, Finding::new(text, None));
-    worst.into_iter().for_each(|one| explanation.merge(one));
     for (id, _) in image.brokers.iter().filter(|(_, broker)| !broker.is_active()) {
         let Explanation {
             state,

@@ -71,6 +71,12 @@ impl EventIndex {
         }
     }
 
+    /// Returns the change that set a configuration key to its current value.
+    #[must_use]
+    pub fn config_origin(&self, resource: ConfigResource, key: &str) -> Option<&Arc<Origin>> {
+        self.last_origin(&Event::Config(resource, key.to_owned()))
+    }
+
     /// Returns true if the broker's last change of state is its registration, so it has not served since.
     pub(super) fn is_starting(&self, id: BrokerId) -> bool {
         let offset = |event| self.last_origin(&event).map(|origin| origin.offset);

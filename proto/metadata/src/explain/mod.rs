@@ -19,4 +19,4 @@ pub use event_index::EventIndex;
 pub use explanation::{Explanation, Finding, Health};
 pub use feature::feature;
 pub use partition::partition;
-pub use topic::{group, topic};
+pub use topic::{group, partitions, topic};

@@ -45,20 +45,29 @@ pub fn topic(image: &Image, events: &EventIndex, name: &str) -> Explanation {
             ..Explanation::new(Health::Down, Finding::new(text, origin))
         };
     };
-    let (summary, worst) = worst_partitions(image, events, [topic.as_ref()].into_iter());
-    let mut explanation = Explanation::new(
-        Health::Healthy,
-        Finding::new(format!("topic {name} has {summary}"), None),
-    );
-    worst.into_iter().for_each(|one| explanation.merge(one));
+    let mut explanation = partitions(image, events, [topic.as_ref()].into_iter());
+    explanation.state.text = format!("topic {name} has {}", explanation.state.text);
     explanation
         .causes
         .extend(origin.map(|origin| Finding::new("the topic was created", Some(origin))));
     explanation
 }
 
+/// Explains the least healthy partitions of these topics.
+#[must_use]
+pub fn partitions<'a>(
+    image: &Image,
+    events: &EventIndex,
+    topics: impl Iterator<Item = &'a Topic>,
+) -> Explanation {
+    let (summary, worst) = worst_partitions(image, events, topics);
+    let mut explanation = Explanation::new(Health::Healthy, Finding::new(summary, None));
+    worst.into_iter().for_each(|one| explanation.merge(one));
+    explanation
+}
+
 /// Returns a summary of the topics' partitions, and explanations of the least healthy ones.
-pub(super) fn worst_partitions<'a>(
+fn worst_partitions<'a>(
     image: &Image,
     events: &EventIndex,
     topics: impl Iterator<Item = &'a Topic>,

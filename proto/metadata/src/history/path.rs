@@ -41,7 +41,12 @@ impl Path {
     /// Returns the first segment, or `None` for the root.
     #[must_use]
     pub fn first_segment(&self) -> Option<&str> {
-        self.0.split('/').nth(1)
+        self.names().next()
+    }
+
+    /// Returns the segments, percent-encoded as in the path.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.split('/').skip(1)
     }
 
     fn segments(&self) -> impl Iterator<Item = (Option<u64>, &str)> {
