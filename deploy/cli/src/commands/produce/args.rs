@@ -6,7 +6,7 @@ use clap::Args;
 use encoding_rs::Encoding;
 use wire::codec::Codec;
 
-use crate::commands::options::{Acks, BootstrapArgs};
+use crate::commands::options::{Acks, BootstrapArgs, parse_key_value};
 use crate::parse::parse_duration;
 
 /// Options of `produce`.
@@ -49,6 +49,19 @@ pub struct ProduceArgs {
     /// Skip empty or blank lines. With --key-separator, they are always skipped.
     #[arg(long)]
     pub skip_empty: bool,
+    /// Write one record with this value, which may have several lines, instead of reading standard input.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true,
+        conflicts_with_all = ["key_separator", "throughput", "encoding", "raw", "skip_empty"])]
+    pub value: Option<String>,
+    /// The key of the record of --value.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, requires = "value")]
+    pub key: Option<String>,
+    /// A header of the record of --value; may be repeated.
+    #[arg(long = "header", value_name = "NAME=VALUE", allow_hyphen_values = true, requires = "value", value_parser = parse_key_value)]
+    pub headers: Vec<(String, String)>,
+    /// Check the record of --value and show its partition, without writing it.
+    #[arg(long, requires = "value")]
+    pub dry_run: bool,
 }
 
 impl ProduceArgs {

@@ -5,11 +5,12 @@
 
 mod accumulator;
 pub mod args;
+mod connect;
 mod input;
 mod murmur;
 mod sender;
+pub mod single;
 
-use std::collections::BTreeMap;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -17,13 +18,11 @@ use host::{Clock, OsClock};
 use serde::Serialize;
 use tokio::sync::mpsc;
 
-use crate::cluster::{Cluster, TopicLeaders, producer_id};
-use crate::commands::options::Acks;
 use crate::error::CliError;
 use crate::terminal::table::pluralize;
 use crate::terminal::{Style, eprint, print, print_json};
 
-use accumulator::{Accumulator, IdempotentProducer};
+use accumulator::Accumulator;
 use args::ProduceArgs;
 use input::InputFormat;
 use sender::{PartitionWritten, Sender};
@@ -43,16 +42,26 @@ struct ProduceSummary {
     partitions: Vec<PartitionWritten>,
 }
 
-/// Sends standard input until it ends.
+/// Sends the record of `--value`, or else standard input until it ends.
 ///
 /// # Errors
 /// Fails if a record cannot be written or a line lacks a required key. Records that were already written remain.
 pub async fn run(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
+    if args.value.is_none() {
+        return send_stdin(args, style).await;
+    }
+    let record = single::produce(&args.at.conn_config()?, args).await?;
+    match style {
+        Style::Json => print_json(&record),
+        Style::Text => print(&record.line()),
+    }
+    Ok(())
+}
+
+async fn send_stdin(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
     let clock = OsClock::new();
     let started = clock.now();
-    let mut reason = "no broker responds";
-    let begun = tokio::time::timeout(args.request_timeout(), connect(args, &mut reason)).await;
-    let (cluster, topic, producer) = begun.map_err(|_| sender::timeout_error(args.timeout, reason))??;
+    let (cluster, topic, producer) = connect::connect(&args.at.conn_config()?, args).await?;
     let (mut lines, reading) = spawn_stdin_reader(args);
     let mut accumulator = Accumulator::new(args, &topic, producer);
     let mut sender = Sender::new(cluster, topic, args);
@@ -118,34 +127,6 @@ fn print_summary(written: &ProduceSummary, style: Style) {
 fn records_due(rate: u64, elapsed: Duration) -> u64 {
     // The first record is sent immediately.
     1 + u64::try_from(elapsed.as_micros() * u128::from(rate) / 1_000_000).unwrap_or(u64::MAX - 1)
-}
-
-/// Connects, looks up the topic and gets a producer id if needed. Sets `reason` to what it is waiting for.
-async fn connect(
-    args: &ProduceArgs,
-    reason: &mut &str,
-) -> Result<(Cluster, TopicLeaders, Option<IdempotentProducer>), CliError> {
-    let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
-    let on_unknown = || *reason = "the topic does not exist; create it with `millrace topic create`";
-    let topic = cluster.wait_for_topic(&args.topic, on_unknown).await?;
-    if let Some(only) = args.partition {
-        topic.check_partition(only)?;
-    }
-    if args.acks != Acks::All || args.no_idempotence {
-        return Ok((cluster, topic, None));
-    }
-    *reason = "cannot get a producer id; run `millrace status` to check that the controllers have a quorum";
-    let (id, epoch) = producer_id::init(&mut cluster).await?;
-    let next = BTreeMap::new();
-    Ok((
-        cluster,
-        topic,
-        Some(IdempotentProducer {
-            id,
-            epoch,
-            next_sequences: next,
-        }),
-    ))
 }
 
 /// Reads standard input on a separate thread, because reading blocks. Returns the lines and the thread's result.

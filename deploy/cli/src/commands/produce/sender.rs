@@ -39,7 +39,7 @@ const DEFAULT_REQUEST_BYTES_MAX: usize = 100 << 20;
 pub struct PartitionWritten {
     partition: i32,
     records: u64,
-    first_offset: Option<i64>,
+    pub first_offset: Option<i64>,
     last_offset: Option<i64>,
 }
 

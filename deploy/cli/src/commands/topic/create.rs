@@ -38,10 +38,14 @@ pub struct CreateTopicArgs {
     /// Succeed even if the topic already exists.
     #[arg(long)]
     pub if_not_exists: bool,
+    /// Validate the topic and show what it would get, without creating it.
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
+/// The result of `topic create`.
 #[derive(Debug, Serialize)]
-struct CreatedTopic {
+pub struct CreatedTopic {
     topic: String,
     id: Option<String>,
     partitions: Option<i32>,
@@ -49,6 +53,9 @@ struct CreatedTopic {
     created: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     diskless: bool,
+    /// True if a dry run found that the topic can be created.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    validated_only: bool,
 }
 
 /// Creates a topic and prints its details.
@@ -56,8 +63,25 @@ struct CreatedTopic {
 /// # Errors
 /// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(args: &CreateTopicArgs, style: Style) -> Result<(), CliError> {
-    let (name, configs) = (&args.name, &args.configs);
     let mut client = Client::connect(&args.at.conn_config()?).await?;
+    let created = create(&mut client, args, &mut eprint).await?;
+    match style {
+        Style::Json => print_json(&created),
+        Style::Text => print(&created_line(&created)),
+    }
+    Ok(())
+}
+
+/// Creates or validates a topic, and passes each warning to `warn`.
+///
+/// # Errors
+/// Fails if the cluster is unreachable or rejects the request.
+pub async fn create(
+    client: &mut Client,
+    args: &CreateTopicArgs,
+    warn: &mut dyn FnMut(&str),
+) -> Result<CreatedTopic, CliError> {
+    let (name, configs) = (&args.name, &args.configs);
     let config = |(key, value): &(String, String)| CreatableTopicConfig {
         name: key.clone(),
         value: Some(value.clone()),
@@ -72,7 +96,7 @@ pub async fn run(args: &CreateTopicArgs, style: Style) -> Result<(), CliError> {
     let request = CreateTopicsRequest {
         topics: vec![topic],
         timeout_ms: CHANGE_TIMEOUT_MS,
-        validate_only: false,
+        validate_only: args.dry_run,
     };
     let (version, response) = client.call(7, &request).await?;
     let result = response
@@ -88,34 +112,35 @@ pub async fn run(args: &CreateTopicArgs, style: Style) -> Result<(), CliError> {
     let has_details = !exists && version.0 >= 5;
     let created = CreatedTopic {
         topic: name.clone(),
-        id: (has_details && version.0 >= 7).then(|| result.topic_id.to_string()),
+        id: (has_details && version.0 >= 7 && !args.dry_run).then(|| result.topic_id.to_string()),
         partitions: has_details
             .then_some(result.num_partitions)
             .filter(|count| 0 < *count),
         replication_factor: has_details
             .then_some(result.replication_factor)
             .filter(|count| 0 < *count),
-        created: !exists,
+        created: !exists && !args.dry_run,
+        validated_only: !exists && args.dry_run,
         diskless: result
             .configs
             .iter()
             .flatten()
             .any(|it| it.name == DISKLESS_ENABLE && it.value.as_deref() == Some("true")),
     };
-    if !exists {
-        let warnings = warnings::collect(&mut client, &ConfigTarget::Topic(name.clone()), configs).await;
-        warnings.iter().for_each(|item| eprint(&item.to_string()));
+    if created.created {
+        let warnings = warnings::collect(client, &ConfigTarget::Topic(name.clone()), configs).await;
+        warnings.iter().for_each(|item| warn(&item.to_string()));
     }
-    match style {
-        Style::Json => print_json(&created),
-        Style::Text if exists => print(&format!("{name} already exists")),
-        Style::Text => print(&created_line(&created)),
-    }
-    Ok(())
+    Ok(created)
 }
 
-fn created_line(created: &CreatedTopic) -> String {
-    let mut line = format!("created {}", created.topic);
+/// Describes the result.
+pub fn created_line(created: &CreatedTopic) -> String {
+    let mut line = match (created.created, created.validated_only) {
+        (true, _) => format!("created {}", created.topic),
+        (false, true) => format!("would create {}", created.topic),
+        (false, false) => return format!("{} already exists", created.topic),
+    };
     if let (Some(partitions), Some(factor)) = (created.partitions, created.replication_factor) {
         let partitions = pluralize(partitions, "partition");
         line += &match created.diskless {
@@ -142,6 +167,7 @@ mod tests {
             replication_factor: Some(3),
             created: true,
             diskless: false,
+            validated_only: false,
         };
         assert_eq!(
             created_line(&created),

@@ -1,7 +1,7 @@
 //! `millrace topic`: create, list, describe, alter and delete.
 
 mod alter;
-mod create;
+pub mod create;
 mod delete;
 mod describe;
 mod list;
