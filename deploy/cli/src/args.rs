@@ -1,6 +1,6 @@
 //! The command line.
 
-use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::address::Address;
 use crate::commands::acl::AclCommand;
@@ -18,7 +18,7 @@ use crate::commands::group::GroupCommand;
 use crate::commands::kubernetes::KubernetesCommand;
 use crate::commands::metadata::MetadataCommand;
 use crate::commands::metadata::restore::cluster::ClusterCommand;
-use crate::commands::options::BootstrapArgs;
+use crate::commands::options::{BootstrapArgs, with_lenient_options};
 use crate::commands::partition::PartitionCommand;
 use crate::commands::produce::args::ProduceArgs;
 use crate::commands::quota::QuotaCommand;
@@ -50,20 +50,6 @@ impl Cli {
         Self::from_arg_matches(&with_lenient_options(Self::command()).get_matches())
             .unwrap_or_else(|error| error.exit())
     }
-}
-
-/// Makes every option ignore an empty environment variable and accept a negative number as its value.
-fn with_lenient_options(command: clap::Command) -> clap::Command {
-    let option = |option: Arg| {
-        let takes_values = option.get_action().takes_values();
-        let option = option.allow_negative_numbers(takes_values);
-        let is_empty = |name| std::env::var_os(name).is_some() && host::env_var(name).is_none();
-        match option.get_env().is_some_and(is_empty) {
-            true => option.env(None),
-            false => option,
-        }
-    };
-    command.mut_args(option).mut_subcommands(with_lenient_options)
 }
 
 /// The top-level commands.

@@ -42,6 +42,11 @@ impl BrokerFanOut {
         self.cluster.brokers().keys().copied().collect()
     }
 
+    /// Lets the next call try the brokers again that did not respond.
+    pub fn forget_unreachable(&mut self) {
+        self.unreachable.clear();
+    }
+
     /// Runs `send` against each broker and returns the results by broker id.
     pub async fn call_each<T>(
         &mut self,

@@ -91,6 +91,33 @@ impl GroupDescription {
         }
     }
 
+    /// Returns the name of the assignor, which is empty if the group has none.
+    pub fn assignor(&self) -> &str {
+        match self {
+            Self::Classic(it) => &it.protocol_data,
+            Self::Consumer(it) => &it.assignor_name,
+            Self::Share(it) => &it.assignor_name,
+        }
+    }
+
+    /// Returns the group epoch and the assignment epoch. A classic group has neither.
+    pub const fn epochs(&self) -> Option<(i32, i32)> {
+        match self {
+            Self::Classic(_) => None,
+            Self::Consumer(it) => Some((it.group_epoch, it.assignment_epoch)),
+            Self::Share(it) => Some((it.group_epoch, it.assignment_epoch)),
+        }
+    }
+
+    /// Returns the group ID.
+    pub fn name(&self) -> &str {
+        match self {
+            Self::Classic(it) => &it.group_id,
+            Self::Consumer(it) => &it.group_id,
+            Self::Share(it) => &it.group_id,
+        }
+    }
+
     /// Returns the number of members.
     pub fn member_count(&self) -> usize {
         match self {
@@ -188,7 +215,11 @@ pub const fn member_protocol(member: &consumer_group_describe::Member) -> Option
     }
 }
 
-async fn list_on_broker(broker: i32, client: &mut Client) -> Result<Vec<GroupListing>, CliError> {
+/// Returns the groups that one broker coordinates.
+///
+/// # Errors
+/// The broker does not respond, or is still loading groups.
+pub async fn list_on_broker(broker: i32, client: &mut Client) -> Result<Vec<GroupListing>, CliError> {
     let (version, response) = client.call(5, &ListGroupsRequest::default()).await?;
     check_error(response.error_code, None, "cannot list the groups")?;
     let groups = response.groups.into_iter().map(|group| GroupListing {

@@ -4,14 +4,16 @@
 //!
 //! 1. `connection_config`, `sasl_client`, `client` (one connection), `errors` and `retry`.
 //! 2. `describe`, `acls`, `users`, `quotas`, `connections` (one per broker) and `fan_out` (several brokers at once).
-//! 3. Requests that need a specific broker: `temp_topic`, `unavailable`, `sizes`, `offsets`, `producer_id`,
-//!    `coordinator`, `group_offsets`, `groups`, `share_groups`, `following` and `transactions`.
+//! 3. Requests that need a specific broker: `temp_topic`, `unavailable`, `sizes`, `offsets`, `end_offsets`,
+//!    `fetch`, `producer_id`, `coordinator`, `group_offsets`, `groups`, `share_groups`, `all_groups`, `following`
+//!    and `transactions`.
 //!
 //! `controllers`, `controller_set`, `quorum` and `metadata_history` connect directly to controllers. `voters` and
 //! `quorum_status` use either route, and `broker_report` gets the status of the controllers through a broker.
 
 pub mod acls;
 pub mod active_controller;
+pub mod all_groups;
 pub mod broker_report;
 pub mod client;
 pub mod connection_config;
@@ -21,8 +23,10 @@ pub mod controllers;
 pub mod coordinator;
 pub mod describe;
 pub mod diskless;
+pub mod end_offsets;
 pub mod errors;
 pub mod fan_out;
+pub mod fetch;
 pub mod following;
 pub mod group_offsets;
 pub mod groups;

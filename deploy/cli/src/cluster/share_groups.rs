@@ -8,7 +8,8 @@ use wire::ErrorCode;
 use wire::messages::alter_share_group_offsets::AlterShareGroupOffsetsRequestTopic;
 use wire::messages::delete_share_group_offsets::DeleteShareGroupOffsetsRequestTopic;
 use wire::messages::describe_share_group_offsets::{
-    DescribeShareGroupOffsetsRequestGroup, DescribeShareGroupOffsetsResponsePartition as ResponsePartition,
+    DescribeShareGroupOffsetsRequestGroup, DescribeShareGroupOffsetsResponseGroup,
+    DescribeShareGroupOffsetsResponsePartition as ResponsePartition,
 };
 use wire::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest,
@@ -17,7 +18,6 @@ use wire::messages::{
 
 use super::Cluster;
 use super::client::Client;
-use super::connection_config::ConnectionConfig;
 use super::coordinator::{self, CoordinatorKey};
 use super::errors::{check_error, check_write_error, collect_errors};
 use super::fan_out::BrokerFanOut;
@@ -90,14 +90,34 @@ pub async fn offsets(cluster: &mut Cluster, group: &str) -> Result<Vec<SharePart
         cluster,
         CoordinatorKey::Group(group),
         1,
-        &describe_request(group),
+        &describe_request(&[group]),
         code,
     )
     .await?;
+    let mut partitions = Vec::new();
+    for described in reply.response.groups {
+        partitions.extend(stored_partitions(described)?);
+    }
+    Ok(partitions)
+}
+
+/// Converts a coordinator's description of one group's offsets, in order.
+///
+/// # Errors
+/// The description holds an error code.
+pub fn stored_partitions(
+    described: DescribeShareGroupOffsetsResponseGroup,
+) -> Result<Vec<SharePartition>, CliError> {
+    check_error(
+        described.error_code,
+        described.error_message.as_deref(),
+        &described.group_id,
+    )?;
     let known = |number: i64| (0 <= number).then_some(number);
-    let partitions = by_partition(reply.response, group)?
+    let stored: BTreeMap<_, _> = by_partition(described).collect();
+    let partitions = stored
         .into_iter()
-        .map(|((topic, partition), stored)| SharePartition {
+        .map(|((_, topic, partition), stored)| SharePartition {
             topic,
             partition,
             start_offset: known(stored.start_offset),
@@ -113,13 +133,47 @@ pub async fn offsets(cluster: &mut Cluster, group: &str) -> Result<Vec<SharePart
 /// The coordinator is unreachable or returns an error.
 pub async fn partitions(cluster: &mut Cluster, group: &str) -> Result<Vec<SharePartition>, CliError> {
     let mut partitions = offsets(cluster, group).await?;
-    let mut reports = query_leaders(cluster.conn_config(), group).await?;
-    for partition in &mut partitions {
-        partition.in_flight = reports
-            .remove(&(partition.topic.clone(), partition.partition))
-            .map(to_in_flight);
-    }
+    let mut brokers = BrokerFanOut::connect(cluster.conn_config(), LEADER_TIMEOUT).await?;
+    InFlightReports::query(&mut brokers, &[group])
+        .await
+        .add_to(group, &mut partitions);
     Ok(partitions)
+}
+
+/// The in-flight records that partition leaders have reported.
+#[derive(Debug)]
+pub struct InFlightReports(BTreeMap<GroupPartition, ResponsePartition>);
+
+impl InFlightReports {
+    /// Asks every broker about these groups.
+    pub async fn query(brokers: &mut BrokerFanOut, groups: &[&str]) -> Self {
+        let request = DescribeShareGroupOffsetsRequest {
+            describe_in_flight: true,
+            ..describe_request(groups)
+        };
+        let query = async |_, client: &mut Client| Ok(client.call(1, &request).await?.1.groups);
+        let responses = brokers.call_each(brokers.broker_ids(), query).await.into_values();
+        // Apache Kafka ignores the flag and sends no in-flight records.
+        let mut reports: Vec<_> = responses
+            .flatten()
+            .flatten()
+            .flat_map(by_partition)
+            .filter(|(_, it)| it.in_flight != Default::default())
+            .collect();
+        // The newest leader wins over one that does not know of its successor yet.
+        reports.sort_by_key(|(_, report)| report.leader_epoch);
+        Self(reports.into_iter().collect())
+    }
+
+    /// Moves the reports about a group into its partitions.
+    pub fn add_to(&mut self, group: &str, partitions: &mut [SharePartition]) {
+        for it in partitions {
+            it.in_flight = self
+                .0
+                .remove(&(group.to_owned(), it.topic.clone(), it.partition))
+                .map(to_in_flight);
+        }
+    }
 }
 
 /// Sets the start offsets of a group without members, and creates the group if needed.
@@ -182,52 +236,29 @@ pub async fn delete_offsets(
     Ok(results.collect())
 }
 
-type ByPartition = BTreeMap<(String, i32), ResponsePartition>;
+/// A group, a topic and a partition.
+type GroupPartition = (String, String, i32);
 
-fn describe_request(group: &str) -> DescribeShareGroupOffsetsRequest {
-    let groups = vec![DescribeShareGroupOffsetsRequestGroup {
-        group_id: group.to_owned(),
+/// Builds a request for all stored offsets of these groups.
+pub fn describe_request(groups: &[&str]) -> DescribeShareGroupOffsetsRequest {
+    let group = |name: &&str| DescribeShareGroupOffsetsRequestGroup {
+        group_id: (*name).to_owned(),
         topics: None,
-    }];
+    };
     DescribeShareGroupOffsetsRequest {
-        groups,
+        groups: groups.iter().map(group).collect(),
         describe_in_flight: false,
     }
 }
 
-fn by_partition(response: DescribeShareGroupOffsetsResponse, group: &str) -> Result<ByPartition, CliError> {
-    let mut found = ByPartition::new();
-    for described in response.groups {
-        check_error(described.error_code, described.error_message.as_deref(), group)?;
-        for topic in described.topics {
-            found.extend(
-                topic
-                    .partitions
-                    .into_iter()
-                    .map(|it| ((topic.topic_name.clone(), it.partition_index), it)),
-            );
-        }
-    }
-    Ok(found)
-}
-
-async fn query_leaders(conn_config: &ConnectionConfig, group: &str) -> Result<ByPartition, CliError> {
-    let request = DescribeShareGroupOffsetsRequest {
-        describe_in_flight: true,
-        ..describe_request(group)
-    };
-    let mut brokers = BrokerFanOut::connect(conn_config, LEADER_TIMEOUT).await?;
-    let query = async |_, client: &mut Client| by_partition(client.call(1, &request).await?.1, group);
-    let responses = brokers.call_each(brokers.broker_ids(), query).await.into_values();
-    // Apache Kafka ignores the flag and sends no in-flight records.
-    let mut reports: Vec<_> = responses
-        .flatten()
-        .flatten()
-        .filter(|(_, it)| it.in_flight != Default::default())
-        .collect();
-    // The newest leader wins over one that does not know of its successor yet.
-    reports.sort_by_key(|(_, report)| report.leader_epoch);
-    Ok(reports.into_iter().collect())
+fn by_partition(
+    described: DescribeShareGroupOffsetsResponseGroup,
+) -> impl Iterator<Item = (GroupPartition, ResponsePartition)> {
+    described.topics.into_iter().flat_map(move |topic| {
+        let group = described.group_id.clone();
+        let partitions = topic.partitions.into_iter();
+        partitions.map(move |it| ((group.clone(), topic.topic_name.clone(), it.partition_index), it))
+    })
 }
 
 fn to_in_flight(report: ResponsePartition) -> InFlight {

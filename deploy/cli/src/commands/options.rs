@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use clap::{Args, ValueEnum};
+use clap::{Arg, Args, ValueEnum};
 use ids::properties::render_property;
 use metadata::config::{ClientSettings, is_env_var_set};
 use sasl::SaslClient;
@@ -82,7 +82,8 @@ impl BootstrapArgs {
     }
 }
 
-fn default_bootstrap() -> Address {
+/// Returns the address that is used if the user names no broker.
+pub fn default_bootstrap() -> Address {
     let (host, port) = (DEFAULT_BOOTSTRAP.0.to_owned(), DEFAULT_BOOTSTRAP.1);
     Address { host, port }
 }
@@ -155,6 +156,20 @@ impl ControllerArgs {
         let controllers = flatten_lists(&self.controllers);
         self.bootstrap.controller_query(conn_config, controllers).await
     }
+}
+
+/// Makes every option ignore an empty environment variable and accept a negative number as its value.
+pub fn with_lenient_options(command: clap::Command) -> clap::Command {
+    let option = |option: Arg| {
+        let takes_values = option.get_action().takes_values();
+        let option = option.allow_negative_numbers(takes_values);
+        let is_empty = |name| std::env::var_os(name).is_some() && host::env_var(name).is_none();
+        match option.get_env().is_some_and(is_empty) {
+            true => option.env(None),
+            false => option,
+        }
+    };
+    command.mut_args(option).mut_subcommands(with_lenient_options)
 }
 
 /// Parses `orders-3` or `orders:3`. Topic names cannot contain a colon.

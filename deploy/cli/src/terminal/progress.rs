@@ -1,6 +1,7 @@
 //! Reports what a command is waiting for: first after a few seconds, then rarely. A silent command looks hung, and
 //! frequent messages get ignored.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use host::{Clock as _, OsClock};
@@ -15,6 +16,15 @@ const FIRST_REPORT_DELAY: Duration = Duration::from_secs(4);
 
 /// The interval between later reports.
 const REPORT_INTERVAL: Duration = Duration::from_secs(60);
+
+thread_local! {
+    static IS_SILENT: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Turns off the progress messages of this thread, because its work is not what the user at the terminal waits for.
+pub fn silence_this_thread() {
+    IS_SILENT.set(true);
+}
 
 /// Rate-limits the progress messages of one wait.
 #[derive(Debug)]
@@ -74,7 +84,9 @@ impl WaitReporter {
 }
 
 fn print_waiting(reason: &str) {
-    eprint(&format!("waiting: {reason}"));
+    if !IS_SILENT.get() {
+        eprint(&format!("waiting: {reason}"));
+    }
 }
 
 #[cfg(test)]

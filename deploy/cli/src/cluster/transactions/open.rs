@@ -1,41 +1,20 @@
 //! Queries partition leaders for open transactions.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use serde::Serialize;
 use wire::ErrorCode;
+use wire::messages::DescribeProducersRequest;
 use wire::messages::describe_producers::{ProducerState, TopicRequest};
-use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
-use wire::messages::{DescribeProducersRequest, ListOffsetsRequest};
 
 use crate::cluster::client::Client;
 use crate::cluster::describe::TopicView;
+pub use crate::cluster::end_offsets::TopicPartition;
+use crate::cluster::end_offsets::{self, group_by_topic};
 use crate::cluster::errors::check_error;
 use crate::cluster::fan_out::BrokerFanOut;
-use crate::cluster::offsets::{IsolationLevel, LATEST_TIMESTAMP};
+use crate::cluster::offsets::IsolationLevel;
 use crate::error::CliError;
-
-/// A partition of a topic.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct TopicPartition {
-    pub topic: String,
-    pub partition: i32,
-}
-
-impl TopicPartition {
-    /// Creates a topic-partition pair.
-    pub fn new(topic: &str, partition: i32) -> Self {
-        let topic = topic.to_owned();
-        Self { topic, partition }
-    }
-}
-
-impl fmt::Display for TopicPartition {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{}-{}", self.topic, self.partition)
-    }
-}
 
 /// A transaction that is open in a partition. `read_committed` consumers cannot read from its first offset onwards.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -214,29 +193,11 @@ async fn end_offsets(
     isolation: IsolationLevel,
     open_txns: &mut OpenTransactions,
 ) -> Result<BTreeMap<TopicPartition, i64>, CliError> {
-    let partition = |partition_index| ListOffsetsPartition {
-        partition_index,
-        timestamp: LATEST_TIMESTAMP,
-        ..Default::default()
-    };
-    let topics = group_by_topic(partitions.iter()).map(|(name, indexes)| ListOffsetsTopic {
-        name,
-        partitions: indexes.into_iter().map(partition).collect(),
-    });
-    let request = ListOffsetsRequest {
-        replica_id: -1,
-        isolation_level: isolation.id(),
-        topics: topics.collect(),
-        ..Default::default()
-    };
     let mut ends = BTreeMap::new();
-    for topic in client.call(9, &request).await?.1.topics {
-        for item in topic.partitions {
-            let tp = TopicPartition::new(&topic.name, item.partition_index);
-            match error_message(item.error_code, "ListOffsets") {
-                None => drop(ends.insert(tp, item.offset)),
-                Some(reason) => open_txns.record_failure(tp, reason, None),
-            }
+    for (tp, end) in end_offsets::query_leader(client, partitions, isolation).await? {
+        match end {
+            Ok(end) => drop(ends.insert(tp, end)),
+            Err(reason) => open_txns.record_failure(tp, reason, None),
         }
     }
     Ok(ends)
@@ -265,16 +226,4 @@ fn error_message(code: ErrorCode, what: &str) -> Option<String> {
     check_error(code, None, what)
         .err()
         .map(|rejected| rejected.to_string())
-}
-
-fn group_by_topic<'a>(
-    partitions: impl Iterator<Item = &'a TopicPartition>,
-) -> impl Iterator<Item = (String, Vec<i32>)> {
-    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-    for tp in partitions {
-        topics.entry(&tp.topic).or_default().push(tp.partition);
-    }
-    topics
-        .into_iter()
-        .map(|(name, indexes)| (name.to_owned(), indexes))
 }

@@ -88,15 +88,32 @@ pub struct AuthorizationQuery {
 
 /// The result of a query.
 #[derive(Debug, PartialEq, Eq, Serialize)]
-struct AuthorizationView {
-    allowed: bool,
+pub struct AuthorizationView {
+    pub allowed: bool,
     because: String,
     /// The deciding ACL, if any.
     rule: Option<AclView>,
     /// The command that would turn a denial into an approval.
-    command: Option<String>,
+    pub command: Option<String>,
     /// Settings that could not be read and might change the result.
-    unseen: Option<String>,
+    pub unseen: Option<String>,
+}
+
+impl AuthorizationView {
+    /// Returns the decision and its reason.
+    pub fn sentence(&self, query: &AuthorizationQuery) -> String {
+        let (principal, operation, resource) =
+            (&query.principal, operation_name(query.operation), &query.resource);
+        let (yes, may) = if self.allowed {
+            ("yes", "may")
+        } else {
+            ("no", "may not")
+        };
+        format!(
+            "{yes}: {principal} {may} {operation} {resource}: {}",
+            self.because
+        )
+    }
 }
 
 /// Evaluates the query and prints the result.
@@ -104,30 +121,11 @@ struct AuthorizationView {
 /// # Errors
 /// Returns [`CliError::Negative`] if access is denied. Also fails if the cluster is unreachable or rejects the request.
 pub async fn run(cluster: &mut Cluster, query: &AuthorizationQuery, style: Style) -> Result<(), CliError> {
-    let view = match fetch_acls(cluster, query).await? {
-        None => AuthorizationView {
-            allowed: true,
-            because: "the cluster has no authorizer, so all operations are allowed".to_owned(),
-            rule: None,
-            command: None,
-            unseen: None,
-        },
-        Some(acls) => evaluate(query, &acls, authorizer_config::fetch(cluster).await)?,
-    };
+    let view = explain(cluster, query).await?;
     match style {
         Style::Json => print_json(&view),
         Style::Text => {
-            let (principal, operation, resource) =
-                (&query.principal, operation_name(query.operation), &query.resource);
-            let (yes, may) = if view.allowed {
-                ("yes", "may")
-            } else {
-                ("no", "may not")
-            };
-            print(&format!(
-                "{yes}: {principal} {may} {operation} {resource}: {}",
-                view.because
-            ));
+            print(&view.sentence(query));
             if let Some(command) = &view.command {
                 print(&format!("  {command}"));
             }
@@ -140,6 +138,26 @@ pub async fn run(cluster: &mut Cluster, query: &AuthorizationQuery, style: Style
         true => Ok(()),
         false => Err(CliError::Negative),
     }
+}
+
+/// Evaluates the query.
+///
+/// # Errors
+/// Fails if the cluster is unreachable or rejects the request.
+pub async fn explain(
+    cluster: &mut Cluster,
+    query: &AuthorizationQuery,
+) -> Result<AuthorizationView, CliError> {
+    Ok(match fetch_acls(cluster, query).await? {
+        None => AuthorizationView {
+            allowed: true,
+            because: "the cluster has no authorizer, so all operations are allowed".to_owned(),
+            rule: None,
+            command: None,
+            unseen: None,
+        },
+        Some(acls) => evaluate(query, &acls, authorizer_config::fetch(cluster).await)?,
+    })
 }
 
 /// Returns every ACL that matches the resource, or `None` if the cluster has no authorizer.

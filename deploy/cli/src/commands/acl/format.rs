@@ -66,8 +66,16 @@ pub fn group_operations<'a>(
     all
 }
 
+/// The columns of [`rows`].
+pub const HEADING: [&str; 4] = ["resource", "principal", "rule", "from"];
+
 /// Formats ACLs as a table.
 pub fn table_lines<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
+    table(&HEADING, &rows(acls))
+}
+
+/// Formats ACLs as table rows.
+pub fn rows<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<Vec<String>> {
     let row = |(key, operations): (AclGroupKey, BTreeSet<Operation>)| {
         let grant = format!(
             "{} {}",
@@ -76,8 +84,7 @@ pub fn table_lines<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
         );
         vec![key.resource.to_string(), key.principal, grant, key.host]
     };
-    let rows: Vec<_> = group_operations(acls).into_iter().map(row).collect();
-    table(&["resource", "principal", "rule", "from"], &rows)
+    group_operations(acls).into_iter().map(row).collect()
 }
 
 /// Formats ACLs as sentences: `allow User:alice read,write on topic orders`.

@@ -5,8 +5,8 @@
 
 mod add;
 pub mod args;
-mod authorizer_config;
-mod explain;
+pub mod authorizer_config;
+pub mod explain;
 pub mod format;
 mod list;
 pub mod pattern;

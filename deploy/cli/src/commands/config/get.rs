@@ -15,15 +15,26 @@ use crate::terminal::{Style, eprint, print, print_json};
 
 /// One configuration entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-struct ConfigEntryView {
-    key: String,
+pub struct ConfigEntryView {
+    pub key: String,
     /// `None` if the key has no value or is sensitive.
     value: Option<String>,
-    source: &'static str,
+    pub source: &'static str,
     /// True if the value is set on the requested resource itself.
-    own: bool,
-    read_only: bool,
+    pub own: bool,
+    pub read_only: bool,
     sensitive: bool,
+}
+
+impl ConfigEntryView {
+    /// Returns the value, or a placeholder if it is secret or missing.
+    pub fn value_text(&self) -> &str {
+        match (&self.value, self.sensitive) {
+            (Some(value), _) => value,
+            (None, true) => "(secret)",
+            (None, false) => "-",
+        }
+    }
 }
 
 /// Prints the resource's own settings or, with `all` or explicit keys, the effective values.
@@ -37,22 +48,7 @@ pub async fn run(
     all: bool,
     style: Style,
 ) -> Result<(), CliError> {
-    let (resource_type, resource_name) = wire_resource(target);
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type,
-            resource_name,
-            configuration_keys: (!keys.is_empty()).then(|| keys.to_vec()),
-        }],
-        ..Default::default()
-    };
-    let mut client = client_for(cluster, target).await?;
-    let (_, response) = client.call(4, &request).await?;
-    let result = single_result(target, &response.results)?;
-    let reason = result.error_message.as_deref();
-    check_error(result.error_code, reason, &target.to_string())?;
-    let mut values: Vec<ConfigEntryView> = result.configs.iter().map(|item| view(target, item)).collect();
-    values.sort_by(|item, other| item.key.cmp(&other.key));
+    let mut values = describe(cluster, target, keys).await?;
     let unknown = keys
         .iter()
         .find(|key| !values.iter().any(|value| value.key == **key));
@@ -80,6 +76,34 @@ pub async fn run(
         Style::Text => lines(&values).iter().for_each(|line| print(line)),
     }
     Ok(())
+}
+
+/// Returns the effective values of these keys, or of all keys if there are none, sorted by key.
+///
+/// # Errors
+/// Fails if the cluster rejects the request.
+pub async fn describe(
+    cluster: &mut Cluster,
+    target: &ConfigTarget,
+    keys: &[String],
+) -> Result<Vec<ConfigEntryView>, CliError> {
+    let (resource_type, resource_name) = wire_resource(target);
+    let request = DescribeConfigsRequest {
+        resources: vec![DescribeConfigsResource {
+            resource_type,
+            resource_name,
+            configuration_keys: (!keys.is_empty()).then(|| keys.to_vec()),
+        }],
+        ..Default::default()
+    };
+    let mut client = client_for(cluster, target).await?;
+    let (_, response) = client.call(4, &request).await?;
+    let result = single_result(target, &response.results)?;
+    let reason = result.error_message.as_deref();
+    check_error(result.error_code, reason, &target.to_string())?;
+    let mut values: Vec<ConfigEntryView> = result.configs.iter().map(|item| view(target, item)).collect();
+    values.sort_by(|item, other| item.key.cmp(&other.key));
+    Ok(values)
 }
 
 /// Returns a note that explains a value which the operator may not have set.
@@ -131,15 +155,10 @@ fn view(target: &ConfigTarget, item: &DescribeConfigsResourceResult) -> ConfigEn
 
 fn lines(values: &[ConfigEntryView]) -> Vec<String> {
     let row = |item: &ConfigEntryView| {
-        let value = match (&item.value, item.sensitive) {
-            (Some(value), _) => value.clone(),
-            (None, true) => "(secret)".to_owned(),
-            (None, false) => "-".to_owned(),
-        };
         let read_only = if item.read_only { "read-only" } else { "" };
         vec![
             item.key.clone(),
-            value,
+            item.value_text().to_owned(),
             item.source.to_owned(),
             read_only.to_owned(),
         ]

@@ -3,9 +3,9 @@
 mod change;
 mod check;
 mod dry_run;
-mod get;
+pub mod get;
 mod import;
-mod set;
+pub mod set;
 pub mod suggest;
 pub mod target;
 pub mod warnings;

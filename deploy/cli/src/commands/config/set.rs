@@ -26,8 +26,9 @@ pub enum ApplyMode {
     DryRun,
 }
 
+/// The result of `config set`.
 #[derive(Debug, Serialize)]
-struct AlterResultView {
+pub struct AlterResultView {
     resource: String,
     changes: usize,
     validated_only: bool,
@@ -36,7 +37,22 @@ struct AlterResultView {
     effect: Option<ConfigImpact>,
 }
 
-/// Applies or validates the change.
+impl AlterResultView {
+    /// Describes the result and, after a dry run, the effect.
+    pub fn lines(&self) -> Vec<String> {
+        let done = if self.validated_only {
+            "would be accepted"
+        } else {
+            "made"
+        };
+        let summary = format!("{}: {} {done}", self.resource, pluralize(self.changes, "change"));
+        std::iter::once(summary)
+            .chain(self.effect.iter().flat_map(ConfigImpact::lines))
+            .collect()
+    }
+}
+
+/// Applies or validates the change, and prints the result.
 ///
 /// # Errors
 /// Returns a usage error (exit code 2) if there is nothing to change. Also fails if the cluster rejects the change.
@@ -47,6 +63,25 @@ pub async fn run(
     mode: ApplyMode,
     style: Style,
 ) -> Result<(), CliError> {
+    let result = alter(cluster, target, change, mode, &mut eprint).await?;
+    match style {
+        Style::Json => print_json(&result),
+        Style::Text => result.lines().iter().for_each(|line| print(line)),
+    }
+    Ok(())
+}
+
+/// Applies or validates the change, and passes each warning to `warn`.
+///
+/// # Errors
+/// As [`run`].
+pub async fn alter(
+    cluster: &mut Cluster,
+    target: &ConfigTarget,
+    change: &ConfigChangeArgs,
+    mode: ApplyMode,
+    warn: &mut dyn FnMut(&str),
+) -> Result<AlterResultView, CliError> {
     let configs = alterable_configs(change);
     if configs.is_empty() {
         return Err(CliError::Usage(vec![
@@ -75,7 +110,7 @@ pub async fn run(
     with_suggestion(rejected, target, keys)?;
     let warnings = warnings::collect(&mut client, target, &provided_values(change)).await;
     for warning in &warnings {
-        eprint(&warning.to_string());
+        warn(&warning.to_string());
     }
     let no_effect = warnings
         .into_iter()
@@ -85,28 +120,13 @@ pub async fn run(
         ApplyMode::DryRun => Some(ConfigImpact::compute(cluster, target, change).await?),
         ApplyMode::Apply | ApplyMode::ValidateOnly => None,
     };
-    match style {
-        Style::Json => print_json(&AlterResultView {
-            resource: target.to_string(),
-            changes,
-            validated_only: validate_only,
-            without_effect,
-            effect,
-        }),
-        Style::Text => {
-            let done = if validate_only {
-                "would be accepted"
-            } else {
-                "made"
-            };
-            print(&format!("{target}: {} {done}", pluralize(changes, "change")));
-            effect
-                .iter()
-                .flat_map(ConfigImpact::lines)
-                .for_each(|line| print(&line));
-        }
-    }
-    Ok(())
+    Ok(AlterResultView {
+        resource: target.to_string(),
+        changes,
+        validated_only: validate_only,
+        without_effect,
+        effect,
+    })
 }
 
 /// The keys and values that the change sets.

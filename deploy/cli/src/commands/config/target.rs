@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use ids::BrokerId;
+use metadata::record::ConfigResource;
+
 use crate::cluster::Cluster;
 use crate::cluster::client::Client;
 use crate::error::CliError;
@@ -17,6 +20,19 @@ pub enum ConfigTarget {
     Group(String),
     /// A client metrics subscription.
     ClientMetrics(String),
+}
+
+impl ConfigTarget {
+    /// Returns the resource as the metadata names it.
+    pub fn resource(&self) -> ConfigResource {
+        match self.clone() {
+            Self::Topic(name) => ConfigResource::Topic(name),
+            Self::Broker(id) => ConfigResource::Broker(BrokerId(id)),
+            Self::AllBrokers => ConfigResource::ClusterDefault,
+            Self::Group(name) => ConfigResource::Group(name),
+            Self::ClientMetrics(name) => ConfigResource::ClientMetrics(name),
+        }
+    }
 }
 
 impl std::str::FromStr for ConfigTarget {

@@ -1,6 +1,6 @@
 //! `millrace consume`: prints the records of a topic to standard output, standalone or as a group member.
 
-mod aborted;
+pub mod aborted;
 pub mod args;
 mod connect;
 mod format;
@@ -9,7 +9,7 @@ mod position;
 mod printer;
 pub mod protocol;
 mod reader;
-mod record;
+pub mod record;
 mod share;
 mod timeout;
 

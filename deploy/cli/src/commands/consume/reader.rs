@@ -13,8 +13,7 @@ use ids::Moment;
 use tokio::time::{sleep, timeout};
 use wire::ErrorCode;
 use wire::batch::Batch;
-use wire::messages::fetch::{FetchPartition, FetchTopic};
-use wire::messages::{FetchRequest, FetchResponse};
+use wire::messages::FetchResponse;
 
 use super::aborted::AbortedTransactions;
 use super::args::ConsumeArgs;
@@ -23,6 +22,7 @@ use super::record::{ConsumerRecord, FetchedBatch, decode_records};
 use super::timeout::ReadTimeout;
 use crate::cluster::client::Client;
 use crate::cluster::errors::check_error;
+use crate::cluster::fetch::{FETCH_VERSION, FetchLimits, fetch_request};
 use crate::cluster::offsets::{self, IsolationLevel, OffsetResults, OffsetSpec, PartitionOffsets};
 use crate::cluster::retry::{RETRY_BACKOFF, Retry};
 use crate::cluster::unavailable::no_leader_message;
@@ -30,15 +30,14 @@ use crate::cluster::{Cluster, TopicLeaders};
 use crate::error::CliError;
 use crate::terminal::eprint;
 
-/// The time that a broker may wait for records.
-const FETCH_MAX_WAIT_MS: i32 = 500;
-
 /// After this long without a response, the consumer checks whether the leader has changed.
 const UNRESPONSIVE_AFTER: Duration = Duration::from_millis(1500);
 
-/// The fetch size limits per partition and per response.
-const PARTITION_FETCH_BYTES: i32 = 1 << 20;
-const FETCH_MAX_BYTES: i32 = 50 << 20;
+const FETCH_LIMITS: FetchLimits = FetchLimits {
+    max_wait_ms: 500,
+    partition_bytes: 1 << 20,
+    response_bytes: 50 << 20,
+};
 
 /// The requests in flight to one leader.
 #[derive(Default)]
@@ -256,12 +255,13 @@ impl Fetcher {
         for (leader, in_flight) in by_leader {
             let (client, name, start) = (self.cluster.checkout(leader), self.topic.name.clone(), self.start);
             let (lookups, isolation) = (in_flight.offset_lookups.clone(), self.isolation);
-            let request = fetch_request(&self.topic, &in_flight.fetch_offsets, isolation);
+            let request = (!in_flight.fetch_offsets.is_empty())
+                .then(|| fetch_request(&self.topic, &in_flight.fetch_offsets, isolation, FETCH_LIMITS));
             let task = async move {
                 let mut client = client.await?;
                 let ranges = offsets::query_leader(&mut client, &name, &lookups, start, isolation).await?;
                 let fetched = match request {
-                    Some(request) => client.call(17, &request).await?.1,
+                    Some(request) => client.call(FETCH_VERSION, &request).await?.1,
                     None => FetchResponse::default(),
                 };
                 Ok((client, ranges, fetched))
@@ -436,29 +436,4 @@ fn blocked_message(topic: &str, partition: i32, offset: i64) -> String {
         "{topic}-{partition}: an open transaction blocks reads from offset {offset}; run `millrace \
          transaction list` to see it, or read past it with --isolation read_uncommitted"
     )
-}
-
-fn fetch_request(
-    topic: &TopicLeaders,
-    offsets: &BTreeMap<i32, i64>,
-    isolation: IsolationLevel,
-) -> Option<FetchRequest> {
-    let partition = |(index, offset): (&i32, &i64)| FetchPartition {
-        partition: *index,
-        fetch_offset: *offset,
-        partition_max_bytes: PARTITION_FETCH_BYTES,
-        ..Default::default()
-    };
-    (!offsets.is_empty()).then(|| FetchRequest {
-        max_wait_ms: FETCH_MAX_WAIT_MS,
-        min_bytes: 1,
-        max_bytes: FETCH_MAX_BYTES,
-        isolation_level: isolation.id(),
-        topics: vec![FetchTopic {
-            topic: topic.name.clone(),
-            topic_id: topic.id,
-            partitions: offsets.iter().map(partition).collect(),
-        }],
-        ..Default::default()
-    })
 }

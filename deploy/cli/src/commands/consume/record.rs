@@ -65,7 +65,8 @@ pub fn decode_records(
     Ok(next)
 }
 
-fn record_timestamp(header: &wire::batch::BatchHeader, delta: i64) -> i64 {
+/// Returns the timestamp of a record, in ms since 1970.
+pub fn record_timestamp(header: &wire::batch::BatchHeader, delta: i64) -> i64 {
     match header.attributes.timestamp_type() {
         wire::batch::TimestampType::CreateTime => header.base_timestamp.wrapping_add(delta),
         wire::batch::TimestampType::LogAppendTime => header.max_timestamp,

@@ -1,8 +1,8 @@
 //! `millrace explain`: explains why a resource is in its current state, and the cheapest next step.
 
-mod controllers;
-mod group;
-mod tiering;
+pub mod controllers;
+pub mod group;
+pub mod tiering;
 
 use clap::{Args, ValueEnum};
 use ids::{BrokerId, PartitionIndex};
@@ -307,7 +307,10 @@ fn explain_partition(image: &Image, trail: &EventIndex, name: &str) -> Result<Ex
 }
 
 /// The metadata identifies the group's coordinator, and the coordinator reports the rest.
-fn explain_coordinator(image: &Image, trail: &EventIndex, name: &str) -> Result<Explanation, CliError> {
+///
+/// # Errors
+/// Fails if the offsets topic does not exist.
+pub fn explain_coordinator(image: &Image, trail: &EventIndex, name: &str) -> Result<Explanation, CliError> {
     let found = image
         .topic_by_name(coordinator::OFFSETS_TOPIC)
         .and_then(|offsets| {

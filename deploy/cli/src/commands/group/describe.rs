@@ -1,12 +1,13 @@
 //! `millrace group describe`: members, assignments, committed offsets, log end offsets and lag.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 
 use super::describe_share::{self, ShareGroupView};
 use super::members::{self, MemberView};
 use crate::address::Address;
+use crate::cluster::group_offsets::CommittedOffset;
 use crate::cluster::groups::{self, DEAD, GroupDescription};
 use crate::cluster::{Cluster, group_offsets, offsets};
 use crate::error::CliError;
@@ -38,14 +39,26 @@ struct GroupView {
     lag: i64,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-struct GroupPartitionView {
-    topic: String,
-    partition: i32,
-    committed: Option<i64>,
-    log_end: Option<i64>,
-    lag: Option<i64>,
-    member: Option<String>,
+/// A partition that a group reads.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct GroupPartitionView {
+    pub topic: String,
+    pub partition: i32,
+    pub committed: Option<i64>,
+    pub log_end: Option<i64>,
+    pub lag: Option<i64>,
+    pub member: Option<String>,
+}
+
+impl GroupPartitionView {
+    /// Sets the log end offset, and the lag that follows from it.
+    pub fn set_log_end(&mut self, log_end: Option<i64>) {
+        self.log_end = log_end;
+        self.lag = self
+            .committed
+            .zip(log_end)
+            .map(|(committed, end)| (end - committed).max(0));
+    }
 }
 
 /// Describes and prints each group.
@@ -88,54 +101,44 @@ async fn view(
         )));
     }
     let members = members::views(described);
-    let owners = owners(&members);
-    let mut requested: BTreeSet<(String, i32)> = owners.keys().cloned().collect();
-    requested.extend(
-        committed_offsets
-            .iter()
-            .map(|item| (item.topic.clone(), item.partition)),
-    );
-    let ends = log_end_offsets(cluster, &requested).await;
-    let partitions: Vec<GroupPartitionView> = requested
-        .into_iter()
-        .map(|(topic, partition)| {
-            let at =
-                |item: &&group_offsets::CommittedOffset| item.topic == topic && item.partition == partition;
-            let committed = committed_offsets.iter().find(at).map(|item| item.offset);
-            let key = (topic, partition);
-            let log_end = ends.get(&key).copied();
-            let lag = committed
-                .zip(log_end)
-                .map(|(committed, end)| (end - committed).max(0));
-            let member = owners.get(&key).cloned();
-            GroupPartitionView {
-                topic: key.0,
-                partition,
-                committed,
-                log_end,
-                lag,
-                member,
-            }
-        })
-        .collect();
-    let (assignor, epochs) = match described {
-        GroupDescription::Classic(it) => (&it.protocol_data, None),
-        GroupDescription::Consumer(it) => (&it.assignor_name, Some((it.group_epoch, it.assignment_epoch))),
-        GroupDescription::Share(it) => (&it.assignor_name, Some((it.group_epoch, it.assignment_epoch))),
-    };
-    let (group_epoch, assignment_epoch) = epochs.unzip();
+    let mut partitions = partition_views(&members, &committed_offsets);
+    let ends = log_end_offsets(cluster, &partitions).await;
+    for item in &mut partitions {
+        item.set_log_end(ends.get(&(item.topic.clone(), item.partition)).copied());
+    }
+    let (group_epoch, assignment_epoch) = described.epochs().unzip();
     Ok(GroupView {
         group: group.to_owned(),
         state: described.state().to_owned(),
         kind: described.kind(),
         group_epoch,
         assignment_epoch,
-        assignor: assignor.clone(),
+        assignor: described.assignor().to_owned(),
         coordinator: coordinator.to_string(),
         lag: partitions.iter().filter_map(|item| item.lag).sum(),
         members,
         partitions,
     })
+}
+
+/// Returns the partitions that are assigned or have a committed offset, in order and without log end offsets.
+pub fn partition_views(members: &[MemberView], offsets: &[CommittedOffset]) -> Vec<GroupPartitionView> {
+    let mut views: BTreeMap<(String, i32), GroupPartitionView> = BTreeMap::new();
+    for (key, member) in owners(members) {
+        views.entry(key).or_default().member = Some(member);
+    }
+    for item in offsets {
+        views
+            .entry((item.topic.clone(), item.partition))
+            .or_default()
+            .committed = Some(item.offset);
+    }
+    let named = |((topic, partition), view)| GroupPartitionView {
+        topic,
+        partition,
+        ..view
+    };
+    views.into_iter().map(named).collect()
 }
 
 fn owners(members: &[MemberView]) -> BTreeMap<(String, i32), String> {
@@ -154,11 +157,11 @@ fn owners(members: &[MemberView]) -> BTreeMap<(String, i32), String> {
 /// Returns the log end offsets that are available. Omits deleted topics and leaderless partitions.
 async fn log_end_offsets(
     cluster: &mut Cluster,
-    requested: &BTreeSet<(String, i32)>,
+    requested: &[GroupPartitionView],
 ) -> BTreeMap<(String, i32), i64> {
     let mut by_topic: BTreeMap<&String, Vec<i32>> = BTreeMap::new();
-    for (topic, partition) in requested {
-        by_topic.entry(topic).or_default().push(*partition);
+    for item in requested {
+        by_topic.entry(&item.topic).or_default().push(item.partition);
     }
     let mut found = BTreeMap::new();
     for (name, partitions) in by_topic {

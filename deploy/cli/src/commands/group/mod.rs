@@ -1,11 +1,11 @@
 //! `millrace group`: lists, describes and deletes groups of all types, and resets their offsets.
 
 mod delete;
-mod describe;
+pub mod describe;
 mod describe_share;
 mod list;
-mod members;
-mod reset;
+pub mod members;
+pub mod reset;
 mod scope;
 
 use clap::Subcommand;

@@ -25,6 +25,16 @@ use crate::parse::{parse_duration, parse_timestamp};
 use crate::terminal::table::{pluralize, table};
 use crate::terminal::{Style, eprint, print, print_json};
 
+/// The columns of [`row`].
+pub const HEADING: [&str; 6] = [
+    "topic",
+    "partition",
+    "committed",
+    "new offset",
+    "log end",
+    "effect",
+];
+
 /// Options of `group reset-offsets`.
 #[derive(Debug, Args)]
 pub struct ResetArgs {
@@ -93,8 +103,9 @@ impl ResetTarget {
     }
 }
 
+/// The new offset of one partition.
 #[derive(Debug, Serialize)]
-struct OffsetReset {
+pub struct OffsetReset {
     topic: String,
     partition: i32,
     committed: Option<i64>,
@@ -109,43 +120,49 @@ struct OffsetReset {
 /// Fails if the group has members, or the cluster is unreachable or rejects the request.
 pub async fn run(args: &ResetArgs, style: Style) -> Result<(), CliError> {
     let (group, mut cluster) = (&args.group, Cluster::connect(&args.at.conn_config()?).await?);
-    let (state, _) = groups::describe(&mut cluster, group).await?;
-    if 0 < state.member_count() {
-        match check_error(ErrorCode::NON_EMPTY_GROUP, None, group) {
-            Err(non_empty) if !args.execute => eprint(&format!("warning: {non_empty}")),
-            non_empty => non_empty?,
-        }
-    }
-    let is_share = args.share || state.kind() == groups::SHARE;
-    let committed_offsets = match is_share {
-        true => start_offsets(&mut cluster, group).await?,
-        false => group_offsets::fetch_offsets(&mut cluster, group).await?,
-    };
-    let resets = plan(&mut cluster, args, &committed_offsets).await?;
-    match (args.execute, is_share) {
-        (false, _) => {}
-        (true, false) => commit(&mut cluster, group, &resets).await?,
-        (true, true) => set_start_offsets(&mut cluster, group, &resets).await?,
-    }
+    let resets = reset(&mut cluster, args, &mut eprint).await?;
     if style == Style::Json {
         print_json(&serde_json::json!({ "group": group, "partitions": resets, "executed": args.execute }));
         return Ok(());
     }
     let rows: Vec<_> = resets.iter().map(row).collect();
-    let heading = [
-        "topic",
-        "partition",
-        "committed",
-        "new offset",
-        "log end",
-        "effect",
-    ];
-    table(&heading, &rows).iter().for_each(|line| print(line));
+    table(&HEADING, &rows).iter().for_each(|line| print(line));
     print(&match args.execute {
         true => format!("The offsets of group {group} were reset."),
         false => "This was a dry run; add --execute to reset the offsets.".to_owned(),
     });
     Ok(())
+}
+
+/// Computes the new offsets and, with `--execute`, commits them. Passes each warning to `warn`.
+///
+/// # Errors
+/// As [`run`].
+pub async fn reset(
+    cluster: &mut Cluster,
+    args: &ResetArgs,
+    warn: &mut dyn FnMut(&str),
+) -> Result<Vec<OffsetReset>, CliError> {
+    let group = &args.group;
+    let (state, _) = groups::describe(cluster, group).await?;
+    if 0 < state.member_count() {
+        match check_error(ErrorCode::NON_EMPTY_GROUP, None, group) {
+            Err(non_empty) if !args.execute => warn(&format!("warning: {non_empty}")),
+            non_empty => non_empty?,
+        }
+    }
+    let is_share = args.share || state.kind() == groups::SHARE;
+    let committed_offsets = match is_share {
+        true => start_offsets(cluster, group).await?,
+        false => group_offsets::fetch_offsets(cluster, group).await?,
+    };
+    let resets = plan(cluster, args, &committed_offsets, warn).await?;
+    match (args.execute, is_share) {
+        (false, _) => {}
+        (true, false) => commit(cluster, group, &resets).await?,
+        (true, true) => set_start_offsets(cluster, group, &resets).await?,
+    }
+    Ok(resets)
 }
 
 /// Returns the start offsets of a share group, which take the place of committed offsets.
@@ -183,9 +200,10 @@ async fn plan(
     cluster: &mut Cluster,
     args: &ResetArgs,
     committed_offsets: &[CommittedOffset],
+    warn: &mut dyn FnMut(&str),
 ) -> Result<Vec<OffsetReset>, CliError> {
     let (group, spec) = (&args.group, args.goal.offset_spec());
-    let selected = scope::resolve(cluster, &scopes(args, committed_offsets)?).await?;
+    let selected = scope::resolve(cluster, &scopes(args, committed_offsets, warn)?).await?;
     let committed_offsets: BTreeMap<_, _> = committed_offsets
         .iter()
         .map(|item| ((&item.topic, item.partition), item.offset))
@@ -208,7 +226,7 @@ async fn plan(
             };
             let new_offset = requested.min(range.end).max(range.start);
             if new_offset != requested {
-                eprint(&format!(
+                warn(&format!(
                     "warning: offset {requested} is out of range for {what}; using the nearest offset, {new_offset}"
                 ));
             }
@@ -225,7 +243,11 @@ async fn plan(
     Ok(resets)
 }
 
-fn scopes(args: &ResetArgs, committed_offsets: &[CommittedOffset]) -> Result<Vec<TopicSelector>, CliError> {
+fn scopes(
+    args: &ResetArgs,
+    committed_offsets: &[CommittedOffset],
+    warn: &mut dyn FnMut(&str),
+) -> Result<Vec<TopicSelector>, CliError> {
     let unknown = format!(
         "{} has no committed offsets; run `millrace group list` to list the groups",
         args.group
@@ -236,7 +258,7 @@ fn scopes(args: &ResetArgs, committed_offsets: &[CommittedOffset]) -> Result<Vec
                 "{unknown}, or use --topic to set the offsets of a new group"
             )));
         }
-        (true, false) => eprint(&format!("warning: {unknown}")),
+        (true, false) => warn(&format!("warning: {unknown}")),
         (false, false) => {}
         (false, true) => {
             let scope = |run: &[CommittedOffset]| TopicSelector {
@@ -310,7 +332,8 @@ async fn commit(cluster: &mut Cluster, group: &str, resets: &[OffsetReset]) -> R
     })
 }
 
-fn row(item: &OffsetReset) -> Vec<String> {
+/// Formats a reset under [`HEADING`].
+pub fn row(item: &OffsetReset) -> Vec<String> {
     let effect = match item.committed.map(|committed| item.new_offset - committed) {
         None | Some(0) => "-".to_owned(),
         Some(on @ 1..) => format!("skips {on}"),

@@ -3,7 +3,7 @@
 mod backup;
 mod backup_file;
 mod clock_jumps;
-mod point;
+pub mod point;
 pub mod restore;
 
 use clap::Subcommand;
@@ -102,7 +102,10 @@ pub enum MetadataCommand {
 }
 
 /// Also accepts resource names in the style of `millrace config`, such as `topic:orders`.
-fn parse_path(text: &str) -> Result<Path, String> {
+///
+/// # Errors
+/// Returns a message that lists the top-level directories.
+pub fn parse_path(text: &str) -> Result<Path, String> {
     let Ok(path) = match text.split_once(':') {
         Some((kind @ ("topic" | "broker" | "group"), name)) => format!("{kind}s/{name}").parse::<Path>(),
         _ => text.parse(),

@@ -55,7 +55,8 @@ pub fn partitions(image: &Image) -> PartitionsView {
     check_partitions(&topics, Some(&min_isrs), Some(reassigning))
 }
 
-fn topic_view(image: &Image, topic: &Topic) -> TopicView {
+/// Returns a topic with the state of its partitions.
+pub fn topic_view(image: &Image, topic: &Topic) -> TopicView {
     let partitions = topic.partitions.iter();
     TopicView {
         name: topic.name.clone(),

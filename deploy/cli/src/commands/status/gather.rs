@@ -8,6 +8,7 @@ use super::args::StatusArgs;
 use super::partitions::{PartitionsView, check_partitions, list_reassignments, min_isr_by_topic};
 use super::view::StatusView;
 use super::{certificates, disks, from_image, leaderless, offline_logs, scale_down, transactions};
+use crate::address::Address;
 use crate::cluster::broker_report::{self, ReportScope};
 use crate::cluster::client::Client;
 use crate::cluster::connection_config::ConnectionConfig;
@@ -32,28 +33,48 @@ pub async fn collect_status(
     args: &StatusArgs,
     conn_config: &ConnectionConfig,
 ) -> Result<StatusView, CliError> {
+    let controllers = flatten_lists(&args.controllers);
+    let mut view = collect_unexplained(conn_config, &controllers).await?;
+    if has_unavailable(view.partitions.as_ref()) {
+        let query = async {
+            match view.broker_responded || controllers.is_empty() {
+                true => args.at.controller_query(conn_config, controllers).await,
+                false => Ok(ControllerQuery::new(conn_config.with_brokers(controllers))),
+            }
+        };
+        view.explained = explain_problems(query).await;
+    }
+    Ok(view)
+}
+
+/// Collects the status without the causes of unavailable partitions, which need the whole metadata history.
+///
+/// # Errors
+/// Fails if no broker responds and `controllers` is empty.
+pub async fn collect_unexplained(
+    conn_config: &ConnectionConfig,
+    controllers: &[Address],
+) -> Result<StatusView, CliError> {
     match Client::connect(conn_config).await {
         Ok(mut client) => {
             client.set_request_timeout(REQUEST_TIMEOUT);
-            Ok(collect_from_broker(client, args).await)
+            Ok(collect_from_broker(client, controllers).await)
         }
-        Err(error @ ClientError::Unreachable(_)) if args.controllers.is_empty() => {
-            Err(CliError::Failed(format!(
-                "{error}\nto get the status from the controllers instead, specify them with --controllers"
-            )))
-        }
-        Err(error) if args.controllers.is_empty() => Err(error.into()),
-        Err(error) => Ok(collect_from_controllers(args, conn_config, &error).await),
+        Err(error @ ClientError::Unreachable(_)) if controllers.is_empty() => Err(CliError::Failed(format!(
+            "{error}\nto get the status from the controllers instead, specify them with --controllers"
+        ))),
+        Err(error) if controllers.is_empty() => Err(error.into()),
+        Err(error) => Ok(collect_from_controllers(controllers, conn_config, &error).await),
     }
 }
 
 /// Collects the status from the controllers alone.
 async fn collect_from_controllers(
-    args: &StatusArgs,
+    controllers: &[Address],
     conn_config: &ConnectionConfig,
     error: &ClientError,
 ) -> StatusView {
-    let query = ControllerQuery::new(conn_config.with_brokers(flatten_lists(&args.controllers)));
+    let query = ControllerQuery::new(conn_config.with_brokers(controllers.to_vec()));
     let controllers = quorum_status::poll(async || query.run().await).await;
     let quorum = quorum_status::summarize(&controllers);
     let mut certificates = certificates::CertificateInventory::from_client_config(conn_config);
@@ -70,24 +91,19 @@ async fn collect_from_controllers(
         false => None,
     };
     let partitions = image.as_ref().map(from_image::partitions);
-    let explained = match has_unavailable(partitions.as_ref()) {
-        true => explain_problems(async { Ok(query.clone()) }).await,
-        false => None,
-    };
     StatusView {
         cluster_id: quorum.cluster_id.clone(),
         quorum: Some(quorum),
         brokers: image.as_ref().map(from_image::brokers),
         partitions,
         certificates: certificates.into_views(),
-        explained,
         unknown,
         ..StatusView::default()
     }
 }
 
 /// Collects everything available. A broker without a quorum still reports what it knows.
-async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusView {
+async fn collect_from_broker(mut client: Client, controllers: &[Address]) -> StatusView {
     let conn_config = client.conn_config().clone();
     let mut unknown = Vec::new();
     let cluster = ok_or_note(
@@ -100,7 +116,7 @@ async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusVie
     }
     let brokers = cluster.as_ref().map_or(&[][..], |cluster| &cluster.brokers);
     let sequential = async {
-        let quorum = quorum(&mut client, args, cluster.as_ref(), &mut unknown).await;
+        let quorum = quorum(&mut client, controllers, cluster.as_ref(), &mut unknown).await;
         let partitions = partitions(&mut client, quorum.as_ref(), &mut unknown).await;
         let transactions = match &partitions {
             Some((_, topics)) => transactions::find(&client, topics, REQUEST_TIMEOUT).await,
@@ -125,13 +141,6 @@ async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusVie
     if let Some(quorum) = &quorum {
         certificates.add_controllers(quorum);
     }
-    let query = args
-        .at
-        .controller_query(&conn_config, flatten_lists(&args.controllers));
-    let explained = match has_unavailable(partitions.as_ref()) {
-        true => explain_problems(query).await,
-        false => None,
-    };
     let cluster_id = cluster.as_ref().map(|cluster| cluster.cluster_id.clone());
     StatusView {
         cluster_id,
@@ -144,7 +153,7 @@ async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusVie
         blocked_scale_downs,
         transactions,
         certificates: certificates.into_views(),
-        explained,
+        explained: None,
         unknown,
     }
 }
@@ -217,21 +226,17 @@ async fn partitions(
 /// Queries the specified controllers, otherwise the controllers of the broker.
 async fn quorum(
     client: &mut Client,
-    args: &StatusArgs,
+    controllers: &[Address],
     cluster: Option<&ClusterView>,
     unknown: &mut Vec<String>,
 ) -> Option<QuorumView> {
     let cluster_id = cluster.map(|cluster| cluster.cluster_id.as_str());
     let report = broker_report::fetch(client, ReportScope::Broker).await;
-    if !args.controllers.is_empty() {
+    if !controllers.is_empty() {
         let query = ControllerQuery {
             expected: (report.as_ref().map(ClusterIdentity::from_report))
                 .or_else(|| cluster_id.map(ClusterIdentity::from_cluster_id)),
-            ..ControllerQuery::new(
-                client
-                    .conn_config()
-                    .with_brokers(flatten_lists(&args.controllers)),
-            )
+            ..ControllerQuery::new(client.conn_config().with_brokers(controllers.to_vec()))
         };
         return Some(query_directly(&query).await);
     }

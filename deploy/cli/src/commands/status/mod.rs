@@ -4,17 +4,17 @@
 pub mod args;
 mod certificates;
 mod disks;
-mod from_image;
-mod gather;
+pub mod from_image;
+pub mod gather;
 mod leaderless;
 mod offline_logs;
 mod partitions;
-mod render;
+pub mod render;
 mod scale_down;
 #[cfg(test)]
 mod tests;
-mod transactions;
-mod view;
+pub mod transactions;
+pub mod view;
 
 use std::time::Duration;
 

@@ -85,7 +85,8 @@ fn broker_lines(view: &StatusView) -> Vec<String> {
     lines
 }
 
-fn broker_state(view: &StatusView, broker: &BrokerView) -> String {
+/// Lists the states that apply to a broker, such as `unfenced, cordoned`.
+pub fn broker_state(view: &StatusView, broker: &BrokerView) -> String {
     let is_rejected = view.is_rejected(broker.id);
     let has_cordoned_dir = (view.log_dirs.iter()).any(|dir| dir.broker == broker.id && dir.cordoned);
     let parts = [

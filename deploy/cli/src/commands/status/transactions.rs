@@ -17,7 +17,7 @@ use crate::terminal::table::table;
 use crate::terminal::times::format_duration;
 
 /// The age from which a transaction is shown. Kafka Streams commits every 100 ms and times out after 10 s.
-const LONG_RUNNING_MS: i64 = 5000;
+pub const LONG_RUNNING_MS: i64 = 5000;
 
 /// If no coordinator reports an age, a transaction is shown if it is still open after this delay. Record timestamps are
 /// unreliable, because a producer may copy them from old records.
@@ -41,20 +41,20 @@ pub struct BlockingTransactionsView {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct BlockingTransaction {
     #[serde(flatten)]
-    hold: OpenTransaction,
-    transactional_id: Option<String>,
+    pub hold: OpenTransaction,
+    pub transactional_id: Option<String>,
     /// The start time or, if no coordinator reports it, the timestamp of the last record.
-    since_ms: Option<i64>,
-    ends: TransactionOutcome,
+    pub since_ms: Option<i64>,
+    pub ends: TransactionOutcome,
 }
 
 /// A partition that an unknown transaction blocks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct BlockedPartition {
     #[serde(flatten)]
-    at: TopicPartition,
-    start_offset: i64,
-    why: String,
+    pub at: TopicPartition,
+    pub start_offset: i64,
+    pub why: String,
 }
 
 /// Queries the leaders of these topics. Returns `None` if the brokers do not support DescribeProducers. Skips missing

@@ -64,15 +64,7 @@ impl StatusView {
             [item] => Some(format!("broker {item} is fenced")),
             many => Some(format!("brokers {} are fenced", format_ids(many))),
         });
-        found.extend(self.log_dirs.iter().filter_map(LogDirView::problem));
-        found.extend(self.log_dirs.iter().flat_map(LogDirView::log_problems));
-        found.extend(self.unserved.iter().map(OfflineLogs::problem));
-        found.extend(
-            self.transactions
-                .iter()
-                .flat_map(BlockingTransactionsView::problems),
-        );
-        found.extend(self.certificates.iter().filter_map(CertificateView::problem));
+        found.extend(self.resource_problems());
         let Some(partitions) = &self.partitions else {
             return found;
         };
@@ -87,6 +79,21 @@ impl StatusView {
                 pluralize(under_min_isr, "partition")
             )
         }));
+        found
+    }
+
+    /// Returns one line for each problem of a disk, a log, a transaction or a certificate.
+    pub fn resource_problems(&self) -> Vec<String> {
+        let mut found = Vec::new();
+        found.extend(self.log_dirs.iter().filter_map(LogDirView::problem));
+        found.extend(self.log_dirs.iter().flat_map(LogDirView::log_problems));
+        found.extend(self.unserved.iter().map(OfflineLogs::problem));
+        found.extend(
+            self.transactions
+                .iter()
+                .flat_map(BlockingTransactionsView::problems),
+        );
+        found.extend(self.certificates.iter().filter_map(CertificateView::problem));
         found
     }
 

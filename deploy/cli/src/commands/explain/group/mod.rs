@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use metadata::explain::{Explanation, Finding, Health};
 use serde::Serialize;
+use wire::messages::share_group_describe::DescribedGroup;
 
 use crate::address::Address;
 use crate::cluster::Cluster;
@@ -98,7 +99,10 @@ async fn add_report(
     };
     let query = async { share_groups::partitions(&mut Cluster::connect(conn_config).await?, name).await };
     let (lines, next_step) = match tokio::time::timeout(COORDINATOR_TIMEOUT, query).await {
-        Ok(Ok(partitions)) => share::explain(group, report.partitions.insert(partitions), SENTENCES_MAX),
+        Ok(Ok(partitions)) => {
+            add_share_partitions(explanation, group, report.partitions.insert(partitions));
+            return report;
+        }
         Ok(Err(reason)) => (vec![reason.to_string()], None),
         Err(_) => (
             vec!["the group's offsets cannot be read, so a share coordinator or a partition leader is not responding".to_owned()],
@@ -110,7 +114,23 @@ async fn add_report(
     report
 }
 
-fn add_description(explanation: &mut Explanation, name: &str, description: &GroupDescription) -> GroupReport {
+/// Adds the records that hold back the partitions of a share group.
+pub fn add_share_partitions(
+    explanation: &mut Explanation,
+    group: &DescribedGroup,
+    partitions: &[SharePartition],
+) {
+    let (lines, next_step) = share::explain(group, partitions, SENTENCES_MAX);
+    explanation.causes.extend(lines.into_iter().map(finding));
+    explanation.next_step = explanation.next_step.take().or(next_step);
+}
+
+/// Adds the group's state, and the causes of its rebalance.
+pub fn add_description(
+    explanation: &mut Explanation,
+    name: &str,
+    description: &GroupDescription,
+) -> GroupReport {
     let causes = causes::causes(description);
     let (state, default_step) = sentences::state(name, description);
     let mut lines = vec![state];
@@ -134,6 +154,7 @@ fn add_description(explanation: &mut Explanation, name: &str, description: &Grou
     }
 }
 
-const fn finding(text: String) -> Finding {
+/// Returns a finding that no metadata change has caused.
+pub const fn finding(text: String) -> Finding {
     Finding { text, origin: None }
 }
