@@ -9,6 +9,7 @@ use crate::commands::broker::BrokerCommand;
 use crate::commands::certificates::args::CertificatesCommand;
 use crate::commands::cluster_file::ApplyArgs;
 use crate::commands::config::ConfigCommand;
+use crate::commands::console::args::ConsoleArgs;
 use crate::commands::consume::args::ConsumeArgs;
 use crate::commands::controller::ControllerCommand;
 use crate::commands::drill::args::DrillArgs;
@@ -57,6 +58,8 @@ impl Cli {
 pub enum Command {
     /// Start a local cluster and run it until Ctrl-C.
     Up(UpArgs),
+    /// Serve a web console that shows the cluster live and explains its problems, until Ctrl-C.
+    Console(ConsoleArgs),
     /// Create, list, describe, alter and delete topics.
     Topic {
         /// The subcommand to run.

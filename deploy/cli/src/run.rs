@@ -7,9 +7,9 @@ use clap::CommandFactory as _;
 
 use crate::args::{Cli, Command, LogCommand};
 use crate::commands::{
-    acl, bench, broker, certificates, cluster_file, config, consume, controller, drill, explain, features,
-    group, keys, kubernetes, log_dump, metadata, partition, produce, quota, ready, roll, status, store,
-    topic, transaction, up, user,
+    acl, bench, broker, certificates, cluster_file, config, console, consume, controller, drill, explain,
+    features, group, keys, kubernetes, log_dump, metadata, partition, produce, quota, ready, roll, status,
+    store, topic, transaction, up, user,
 };
 use crate::error::CliError;
 use crate::terminal::{self, Style, TrackedStdout, eprint};
@@ -51,9 +51,9 @@ pub fn run(cli: &Cli) -> ExitCode {
 async fn run_to_completion(command: &Command, style: Style) -> Result<(), CliError> {
     dispatch(command, style).await?;
     match command {
-        // A closed stdout is not an error here: `up` does not depend on its reader, and the reader of `consume` may
+        // A closed stdout is not an error here: `up` and `console` do not depend on their readers, and the reader of `consume` may
         // have had enough.
-        Command::Up(_) | Command::Consume(_) => Ok(()),
+        Command::Up(_) | Command::Console(_) | Command::Consume(_) => Ok(()),
         _ => terminal::check_stdout(),
     }
 }
@@ -61,6 +61,7 @@ async fn run_to_completion(command: &Command, style: Style) -> Result<(), CliErr
 async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
     match command {
         Command::Up(args) => up::run(args, style).await,
+        Command::Console(args) => console::run(args, style).await,
         Command::Topic { command } => topic::run(command, style).await,
         Command::Produce(args) => produce::run(args, style).await,
         Command::Consume(args) => consume::run(args, style).await,

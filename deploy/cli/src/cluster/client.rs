@@ -211,6 +211,14 @@ impl Client {
         &self.address
     }
 
+    /// Returns this side's address.
+    ///
+    /// # Errors
+    /// The connection is broken.
+    pub fn local_address(&self) -> std::io::Result<std::net::SocketAddr> {
+        self.stream.socket().local_addr()
+    }
+
     /// Returns the connection settings.
     pub const fn conn_config(&self) -> &ConnectionConfig {
         &self.conn_config

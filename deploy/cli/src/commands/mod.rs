@@ -7,6 +7,7 @@ pub mod broker;
 pub mod certificates;
 pub mod cluster_file;
 pub mod config;
+pub mod console;
 pub mod consume;
 pub mod controller;
 pub mod drill;

@@ -18,12 +18,12 @@ use crate::terminal::{Style, eprint, print, print_json};
 pub struct ConfigEntryView {
     pub key: String,
     /// `None` if the key has no value or is sensitive.
-    value: Option<String>,
+    pub value: Option<String>,
     pub source: &'static str,
     /// True if the value is set on the requested resource itself.
     pub own: bool,
     pub read_only: bool,
-    sensitive: bool,
+    pub sensitive: bool,
 }
 
 impl ConfigEntryView {

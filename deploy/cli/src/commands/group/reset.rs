@@ -42,7 +42,7 @@ pub struct ResetArgs {
     at: BootstrapArgs,
     /// The group name.
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
-    group: String,
+    pub group: String,
     /// A topic, or specific partitions as in orders:0,1; may be repeated.
     #[arg(long = "topic", value_name = "TOPIC[:N,…]")]
     scopes: Vec<TopicSelector>,

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use crate::commands::console::settings::DEFAULT_PORT;
 use crate::commands::options::parse_key_value;
 
 /// The default cluster directory.
@@ -39,6 +40,12 @@ pub struct UpArgs {
     /// Needs a new DIR; later starts in DIR stay diskless.
     #[arg(long, conflicts_with = "tiered")]
     pub diskless: bool,
+    /// Port of the web console on 127.0.0.1. If it is taken or 0, any free port is used.
+    #[arg(long, value_name = "PORT", default_value_t = DEFAULT_PORT)]
+    pub console_port: u16,
+    /// Do not start the web console.
+    #[arg(long, conflicts_with = "console_port")]
+    pub no_console: bool,
     /// A configuration setting for every node; may be repeated. `min.insync.replicas` applies only at the first start;
     /// change it later with `millrace config set brokers`.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_key_value)]

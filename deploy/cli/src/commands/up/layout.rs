@@ -441,6 +441,8 @@ mod tests {
             secure: false,
             tiered: false,
             diskless: false,
+            console_port: 0,
+            no_console: true,
             sets: vec![],
         }
     }

@@ -3,6 +3,7 @@
 //! It starts nothing until all checks have passed, and it shuts the nodes down gracefully.
 
 pub mod args;
+mod console;
 pub(crate) mod foreign_nodes;
 mod layout;
 pub(crate) mod nodes;
@@ -69,7 +70,10 @@ pub async fn run(args: &UpArgs, style: Style) -> Result<(), CliError> {
     };
     let served = match startup {
         StartupOutcome::Serving => {
-            announce(plan, &config, &nodes, style).await;
+            let console_url = (!args.no_console)
+                .then(|| console::start(plan, &config, args.console_port))
+                .flatten();
+            announce(plan, &config, &nodes, console_url, style).await;
             supervise(&layout, &mut nodes, &mut signals).await
         }
         StartupOutcome::Exited(exited) => {
@@ -135,9 +139,15 @@ fn report_exit(exited: &NodeExit) {
     }
 }
 
-async fn announce(plan: &ClusterPlan, conn_config: &ConnectionConfig, nodes: &Supervisor, style: Style) {
+async fn announce(
+    plan: &ClusterPlan,
+    conn_config: &ConnectionConfig,
+    nodes: &Supervisor,
+    console_url: Option<String>,
+    style: Style,
+) {
     match style {
-        Style::Json => crate::terminal::print_json_line(&serving_json(plan, nodes)),
+        Style::Json => crate::terminal::print_json_line(&serving_json(plan, nodes, console_url)),
         Style::Text => {
             // Use the program name as typed, so that the commands can be pasted.
             let program = std::env::args_os().next().unwrap_or_else(|| "millrace".into());
@@ -149,6 +159,11 @@ async fn announce(plan: &ClusterPlan, conn_config: &ConnectionConfig, nodes: &Su
                     Err(error) => auth_failure_lines(plan, &error),
                 });
             }
+            lines.extend(
+                console_url
+                    .into_iter()
+                    .flat_map(|url| [String::new(), format!("The console is at {url}")]),
+            );
             lines.extend([
                 String::new(),
                 "Press Ctrl-C to shut down the cluster gracefully.".to_owned(),
@@ -170,7 +185,7 @@ async fn topics(conn_config: &ConnectionConfig) -> Vec<String> {
     topics.into_iter().map(|topic| topic.name).collect()
 }
 
-fn serving_json(plan: &ClusterPlan, nodes: &Supervisor) -> serde_json::Value {
+fn serving_json(plan: &ClusterPlan, nodes: &Supervisor, console_url: Option<String>) -> serde_json::Value {
     let pids: serde_json::Map<String, serde_json::Value> = nodes
         .pids()
         .into_iter()
@@ -184,6 +199,9 @@ fn serving_json(plan: &ClusterPlan, nodes: &Supervisor) -> serde_json::Value {
     });
     if let Some(path) = plan.client_properties() {
         summary["command_config"] = path.display().to_string().into();
+    }
+    if let Some(url) = console_url {
+        summary["console"] = url.into();
     }
     if let Some(path) = plan.user_properties() {
         summary["user_config"] = path.display().to_string().into();
@@ -289,6 +307,8 @@ mod tests {
             secure: false,
             tiered: false,
             diskless: false,
+            console_port: 0,
+            no_console: true,
             sets: vec![],
         };
         let plan = ClusterPlan::new(&args, "/d".into(), "c".to_owned()).unwrap();

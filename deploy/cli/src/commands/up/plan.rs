@@ -498,6 +498,8 @@ pub fn test_plan(dir: &std::path::Path, secure: bool) -> ClusterPlan {
         secure,
         tiered: false,
         diskless: false,
+        console_port: 0,
+        no_console: true,
         sets: vec![],
     };
     ClusterPlan::new(&args, dir.to_owned(), "c".to_owned()).expect("the test plan must be valid")
@@ -520,6 +522,8 @@ mod tests {
             secure: false,
             tiered: false,
             diskless: false,
+            console_port: 0,
+            no_console: true,
             sets,
         }
     }

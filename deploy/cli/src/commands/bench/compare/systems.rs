@@ -113,6 +113,8 @@ impl BenchEnv {
             secure: false,
             tiered: false,
             diskless: false,
+            console_port: 0,
+            no_console: true,
             sets: Vec::new(),
         }
     }

@@ -1,0 +1,41 @@
+//! Turns a page into a response.
+
+use axum::response::{Html, IntoResponse as _, Response};
+
+use crate::commands::console::request::Console;
+use crate::commands::console::sessions::Session;
+use crate::commands::console::ui::markup::Markup;
+use crate::commands::console::ui::page::{Chrome, Layout, Page};
+use crate::terminal::escape_control;
+
+/// Renders a page for a session.
+pub fn for_session(page: &Page, console: &Console, session: &Session) -> Response {
+    let status = &console.monitor.state.lock().status;
+    let chrome = Chrome {
+        user: session
+            .user
+            .as_ref()
+            .map(|user| escape_control(&user.principal.name)),
+        csrf_token: session.csrf_token.clone(),
+        cluster_id: status
+            .value
+            .as_ref()
+            .and_then(|it| it.cluster_id.clone())
+            .unwrap_or_default(),
+        is_read_only: console.settings.is_read_only,
+    };
+    render(page, Some(chrome))
+}
+
+/// Renders a page for a browser that has no session.
+pub fn anonymous(page: &Page) -> Response {
+    render(page, None)
+}
+
+fn render(page: &Page, chrome: Option<Chrome>) -> Response {
+    (
+        page.status,
+        Html(Markup::of(&Layout { page, chrome }).to_string()),
+    )
+        .into_response()
+}

@@ -1,0 +1,18 @@
+//! The pages. Each turns the monitor's state, or the result of a command, into blocks of `ui`.
+//!
+//! A page that updates itself must not send a request to the cluster, except for `records`.
+
+pub mod changes;
+pub mod cluster;
+pub mod config;
+mod findings;
+pub mod group;
+mod group_state;
+pub mod groups;
+pub mod history;
+mod lag;
+pub mod records;
+pub mod security;
+pub mod topic;
+pub mod topics;
+pub mod transactions;

@@ -1,0 +1,10 @@
+//! Browses, searches and tails the records of a topic, with the credentials of the user.
+//!
+//! `cache` keeps scans between requests; `scan` fetches; `selection` chooses the records; `query` says which are
+//! wanted; `payload` formats them.
+
+pub mod cache;
+pub mod payload;
+pub mod query;
+pub mod scan;
+pub mod selection;

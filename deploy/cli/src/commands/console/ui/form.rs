@@ -1,0 +1,111 @@
+//! Forms.
+
+use askama::Template;
+
+use super::markup::Markup;
+
+/// The kind of a field.
+#[derive(Debug)]
+pub enum Control {
+    /// An `input` element of this type.
+    Input(&'static str),
+    Lines,
+    /// The value and the label of each option.
+    Select(Vec<(String, String)>),
+    Hidden,
+}
+
+/// A field with its current value.
+#[derive(Debug)]
+pub struct Field {
+    name: &'static str,
+    label: &'static str,
+    value: String,
+    control: Control,
+    placeholder: &'static str,
+    hint: &'static str,
+    is_required: bool,
+}
+
+impl Field {
+    /// Creates a field for one line of text.
+    pub fn new(name: &'static str, label: &'static str, value: &str) -> Self {
+        Self {
+            name,
+            label,
+            value: value.to_owned(),
+            control: Control::Input("text"),
+            placeholder: "",
+            hint: "",
+            is_required: false,
+        }
+    }
+
+    /// Creates a field that the user does not see.
+    pub fn hidden(name: &'static str, value: &str) -> Self {
+        Self::new(name, "", value).control(Control::Hidden)
+    }
+
+    /// Sets the kind of the field.
+    pub fn control(self, control: Control) -> Self {
+        Self { control, ..self }
+    }
+
+    /// Makes the field a list of options, each with a value and a label.
+    pub fn options(self, options: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Self {
+        self.control(Control::Select(
+            options
+                .into_iter()
+                .map(|(value, label)| (value.to_string(), label.to_string()))
+                .collect(),
+        ))
+    }
+
+    /// Sets the text that an empty field shows.
+    pub fn placeholder(self, placeholder: &'static str) -> Self {
+        Self { placeholder, ..self }
+    }
+
+    /// Sets the help text below the field.
+    pub fn hint(self, hint: &'static str) -> Self {
+        Self { hint, ..self }
+    }
+
+    /// Makes the browser ask for a value.
+    pub fn required(self) -> Self {
+        Self {
+            is_required: true,
+            ..self
+        }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "form.html")]
+struct Form<'a> {
+    method: &'a str,
+    action: &'a str,
+    fields: Vec<Field>,
+    submit: &'a str,
+}
+
+/// Renders a row of fields that select what a page shows.
+pub fn filter_form(action: &str, fields: Vec<Field>, submit: &str) -> Markup {
+    Markup::of(&Form {
+        method: "get",
+        action,
+        fields,
+        submit,
+    })
+}
+
+/// Renders a form that is posted with the session's CSRF token.
+pub fn post_form(action: &str, csrf_token: &str, mut fields: Vec<Field>, submit: &str) -> Markup {
+    fields.push(Field::hidden("csrf", csrf_token));
+    Markup::of(&Form {
+        method: "post",
+        action,
+        fields,
+        submit,
+    })
+}

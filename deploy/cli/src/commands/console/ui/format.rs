@@ -1,0 +1,102 @@
+//! Formats numbers and times for the pages.
+
+use chrono::DateTime;
+
+use crate::terminal::table::format_bytes;
+
+/// Formats a count with separators: `1,234,567`.
+pub fn count(number: impl ToString) -> String {
+    let digits = number.to_string();
+    let mut out = String::new();
+    for (index, ch) in digits.char_indices() {
+        if (digits.len() - index).is_multiple_of(3) && out.ends_with(|last: char| last.is_ascii_digit()) {
+            out.push(',');
+        }
+        out.push(ch);
+    }
+    out
+}
+
+/// Formats a number with about three digits: `0.4`, `12`, `4.5k`, `120M`.
+pub fn compact(number: f64) -> String {
+    let scales = [(1e9, "G"), (1e6, "M"), (1e3, "k")];
+    let (scale, suffix) = scales
+        .into_iter()
+        .find(|(scale, _)| *scale <= number)
+        .unwrap_or((1.0, ""));
+    let digits = match number / scale {
+        small @ ..1.0 => format!("{small:.2}"),
+        small @ ..10.0 => format!("{small:.1}"),
+        large => return format!("{large:.0}{suffix}"),
+    };
+    format!("{}{suffix}", digits.trim_end_matches('0').trim_end_matches('.'))
+}
+
+/// Formats records per second.
+pub fn record_rate(per_second: f64) -> String {
+    format!("{}/s", compact(per_second))
+}
+
+/// Formats bytes per second.
+pub fn byte_rate(per_second: f64) -> String {
+    format!("{}/s", format_bytes(per_second as u64))
+}
+
+/// Formats a latency.
+pub fn millis(ms: f64) -> String {
+    match ms {
+        ..1000.0 => format!("{} ms", compact(ms)),
+        _ => format!("{} s", compact(ms / 1000.0)),
+    }
+}
+
+/// Formats ms since 1970 as a UTC time in whole seconds.
+pub fn time(ms: i64) -> String {
+    format_time(ms, "%F %T")
+}
+
+/// Formats ms since 1970 as a UTC time with milliseconds.
+pub fn precise_time(ms: i64) -> String {
+    format_time(ms, "%F %T%.3f")
+}
+
+/// Formats ms since 1970 as a UTC time of day.
+pub fn time_of_day(ms: i64) -> String {
+    format_time(ms, "%T")
+}
+
+fn format_time(ms: i64, pattern: &str) -> String {
+    let at = DateTime::from_timestamp_millis(ms).filter(|_| 0 <= ms);
+    at.map_or_else(
+        || format!("{ms} ms"),
+        |at| at.naive_utc().format(pattern).to_string(),
+    )
+}
+
+/// Capitalizes a message of the CLI.
+pub fn sentence(text: &str) -> String {
+    let mut chars = text.chars();
+    chars
+        .next()
+        .into_iter()
+        .flat_map(char::to_uppercase)
+        .chain(chars)
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_are_grouped_or_shortened() {
+        assert_eq!(
+            [0, 999, 1000, -100, -1_234_567].map(count),
+            ["0", "999", "1,000", "-100", "-1,234,567"]
+        );
+        assert_eq!(
+            [0.0, 0.25, 1.0, 9.5, 10.0, 100.0, 4500.0, 2e7].map(compact),
+            ["0", "0.25", "1", "9.5", "10", "100", "4.5k", "20M"]
+        );
+    }
+}

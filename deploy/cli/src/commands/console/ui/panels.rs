@@ -1,0 +1,133 @@
+//! The larger blocks of a page.
+
+use askama::Template;
+
+use super::markup::{Link, Markup, Tone, prose};
+
+/// A titled box.
+#[derive(Debug)]
+pub struct Card {
+    id: &'static str,
+    title: String,
+    note: Markup,
+    link: Option<Link>,
+}
+
+#[derive(Template)]
+#[template(path = "panels.html")]
+enum Panel<'a> {
+    #[template(block = "card")]
+    Card { card: &'a Card, body: Markup },
+    #[template(block = "notice")]
+    Notice { tone: Tone, text: Markup },
+    #[template(block = "banner")]
+    Banner {
+        tone: Tone,
+        title: &'a str,
+        text: Markup,
+    },
+    #[template(block = "stats")]
+    Stats { items: Vec<(&'a str, Markup)> },
+    #[template(block = "columns")]
+    Columns { items: Vec<Markup> },
+    #[template(block = "paragraph")]
+    Paragraph { text: Markup },
+    #[template(block = "command")]
+    Command { command: &'a str },
+    #[template(block = "loading")]
+    Loading { text: &'a str },
+}
+
+impl Card {
+    /// Creates a card. `id` is its anchor.
+    pub fn new(id: &'static str, title: impl Into<String>) -> Self {
+        Self {
+            id,
+            title: title.into(),
+            note: Markup::default(),
+            link: None,
+        }
+    }
+
+    /// Adds a remark next to the title.
+    pub fn note(self, note: &str) -> Self {
+        Self {
+            note: prose(note),
+            ..self
+        }
+    }
+
+    /// Adds a link next to the title.
+    pub fn link(self, link: Option<Link>) -> Self {
+        Self { link, ..self }
+    }
+
+    /// Renders the card.
+    pub fn around(self, body: impl IntoIterator<Item = Markup>) -> Markup {
+        Markup::of(&Panel::Card {
+            card: &self,
+            body: body.into_iter().collect(),
+        })
+    }
+}
+
+/// Renders a message that stands out.
+pub fn notice(tone: Tone, message: &str) -> Markup {
+    Markup::of(&Panel::Notice {
+        tone,
+        text: prose(message),
+    })
+}
+
+/// Renders the one statement that a page makes about its subject.
+pub fn banner(tone: Tone, title: &str, message: &str) -> Markup {
+    Markup::of(&Panel::Banner {
+        tone,
+        title,
+        text: prose(message),
+    })
+}
+
+/// Renders a row of labelled values.
+pub fn stats(items: Vec<(&str, Markup)>) -> Markup {
+    Markup::of(&Panel::Stats { items })
+}
+
+/// Places blocks side by side if there is room.
+pub fn columns(items: impl IntoIterator<Item = Markup>) -> Markup {
+    Markup::of(&Panel::Columns {
+        items: items.into_iter().collect(),
+    })
+}
+
+/// Renders a paragraph inside a card.
+pub fn paragraph(text: Markup) -> Markup {
+    Markup::of(&Panel::Paragraph { text })
+}
+
+/// Renders a shell command with a button that copies it.
+pub fn command(command: &str) -> Markup {
+    Markup::of(&Panel::Command { command })
+}
+
+/// Renders the placeholder for something that has not arrived yet.
+pub fn loading(text: &str) -> Markup {
+    Markup::of(&Panel::Loading { text })
+}
+
+/// A state with its causes and the next step.
+#[derive(Debug, Template)]
+#[template(path = "diagnosis.html")]
+pub struct Diagnosis {
+    pub tone: Tone,
+    pub state: Fact,
+    pub causes: Vec<Fact>,
+    pub next_step: Option<Markup>,
+}
+
+/// A statement, and the link to the metadata change that made it true.
+#[derive(Debug)]
+pub struct Fact {
+    pub text: Markup,
+    pub since: Option<Link>,
+}
