@@ -14,6 +14,7 @@ mod cluster_file;
 mod compaction;
 mod config;
 mod conformance;
+mod console;
 mod consumer_lag;
 mod consumer_protocol;
 mod cordons;

@@ -17,6 +17,7 @@
 //! cargo show share-groups              share groups (KIP-932): Java and librdkafka workers under faults, tools, and speed against Apache Kafka
 //! cargo show tiered --size PERCENT     tiered storage under faults, its costs, and speed against Apache Kafka; the default size is 100
 //! cargo show diskless                  diskless topics: exactly-once while all brokers are wiped, latency, failover, costs and restore
+//! cargo show console                   the web console: the time until it names a failure, and its cost with 10,000 partitions
 //! cargo show drills                    the cost of a lost host against Apache Kafka, and no fencing on benign faults; one check needs root
 //! cargo show roll                      `millrace roll run` under load, in batches and one by one, and with a second operator
 //! cargo show partitions                the cost of 3,000 and 30,000 idle partitions: at rest, under light load and in bulk operations
@@ -28,9 +29,9 @@
 use std::process::ExitCode;
 
 use tests::acceptance::{
-    Report, application, compaction, consumer_groups, data_path, diskless, drills, exactly_once, host_faults,
-    kubernetes, membership, mutants, partitions, roll, security, share_groups, sim, tiered, tls_cluster,
-    versions,
+    Report, application, compaction, console, consumer_groups, data_path, diskless, drills, exactly_once,
+    host_faults, kubernetes, membership, mutants, partitions, roll, security, share_groups, sim, tiered,
+    tls_cluster, versions,
 };
 use tests::namespace;
 
@@ -71,6 +72,7 @@ fn main() -> ExitCode {
         ("whole", None) => application::run_suite(&mut report),
         ("access", None) => security::run_suite(&mut report),
         ("compaction", None) => compaction::run_suite(&mut report),
+        ("console", None) => console::run_suite(&mut report),
         ("consumer-groups", None) => consumer_groups::run_suite(&mut report),
         ("share-groups", None) => share_groups::run_suite(&mut report),
         ("diskless", None) => diskless::run_suite(&mut report),
@@ -111,7 +113,7 @@ fn run_in_namespace(name: &str) -> ExitCode {
 fn usage() -> ExitCode {
     eprintln!("cargo show path|whole [--only PREFIX]… [--mutant NAME]");
     eprintln!(
-        "cargo show access|compaction|consumer-groups|diskless|exactly-once|hosts|kubernetes|membership|network|partitions|roll|share-groups|versions [--only PREFIX]…"
+        "cargo show access|compaction|console|consumer-groups|diskless|exactly-once|hosts|kubernetes|membership|network|partitions|roll|share-groups|versions [--only PREFIX]…"
     );
     eprintln!("cargo show mutants [--only PREFIX]…");
     eprintln!("cargo show drills|sim [--only PREFIX]… [--minutes N]");

@@ -13,6 +13,7 @@ pub mod clients;
 pub mod cluster;
 pub mod conformance;
 pub mod connect;
+pub mod console;
 pub mod consumers;
 pub mod disk;
 pub mod diskless;

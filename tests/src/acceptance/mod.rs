@@ -7,6 +7,7 @@
 pub mod application;
 pub mod compaction;
 mod comparison;
+pub mod console;
 pub mod consumer_groups;
 pub mod data_path;
 pub mod diskless;

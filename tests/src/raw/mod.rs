@@ -44,6 +44,7 @@ pub enum RawResponse {
 pub struct Connection {
     stream: TcpStream,
     correlation: i32,
+    client_id: String,
 }
 
 impl Connection {
@@ -57,9 +58,16 @@ impl Connection {
         let connection = Connection {
             stream,
             correlation: 0,
+            client_id: "tests".to_owned(),
         };
         connection.set_timeout(RESPONSE_TIMEOUT)?;
         Ok(connection)
+    }
+
+    /// Sets the client ID of later requests.
+    pub fn with_client_id(mut self, client_id: &str) -> Connection {
+        client_id.clone_into(&mut self.client_id);
+        self
     }
 
     /// Sets the response timeout.
@@ -76,7 +84,11 @@ impl Connection {
     pub fn send(&mut self, api: i16, version: i16, body: &[u8]) -> Result<i32> {
         self.correlation += 1;
         let mut header = Writer::new();
-        header.i16(api).i16(version).i32(self.correlation).string("tests");
+        header
+            .i16(api)
+            .i16(version)
+            .i32(self.correlation)
+            .string(&self.client_id);
         let size = i32::try_from(header.bytes().len() + body.len())?;
         let mut frame = size.to_be_bytes().to_vec();
         frame.extend_from_slice(header.bytes());

@@ -88,7 +88,9 @@ impl Connection {
     /// Sends any request in the given version and returns the response.
     pub fn call<R: Request>(&mut self, version: i16, request: &R) -> Result<R::Response> {
         let version = ApiVersion(version);
-        self.send_bytes(&frame::request(version, CorrelationId(0), Some("tests"), request)?.into_bytes())?;
+        self.send_bytes(
+            &frame::request(version, CorrelationId(0), Some(&self.client_id), request)?.into_bytes(),
+        )?;
         match self.receive()? {
             RawResponse::Frame(response) => Ok(frame::parse_response::<R>(version, response.into())?.1),
             other => bail!("no answer to {}: {other:?}", R::NAME),

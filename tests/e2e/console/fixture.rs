@@ -1,0 +1,73 @@
+//! Clusters and data for the console's tests.
+
+use std::io::Write as _;
+use std::process::{Command, Stdio};
+
+use tests::binaries::binary;
+use tests::cluster::{Cluster, ClusterBuilder};
+use tests::queries;
+use tests::raw::batch::Batch;
+use tests::raw::requests::NewTopic;
+
+/// Configures one controller, and internal topics with one partition and one replica.
+pub fn unreplicated(builder: ClusterBuilder) -> ClusterBuilder {
+    let keys = [
+        "offsets.topic",
+        "transaction.state.log",
+        "share.coordinator.state.topic",
+    ]
+    .into_iter();
+    let keys =
+        keys.flat_map(|topic| ["replication.factor", "num.partitions"].map(|key| format!("{topic}.{key}")));
+    let builder = builder
+        .controllers(1)
+        .set("transaction.state.log.min.isr", 1)
+        .set("share.coordinator.state.topic.min.isr", 1);
+    keys.fold(builder, |builder, key| builder.set(&key, 1))
+}
+
+/// Starts one controller and one broker, with a topic `orders` of two partitions.
+pub fn small_cluster() -> Cluster {
+    let cluster = unreplicated(Cluster::builder().brokers(1)).start().unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 2, 1)).unwrap();
+    cluster
+}
+
+/// Runs a command that must succeed, with this input, and returns its output.
+pub fn millrace_with_input(bootstrap: &str, args: &[&str], input: &[u8]) -> String {
+    let mut command = Command::new(binary("millrace").unwrap());
+    command.args(args).env("MILLRACE_BOOTSTRAP", bootstrap);
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    child.stdin.take().unwrap().write_all(input).unwrap();
+    let output = child.wait_with_output().unwrap();
+    assert!(output.status.success(), "{args:?}: {output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// Runs a command whose arguments have no spaces.
+pub fn millrace(bootstrap: &str, line: &str) -> String {
+    millrace_with_input(bootstrap, &Vec::from_iter(line.split(' ')), b"")
+}
+
+/// Appends one batch to a partition of `orders`.
+pub fn append(cluster: &Cluster, partition: i32, batch: &Batch) {
+    let mut leader = queries::leader(&cluster.bootstrap(), "orders", partition).unwrap();
+    assert_eq!(
+        leader
+            .produce("orders", partition, -1, &batch.bytes())
+            .unwrap()
+            .error,
+        0
+    );
+}
+
+/// Commits an offset in partition 0 of `orders` for a group without members.
+pub fn commit(cluster: &Cluster, group: &str, offset: i64) {
+    let mut coordinator = queries::loaded_coordinator(&cluster.bootstrap(), group).unwrap();
+    assert_eq!(coordinator.commit(group, "orders", &[(0, offset)]).unwrap(), [0]);
+}

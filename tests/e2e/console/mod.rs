@@ -1,0 +1,10 @@
+//! The web console, in headless Chromium and over plain HTTP.
+
+mod access;
+mod changes;
+mod fixture;
+mod groups;
+mod guard;
+mod outages;
+mod pages;
+mod records;
