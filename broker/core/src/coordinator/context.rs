@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  apply_image ─► Elect ─► Loading ── log read and committed to its end ──► Active
-//!                             └────── log cannot be read ─────────────────► Failed
+//!                             └────── log is corrupt ─────────────────────► Failed
 //! ```
 //! A coordinator serves only after its whole log is read and committed, because records that a former leader
 //! acknowledged may be above this leader's high watermark. Until then it reports that it is loading, so a committed

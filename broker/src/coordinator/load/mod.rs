@@ -43,7 +43,15 @@ enum LoadError {
     },
 }
 
-/// The backoff before retrying a load that ran out of a resource.
+impl LoadError {
+    /// Returns true unless the log is corrupt. Nothing but a retry would load the partition in this leader epoch. If the
+    /// disk has failed for good, the next write takes its directory offline, which ends the epoch.
+    fn is_retriable(&self) -> bool {
+        !matches!(self, Self::Log(LogFault::Corrupt { .. }) | Self::Record { .. })
+    }
+}
+
+/// The backoff before retrying a load whose read failed.
 const LOAD_RETRY_BACKOFF: Duration = Duration::from_millis(500);
 
 /// The options for loading a coordinator partition.
@@ -82,9 +90,9 @@ pub async fn run(
                 debug!(partition = %handle.name, why, "cannot read the remote log; retrying");
                 tokio::time::sleep(LOAD_RETRY_BACKOFF).await;
             }
-            Ok(Err(LoadError::Log(fault))) if fault.is_retriable() => {
+            Ok(Err(fault)) if fault.is_retriable() => {
                 if !std::mem::replace(&mut was_logged, true) {
-                    warn!(partition = %handle.name, %fault, "out of system resources while loading the {kind_name}s; retrying");
+                    warn!(partition = %handle.name, %fault, "cannot read the log while loading the {kind_name}s; retrying");
                 }
                 tokio::time::sleep(LOAD_RETRY_BACKOFF).await;
             }

@@ -83,8 +83,8 @@ fn cleaned(base: i64, codec: Codec, remaining: &[(i32, Record)]) -> Vec<u8> {
 }
 
 /// Builds a log from segments and their base offsets.
-fn log_of(segments: &[(i64, Vec<u8>)]) -> Log {
-    let (disk, dir) = (SimDisk::new(), Path::new("/logs/__consumer_offsets-0"));
+fn log_of(disk: &SimDisk, segments: &[(i64, Vec<u8>)]) -> Log {
+    let (disk, dir) = (disk.clone(), Path::new("/logs/__consumer_offsets-0"));
     disk.create_dir_all(dir).unwrap();
     for (base, bytes) in segments {
         // An empty segment is only recognized if it has index files.
@@ -143,24 +143,27 @@ fn compacted_log_loads_completely_with_any_read_size() {
         (3, offset(1, None)),
         (5, offset(2, Some(7))),
     ];
-    let log = log_of(&[
-        (0, Vec::new()),
-        (
-            20,
-            [cleaned(30, Codec::None, &first), cleaned(50, Codec::None, &[])].concat(),
-        ),
-        (70, Vec::new()),
-        (
-            80,
-            [
-                cleaned(80, Codec::Gzip, &[]),
-                cleaned(90, Codec::Gzip, &tombstones),
-            ]
-            .concat(),
-        ),
-        (120, cleaned(130, Codec::Lz4, &last)),
-        (200, Vec::new()),
-    ]);
+    let log = log_of(
+        &SimDisk::new(),
+        &[
+            (0, Vec::new()),
+            (
+                20,
+                [cleaned(30, Codec::None, &first), cleaned(50, Codec::None, &[])].concat(),
+            ),
+            (70, Vec::new()),
+            (
+                80,
+                [
+                    cleaned(80, Codec::Gzip, &[]),
+                    cleaned(90, Codec::Gzip, &tombstones),
+                ]
+                .concat(),
+            ),
+            (120, cleaned(130, Codec::Lz4, &last)),
+            (200, Vec::new()),
+        ],
+    );
 
     for read_bytes in [1, 100, 200, u32::MAX] {
         let plan = LoadOptions {
@@ -173,6 +176,23 @@ fn compacted_log_loads_completely_with_any_read_size() {
         assert_eq!((end, shard.count()), (Offset(200), 1));
         assert_eq!(committed(&mut shard), [(0, 5), (2, 7)]);
     }
+}
+
+#[test]
+fn a_load_is_retried_after_an_io_error() {
+    let disk = SimDisk::new();
+    let log = log_of(&disk, &[(0, cleaned(0, Codec::None, &[(0, offset(0, Some(5)))]))]);
+    let options = LoadOptions {
+        kind: CoordinatorType::Groups,
+        settings: SETTINGS,
+        read_bytes: 100,
+    };
+    let load = || read(&log.view(), options, |_| Box::new(std::iter::empty()));
+
+    disk.set_broken(true);
+    assert!(load().is_err_and(|error| error.is_retriable()));
+    disk.set_broken(false);
+    assert_eq!(committed(&mut load().unwrap().0), [(0, 5)]);
 }
 
 /// A corrupt record could otherwise be loaded with a wrong offset or for the wrong group.
@@ -210,6 +230,6 @@ fn corrupt_batch_fails_the_load() {
             &batch,
             Offset(0)
         ),
-        Err(LoadError::Record { at: 0, .. })
+        Err(error @ LoadError::Record { at: 0, .. }) if !error.is_retriable()
     ));
 }

@@ -194,17 +194,17 @@ impl Broker {
                 slot.loading = Some(loading);
                 self.check_pending_commits(at, partition, out);
             }
-            Err(reason) => {
+            Err(LoadError::Disk) => self.tasks.schedule(
+                at.elapsed + LOAD_POLL_INTERVAL,
+                Task::LoadCoordinator(partition, leader_epoch),
+            ),
+            Err(LoadError::Corrupt) => {
                 let effects = slot.context.on_loaded(None, now);
-                let (by, begin) = (self.incarnation, local.log.log_start());
-                if reason == LoadError::Corrupt {
-                    let damaged = Observation::CorruptBatch {
-                        by,
-                        partition,
-                        at: begin,
-                    };
-                    out.push(Output::Observe(damaged));
-                }
+                out.push(Output::Observe(Observation::CorruptBatch {
+                    by: self.incarnation,
+                    partition,
+                    at: local.log.log_start(),
+                }));
                 self.apply_coordinator_effects(at, partition, effects, out);
             }
         }
