@@ -25,9 +25,10 @@ impl StoredMembers {
                     .as_ref()
                     .map(|value| value.members.iter().map(|it| it.member.clone()).collect());
             }
+            // A removal may span several batches. Its first tombstone, that of the assignment, fences the member.
             coordinator::Record::Group(Record::Consumer {
                 group,
-                record: ConsumerRecord::Member(member, value),
+                record: ConsumerRecord::Current(member, value),
             }) if group.as_str() == CONSUMER_GROUP => {
                 match value {
                     Some(_) => self.consumer.insert(member.clone()),

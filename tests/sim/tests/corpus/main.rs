@@ -769,3 +769,15 @@ fn a_removal_around_a_failover_releases_partitions() {
 fn a_replica_that_opens_during_a_rollback_belongs_to_the_lost_history() {
     assert_passes_as_given(20_101_078, &Constraints::default());
 }
+
+/// A coordinator whose disk failed for a moment during its load stayed unavailable for the rest of its leader epoch.
+#[test]
+fn a_coordinator_loads_again_after_a_failed_read() {
+    assert_passes_as_given(20_104_863, &Constraints::default());
+}
+
+/// Only the first batch of a member's removal reached the log, and the invariant still counted the member as an owner.
+#[test]
+fn a_removal_takes_effect_with_its_first_tombstone() {
+    assert_passes_as_given(20_104_711, &Constraints::default());
+}
