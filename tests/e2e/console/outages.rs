@@ -1,7 +1,7 @@
 //! The console while brokers and controllers fail.
 
 use tests::cluster::{Cluster, broker};
-use tests::console::{Console, kill_broker_under_overview};
+use tests::console::{Console, kill_broker_under_overview, names_a_cause};
 use tests::raw::requests::NewTopic;
 use tests::{queries, quorum};
 
@@ -31,7 +31,8 @@ fn the_open_overview_names_the_cause_when_a_broker_is_killed() {
         .unwrap();
     assert!(
         phases.contains("not recovered yet")
-            && phases.contains("0.00 s the controller fences the broker: no connection"),
+            && phases.contains("0.00 s the controller fences the broker: ")
+            && names_a_cause(&phases),
         "{phases}"
     );
     cluster.start(broker(3)).unwrap();

@@ -105,7 +105,12 @@ fn check_topics(browser: &Browser) {
         list.contains("orders in sync classic 2 ") && !list.contains("refunds"),
         "{list}"
     );
-    browser.wait_for("#topics td:nth-child(5)", " B").unwrap();
+    wait::until("the topic has a size", TIMEOUT, || {
+        let size = browser.text("#topics td:nth-child(5)")?;
+        anyhow::ensure!(size.ends_with('B') && size != "0 B", "{size}");
+        Ok(())
+    })
+    .unwrap();
     assert_eq!(browser.text("#topics td:nth-child(7)").unwrap(), "2");
     browser.follow("orders").unwrap();
     browser.wait_for("#partitions tbody", "0 1 1 1 – – 0 3").unwrap();

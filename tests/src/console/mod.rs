@@ -184,12 +184,26 @@ pub fn hidden_field(html: &str, name: &str) -> Option<String> {
     )
 }
 
+/// Returns true if the text says why a killed broker was fenced. The cause depends on which evidence the controller
+/// gets first.
+pub fn names_a_cause(text: &str) -> bool {
+    [
+        "its port is closed",
+        "the process was probably killed",
+        "no heartbeat",
+    ]
+    .iter()
+    .any(|cause| text.contains(cause))
+}
+
 /// Kills broker 3 of a healthy cluster while the overview is open, and returns the time until the page names the cause.
 pub fn kill_broker_under_overview(cluster: &mut Cluster, browser: &Browser) -> Result<Duration> {
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 6, 3))?;
     browser.wait_for("#verdict", "Healthy 6 partitions: all in sync")?;
     let killed_at = Instant::now();
     cluster.kill(broker(3))?;
-    browser.wait_for("#problems", "broker 3 is fenced: no connection to the controller")?;
-    Ok(killed_at.elapsed())
+    let problems = browser.wait_for("#problems", "broker 3 is fenced: ")?;
+    let elapsed = killed_at.elapsed();
+    ensure!(names_a_cause(&problems), "{problems}");
+    Ok(elapsed)
 }

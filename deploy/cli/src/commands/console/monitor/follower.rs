@@ -99,6 +99,8 @@ async fn connect<'a>(
     let mut state = monitor.state.lock();
     state.metadata.error = None;
     state.set_topics_from(&history.image);
+    // The active controller may fail before the first poll.
+    state.failovers.record_controller(best, OsClock::new().wall().0);
     Ok(history)
 }
 
