@@ -2,8 +2,6 @@
 
 use chrono::DateTime;
 
-use crate::terminal::table::format_bytes;
-
 /// Formats a count with separators: `1,234,567`.
 pub fn count(number: impl ToString) -> String {
     let digits = number.to_string();
@@ -37,9 +35,11 @@ pub fn record_rate(per_second: f64) -> String {
     format!("{}/s", compact(per_second))
 }
 
-/// Formats bytes per second.
+/// Formats bytes per second. The units are decimal, so that the ticks of a chart are round.
 pub fn byte_rate(per_second: f64) -> String {
-    format!("{}/s", format_bytes(per_second as u64))
+    let text = compact(per_second);
+    let (digits, prefix) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+    format!("{digits} {prefix}B/s")
 }
 
 /// Formats a latency.
@@ -98,5 +98,6 @@ mod tests {
             [0.0, 0.25, 1.0, 9.5, 10.0, 100.0, 4500.0, 2e7].map(compact),
             ["0", "0.25", "1", "9.5", "10", "100", "4.5k", "20M"]
         );
+        assert_eq!([12.0, 6e4].map(byte_rate), ["12 B/s", "60 kB/s"]);
     }
 }
