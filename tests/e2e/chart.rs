@@ -9,11 +9,17 @@ fn variants() -> Vec<Value> {
     let given = json!({ "secret": "nodes", "subject": "CN=nodes,O=Shop" });
     vec![
         json!({}),
-        json!({ "external": { "type": "NodePort", "firstNodePort": 31000 }, "monitoring": { "enabled": true }, "backup": { "enabled": true } }),
+        json!({
+            "external": { "type": "NodePort", "firstNodePort": 31000 },
+            "monitoring": { "enabled": true },
+            "backup": { "enabled": true },
+            "console": { "enabled": true, "tlsSecret": "web", "hosts": ["console.example.com"] },
+        }),
         json!({
             "external": { "type": "LoadBalancer", "host": "kafka-{id}.example.com", "annotations": { "a": "{id}" } },
             "tls": { "source": "certManager", "certManager": { "issuerRef": { "name": "shop" } } },
             "clients": { "protocol": "SSL" },
+            "console": { "enabled": true, "readOnly": true },
             "tieredStorage": static_store(),
             "controller": { "replicas": 5, "tolerations": [{ "operator": "Exists" }] },
         }),
@@ -214,6 +220,15 @@ fn invalid_values_are_rejected_by_name() {
     for (values, named) in [
         (json!({ "brokers": {} }), "brokers"),
         (json!({ "backup": { "keep": 0 } }), "keep"),
+        (json!({ "console": { "tlsSecret": "web" } }), "console.hosts"),
+        (
+            json!({ "console": { "serviceType": "NodePort" } }),
+            "console.tlsSecret",
+        ),
+        (
+            json!({ "console": { "tlsSecret": "web", "hosts": ["a"] }, "clients": { "protocol": "SSL" } }),
+            "clients.protocol=SASL_SSL",
+        ),
         (json!({ "image": { "digest": "latest" } }), "digest"),
         (json!({ "fullnameOverride": "A b" }), "fullnameOverride"),
         (
@@ -306,7 +321,7 @@ fn different_value(keys: &[String], value: &Value) -> Value {
         ("image.pullPolicy", _) => json!("Never"),
         ("placement.whenZonesAreUneven", _) => json!("DoNotSchedule"),
         ("clients.protocol" | "external.protocol", _) => json!("SASL_PLAINTEXT"),
-        ("external.type", _) => json!("NodePort"),
+        ("external.type" | "console.serviceType", _) => json!("NodePort"),
         ("image.digest", _) => json!(format!("sha256:{:064}", 0)),
         ("external.externalTrafficPolicy", _) => json!("Local"),
         ("provisioning.users", _) => json!([{ "name": "other" }]),

@@ -19,7 +19,7 @@ fn first(kind: &str, values: &Value) -> Value {
 fn as_a_dependency_every_object_has_the_given_name_and_labels() {
     let all = rendered(&json!({
         "enabled": true, "fullnameOverride": "events", "commonLabels": { "team": 1 },
-        "drills": true, "backup": { "enabled": true }, "monitoring": { "enabled": true },
+        "console": { "enabled": true }, "drills": true, "backup": { "enabled": true }, "monitoring": { "enabled": true },
         "provisioning": { "users": [{ "name": "shop" }], "prune": true },
     }));
     for object in all {
@@ -94,5 +94,39 @@ fn each_volume_of_a_broker_is_a_log_directory() {
         node["args"]
             .to_string()
             .contains("log.dirs=/var/lib/millrace/data,/var/lib/millrace-1/data")
+    );
+}
+
+#[test]
+fn the_console_has_a_service_only_with_tls_and_sign_in() {
+    let console = |values: Value| {
+        let mut all = rendered(&values);
+        all.retain(|object| object["metadata"]["name"] == "millrace-console");
+        let args = all[0]["spec"]["template"]["spec"]["containers"][0]["args"].clone();
+        (args, all.iter().any(|object| object["kind"] == "Service"))
+    };
+    let sign_in = "--sign-in-bootstrap=millrace.$(NAMESPACE).svc.cluster.local:9092";
+    assert_eq!(
+        console(json!({ "console": { "enabled": true } })),
+        (json!([sign_in]), false)
+    );
+    assert_eq!(
+        console(
+            json!({ "console": { "enabled": true, "readOnly": true }, "clients": { "protocol": "SSL" } })
+        ),
+        (
+            json!(["--token-file=/etc/millrace/admin/password", "--read-only"]),
+            false
+        )
+    );
+    let public = [
+        "--listen=0.0.0.0:9080",
+        "--tls-keystore=/etc/millrace/console",
+        "--allowed-host=a,b",
+        sign_in,
+    ];
+    assert_eq!(
+        console(json!({ "console": { "enabled": true, "tlsSecret": "web", "hosts": ["a", "b"] } })),
+        (json!(public), true)
     );
 }

@@ -98,6 +98,15 @@ backup:
   resources:
     requests: {cpu: 10m, memory: 64Mi}
     limits: {cpu: 1, memory: 512Mi}
+console:
+  enabled: false
+  readOnly: false
+  tlsSecret: ""
+  hosts: []
+  serviceType: ClusterIP
+  resources:
+    requests: {cpu: 20m, memory: 128Mi}
+    limits: {cpu: 1, memory: 512Mi}
 jobResources:
   requests: {cpu: 10m, memory: 32Mi}
   limits: {cpu: 1, memory: 512Mi}

@@ -155,6 +155,20 @@ backup:
     requests: {cpu: 10m, memory: 64Mi}
     limits: {cpu: 1, memory: 512Mi}
 
+# Adds the web console. Without `tlsSecret`, it can be reached only with `kubectl port-forward`.
+console:
+  enabled: false
+  # Turns off all changes.
+  readOnly: false
+  # A Secret with tls.key and tls.crt. Adds the Service RELEASE-console, and needs `hosts` and clients.protocol=SASL_SSL.
+  tlsSecret: ""
+  # The host names under which browsers reach that Service.
+  hosts: []
+  serviceType: ClusterIP
+  resources:
+    requests: {cpu: 20m, memory: 128Mi}
+    limits: {cpu: 1, memory: 512Mi}
+
 # Resources of the pods that check the configuration, apply `provisioning`, rebalance, and run `helm test`.
 jobResources:
   requests: {cpu: 10m, memory: 32Mi}

@@ -73,6 +73,17 @@ impl SecureCluster {
         )
     }
 
+    /// Returns the nodes' key and certificate as Kubernetes mounts them.
+    fn secret_directory(&self) -> std::path::PathBuf {
+        let dir = self.cluster.dir().join("secret");
+        let pem = std::fs::read_to_string(self.cluster.dir().join("keystore.pem")).unwrap();
+        let (key, chain) = pem.split_at(pem.find("-----BEGIN CERTIFICATE").unwrap());
+        std::fs::create_dir(&dir).unwrap();
+        std::fs::write(dir.join("tls.key"), key).unwrap();
+        std::fs::write(dir.join("tls.crt"), chain).unwrap();
+        dir
+    }
+
     fn console(&self) -> Console {
         let anybody = SaslCredentials::Password {
             mechanism: "SCRAM-SHA-512",
@@ -80,7 +91,7 @@ impl SecureCluster {
             password: String::new(),
         };
         let [_, sasl] = self.cluster.sasl_configs(&anybody);
-        let keystore = self.cluster.dir().join("keystore.pem").display().to_string();
+        let keystore = self.secret_directory().display().to_string();
         let options = [
             "--command-config",
             &self.properties,

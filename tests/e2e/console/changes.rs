@@ -202,3 +202,18 @@ fn a_confirmation_works_once_and_a_dry_run_names_what_would_fail() {
     }
     assert_eq!(session.get("/change/topic").unwrap().status(), 403);
 }
+
+#[test]
+fn the_commands_have_the_same_dry_runs() {
+    let cluster = small_cluster();
+    let at = cluster.bootstrap();
+
+    assert!(
+        millrace(&at, "topic create refunds --partitions 3 --dry-run")
+            .contains("would create refunds: 3 partitions")
+    );
+    assert!(millrace(&at, "produce orders --partition 1 --value x --dry-run").contains("to orders-1"));
+
+    assert!(!millrace(&at, "topic list").contains("refunds"));
+    assert_eq!(millrace(&at, "consume orders --from-beginning --exit-at-end"), "");
+}

@@ -28,6 +28,17 @@
     {{- fail "external.host must contain {id}; otherwise all brokers advertise the same address" }}
   {{- end }}
 {{- end }}
+{{- with $values.console }}
+  {{- if ne (empty .tlsSecret) (empty .hosts) }}
+    {{- fail "console.tlsSecret and console.hosts need each other: set both for a Service, or neither for kubectl port-forward" }}
+  {{- end }}
+  {{- if and (ne .serviceType "ClusterIP") (not .tlsSecret) }}
+    {{- fail "console.serviceType needs console.tlsSecret: without TLS, the console has no Service" }}
+  {{- end }}
+  {{- if and .tlsSecret (ne $values.clients.protocol "SASL_SSL") }}
+    {{- fail "console.tlsSecret needs clients.protocol=SASL_SSL, because users sign in with their SASL credentials; otherwise use kubectl port-forward" }}
+  {{- end }}
+{{- end }}
 {{- if $values.controller.volume.count }}
   {{- fail "controller.volume.count cannot be set: a controller has one volume" }}
 {{- end }}

@@ -37,9 +37,9 @@ pub struct ConsoleArgs {
     /// rejected, except for those of loopback and of --listen.
     #[arg(long = "allowed-host", value_name = "NAME")]
     allowed_hosts: Vec<CommaList<String>>,
-    /// Serve HTTPS with this PEM file, which holds the private key and the certificate chain. It is reloaded when it
-    /// changes.
-    #[arg(long, value_name = "FILE")]
+    /// Serve HTTPS with a PEM file that holds the private key and the certificate chain, or with a directory that holds
+    /// tls.key and tls.crt. They are reloaded when they change.
+    #[arg(long, value_name = "PATH")]
     tls_keystore: Option<PathBuf>,
     /// Make users sign in with their SASL name and password instead of a token. Their ACLs decide what they see and do.
     #[arg(long)]
@@ -158,12 +158,16 @@ fn open_keystore(path: &Path) -> Result<Arc<Tls>, CliError> {
         .ok()
         .and_then(|it| it.tls);
     let mut settings = defaults.expect("the SSL protocol has default TLS settings");
-    let store = Store::File {
-        path: path.to_owned(),
+    let store = |path| Store::File {
+        path,
         store_type: StoreType::Pem,
         password: None,
     };
+    let chain = match path.is_dir() {
+        true => path.join("tls.crt"),
+        false => path.to_owned(),
+    };
     // No client certificate is verified, but an image may lack the system's trust store, which is the default.
-    (settings.key_store, settings.trust_store) = (Some(store.clone()), Some(store));
+    (settings.key_store, settings.trust_store) = (Some(store(path.to_owned())), Some(store(chain)));
     Tls::open(&settings).map_err(|error| CliError::Usage(vec![format!("--tls-keystore: {error}")]))
 }
