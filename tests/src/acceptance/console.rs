@@ -162,16 +162,7 @@ impl LargeCluster {
     fn page_times_after_failover(&mut self) -> Result<String> {
         self.cluster.kill(broker(3))?;
         self.session.wait_for("/", "broker 3 is fenced")?;
-        wait::until("the new leaders serve", TIMEOUT, || {
-            ensure!(
-                !self
-                    .session
-                    .get("/records?topic=topic-7")?
-                    .body()
-                    .contains("notice bad")
-            );
-            Ok(())
-        })?;
+        self.session.wait_for("/records?topic=topic-7", "20 records")?;
         self.page_times()
     }
 
