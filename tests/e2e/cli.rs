@@ -10,7 +10,8 @@ use tests::cluster::{Cluster, NodeId};
 use tests::queries;
 use tests::raw::requests::NewTopic;
 
-fn millrace(bootstrap: &str, arguments: &[&str], input: &[u8]) -> Output {
+/// Runs a command with this input.
+pub fn millrace(bootstrap: &str, arguments: &[&str], input: &[u8]) -> Output {
     let mut command = Command::new(binary("millrace").unwrap());
     command.args(arguments).env("MILLRACE_BOOTSTRAP", bootstrap);
     let mut child = command

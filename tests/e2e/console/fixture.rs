@@ -1,9 +1,5 @@
 //! Clusters and data for the console's tests.
 
-use std::io::Write as _;
-use std::process::{Command, Stdio};
-
-use tests::binaries::binary;
 use tests::cluster::{Cluster, ClusterBuilder};
 use tests::queries;
 use tests::raw::batch::Batch;
@@ -35,16 +31,7 @@ pub fn small_cluster() -> Cluster {
 
 /// Runs a command that must succeed, with this input, and returns its output.
 pub fn millrace_with_input(bootstrap: &str, args: &[&str], input: &[u8]) -> String {
-    let mut command = Command::new(binary("millrace").unwrap());
-    command.args(args).env("MILLRACE_BOOTSTRAP", bootstrap);
-    let mut child = command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    child.stdin.take().unwrap().write_all(input).unwrap();
-    let output = child.wait_with_output().unwrap();
+    let output = crate::cli::millrace(bootstrap, args, input);
     assert!(output.status.success(), "{args:?}: {output:?}");
     String::from_utf8(output.stdout).unwrap()
 }

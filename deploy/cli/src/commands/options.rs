@@ -101,7 +101,7 @@ pub struct ControllerArgs {
         alias = "bootstrap-controller",
         env = "MILLRACE_CONTROLLERS"
     )]
-    controllers: Vec<CommaList<Address>>,
+    pub controllers: Vec<CommaList<Address>>,
 }
 
 impl ControllerArgs {

@@ -10,7 +10,7 @@ use tls::Tls;
 
 use super::settings::{Authentication, ConsoleSettings, DEFAULT_INTERVAL, DEFAULT_PORT};
 use crate::address::Address;
-use crate::commands::options::BootstrapArgs;
+use crate::commands::options::ControllerArgs;
 use crate::error::CliError;
 use crate::parse::{CommaList, flatten_lists};
 
@@ -21,15 +21,7 @@ const TOKEN_LENGTH_MIN: usize = 16;
 #[derive(Debug, Args)]
 pub struct ConsoleArgs {
     #[command(flatten)]
-    at: BootstrapArgs,
-    /// Controllers to follow, as comma-separated HOST:PORT; by default, their addresses are obtained from a broker.
-    #[arg(
-        long,
-        value_name = "HOST:PORT",
-        alias = "bootstrap-controller",
-        env = "MILLRACE_CONTROLLERS"
-    )]
-    controllers: Vec<CommaList<Address>>,
+    at: ControllerArgs,
     /// The address to listen on. Any but a loopback address needs --tls-keystore, and implies --sign-in.
     #[arg(long, value_name = "HOST:PORT", default_value_t = Address { host: "127.0.0.1".to_owned(), port: DEFAULT_PORT })]
     pub listen: Address,
@@ -65,9 +57,9 @@ impl ConsoleArgs {
     /// A usage error if they would be unsafe, or a file cannot be read.
     pub fn settings(&self, is_loopback: bool) -> Result<ConsoleSettings, CliError> {
         let mut settings = ConsoleSettings::local(
-            self.at.conn_config()?,
-            self.at.command_config.clone(),
-            flatten_lists(&self.controllers),
+            self.at.bootstrap.conn_config()?,
+            self.at.bootstrap.command_config.clone(),
+            flatten_lists(&self.at.controllers),
         );
         settings.hosts = self.hosts();
         let problems = [
