@@ -68,7 +68,7 @@ fn mask_line(line: &str) -> String {
         let is_time = word.starts_with('[') && word.ends_with("Z,");
         let is_absolute_path = word.starts_with('/');
         let varies = is_value && BEFORE_VARYING.contains(&previous);
-        if varies || is_quantity || is_time || is_absolute_path {
+        if varies || is_quantity || is_time || is_absolute_path || word.contains("/?token=") {
             "*"
         } else {
             word
