@@ -31,6 +31,13 @@ fn each_change_happens_only_after_its_dry_run_is_confirmed() {
     let console = Console::start(&at, &[]).unwrap();
     let browser = console.browser().unwrap();
 
+    create_topic(&browser, &at);
+    change_config(&browser, &at);
+    produce_record(&browser, &at);
+    reset_offsets(&browser, &at);
+}
+
+fn create_topic(browser: &Browser, at: &str) {
     browser.follow("Topics").unwrap();
     browser.follow("Create topic").unwrap();
     browser
@@ -42,32 +49,37 @@ fn each_change_happens_only_after_its_dry_run_is_confirmed() {
         ("replicas", ""),
         ("configs", "retention.bytes=1KiB\n\nsegment.ms=60000"),
     ];
-    let command = dry_run(&browser, &fields, "would create refunds: 3 partitions");
+    let command = dry_run(browser, &fields, "would create refunds: 3 partitions");
     assert_eq!(
         command,
         format!(
             "millrace topic create refunds --partitions 3 --config retention.bytes=1KiB --config segment.ms=60000 --bootstrap {at}"
         )
     );
-    assert!(!millrace(&at, "topic list").contains("refunds"));
-    confirm(&browser, "Open the topic");
+    assert!(!millrace(at, "topic list").contains("refunds"));
+    confirm(browser, "Open the topic");
+}
 
+/// Starts at the page of `refunds`.
+fn change_config(browser: &Browser, at: &str) {
     browser.follow("Configuration").unwrap();
     browser.follow("retention.bytes").unwrap();
     dry_run(
-        &browser,
+        browser,
         &[("set", "retention.bytes=2KiB"), ("delete", "segment.ms")],
         "2 changes would be accepted",
     );
-    assert!(millrace(&at, "config get topic:refunds").contains("1024"));
-    confirm(&browser, "Open the configuration");
+    assert!(millrace(at, "config get topic:refunds").contains("1024"));
+    confirm(browser, "Open the configuration");
     assert!(
         !browser
             .wait_for("#overrides", "retention.bytes 2048")
             .unwrap()
             .contains("segment.ms")
     );
+}
 
+fn produce_record(browser: &Browser, at: &str) {
     browser.visit("/topic?name=orders").unwrap();
     browser.follow("Produce a record").unwrap();
     let fields = [
@@ -76,8 +88,8 @@ fn each_change_happens_only_after_its_dry_run_is_confirmed() {
         ("value", "it's $HOME\n`two` lines"),
         ("headers", "a=1"),
     ];
-    let command = dry_run(&browser, &fields, "would write 1 record of 24 bytes to orders-0");
-    confirm(&browser, "Open the record");
+    let command = dry_run(browser, &fields, "would write 1 record of 24 bytes to orders-0");
+    confirm(browser, "Open the record");
     browser.wait_for("#record-0-0", "it's $HOME `two` lines").unwrap();
     let program = tests::binaries::binary("millrace").unwrap().display().to_string();
     assert!(
@@ -89,7 +101,7 @@ fn each_change_happens_only_after_its_dry_run_is_confirmed() {
             .success()
     );
     let records = millrace(
-        &at,
+        at,
         "consume orders --from-beginning --exit-at-end --format %k|%h|%v;",
     );
     let (from_console, from_command) = records.split_at(records.len() / 2);
@@ -97,11 +109,13 @@ fn each_change_happens_only_after_its_dry_run_is_confirmed() {
         from_console == from_command && from_console.ends_with("|it's $HOME\n`two` lines;"),
         "{records}"
     );
+}
 
+fn reset_offsets(browser: &Browser, at: &str) {
     browser.visit("/group?name=billing").unwrap();
     browser.follow("Reset offsets").unwrap();
     let command = dry_run(
-        &browser,
+        browser,
         &[("target", "to-offset"), ("value", "1")],
         "orders 0 0 1 2 skips 1",
     );
@@ -109,13 +123,13 @@ fn each_change_happens_only_after_its_dry_run_is_confirmed() {
         command.starts_with("millrace group reset-offsets billing --to-offset 1 --execute"),
         "{command}"
     );
-    assert!(millrace(&at, "group describe billing").contains("lag 2"));
-    confirm(&browser, "Open the group");
+    assert!(millrace(at, "group describe billing").contains("lag 2"));
+    confirm(browser, "Open the group");
     browser.wait_for(".stats", "Lag 1 ").unwrap();
 }
 
 #[test]
-fn a_confirmation_works_once_and_a_dry_run_names_what_would_fail() {
+fn a_confirmation_works_once_and_only_in_its_session() {
     let cluster = small_cluster();
     let at = cluster.bootstrap();
     let console = Console::start(&at, &[]).unwrap();
@@ -146,7 +160,14 @@ fn a_confirmation_works_once_and_a_dry_run_names_what_would_fail() {
         millrace(&at, "consume orders --from-beginning --exit-at-end"),
         "once\n"
     );
+}
 
+#[test]
+fn a_dry_run_names_what_would_fail_and_a_read_only_console_offers_no_change() {
+    let cluster = small_cluster();
+    let at = cluster.bootstrap();
+    let console = Console::start(&at, &[]).unwrap();
+    let session = console.session().unwrap();
     millrace(
         &at,
         "topic create small --config cleanup.policy=compact --config max.message.bytes=100",

@@ -1,5 +1,6 @@
 //! Browsing, searching and tailing records.
 
+use tests::cluster::Cluster;
 use tests::console::Console;
 use tests::console::browser::Browser;
 use tests::queries;
@@ -90,14 +91,18 @@ fn records_are_browsed_searched_and_tailed() {
         })
         .unwrap();
     }
+    check_tail(&cluster, &browser);
+}
 
+/// Starts at the results of a search by header.
+fn check_tail(cluster: &Cluster, browser: &Browser) {
     browser
         .submit(&[("header", ""), ("mode", "tail")], "Show")
         .unwrap();
     browser.wait_for("#records", "Waiting for new records").unwrap();
-    append(&cluster, 0, &Batch::new(&[b"live-1"]));
+    append(cluster, 0, &Batch::new(&[b"live-1"]));
     browser.wait_for(".records", "live-1").unwrap();
-    append(&cluster, 1, &numbered(-100, 1));
+    append(cluster, 1, &numbered(-100, 1));
     browser
         .wait_for(".records summary .value", "n-100 live-1")
         .unwrap();
