@@ -145,7 +145,8 @@ fn pack_settings(seed: u64) -> PackSettings {
         linger: millis(*rng.pick(&[5, 40])),
         merge_interval: millis(*rng.pick(&[500, 4000])),
         merge_segments: *rng.pick(&[3, 8, 24]),
-        floor_delay: millis(*rng.pick(&[100, 1500])),
+        // Like the product's, the delay exceeds the commit interval. A shorter one can reject every commit of a pack.
+        floor_delay: millis(*rng.pick(&[1100, 1500])),
     }
 }
 
