@@ -45,7 +45,7 @@ enum LoadError {
 
 impl LoadError {
     /// Returns true unless the log is corrupt. Nothing but a retry would load the partition in this leader epoch. If the
-    /// disk has failed for good, the next write takes its directory offline, which ends the epoch.
+    /// disk has failed permanently, the next write takes its directory offline, which ends the epoch.
     fn is_retriable(&self) -> bool {
         !matches!(self, Self::Log(LogFault::Corrupt { .. }) | Self::Record { .. })
     }

@@ -1,4 +1,4 @@
-//! The sessions of authenticated browsers. They are kept in memory, so a restart signs everybody out.
+//! The sessions of authenticated browsers. They are kept in memory, so a restart ends all sessions.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;

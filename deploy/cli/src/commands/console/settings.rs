@@ -20,7 +20,7 @@ pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(5);
 /// The way in which a user proves who they are.
 #[derive(Debug)]
 pub enum Authentication {
-    /// Whoever has the token acts with the console's own credentials.
+    /// A session that is opened with the token uses the console's own credentials.
     Token {
         token: Secret,
         /// A token that the operator has supplied is never printed.

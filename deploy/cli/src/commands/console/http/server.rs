@@ -17,7 +17,7 @@ use tokio::task::{AbortHandle, spawn_local};
 use super::routes::router;
 use crate::commands::console::request::Console;
 
-/// A new connection displaces the oldest, so that idle ones cannot lock anybody out. Browsers reconnect.
+/// A new connection displaces the oldest, so that idle ones cannot block new clients. Browsers reconnect.
 const CONNECTIONS_MAX: usize = 512;
 /// This also closes an idle connection.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
