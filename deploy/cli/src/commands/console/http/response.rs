@@ -5,13 +5,13 @@ use axum::response::{Html, IntoResponse as _, Response};
 use crate::commands::console::request::Console;
 use crate::commands::console::sessions::Session;
 use crate::commands::console::ui::markup::Markup;
-use crate::commands::console::ui::page::{Chrome, Layout, Page};
+use crate::commands::console::ui::page::{Layout, Page, SessionInfo};
 use crate::terminal::escape_control;
 
 /// Renders a page for a session.
 pub fn for_session(page: &Page, console: &Console, session: &Session) -> Response {
     let status = &console.monitor.state.lock().status;
-    let chrome = Chrome {
+    let session_info = SessionInfo {
         user: session
             .user
             .as_ref()
@@ -24,7 +24,7 @@ pub fn for_session(page: &Page, console: &Console, session: &Session) -> Respons
             .unwrap_or_default(),
         is_read_only: console.settings.is_read_only,
     };
-    render(page, Some(chrome))
+    render(page, Some(session_info))
 }
 
 /// Renders a page for a browser that has no session.
@@ -32,10 +32,10 @@ pub fn anonymous(page: &Page) -> Response {
     render(page, None)
 }
 
-fn render(page: &Page, chrome: Option<Chrome>) -> Response {
+fn render(page: &Page, session_info: Option<SessionInfo>) -> Response {
     (
         page.status,
-        Html(Markup::of(&Layout { page, chrome }).to_string()),
+        Html(Markup::of(&Layout { page, session_info }).to_string()),
     )
         .into_response()
 }

@@ -116,7 +116,7 @@ impl From<PageError> for Page {
 
 /// What the layout shows about the session.
 #[derive(Debug)]
-pub struct Chrome {
+pub struct SessionInfo {
     /// `None` if the session was opened with the token.
     pub user: Option<String>,
     pub csrf_token: String,
@@ -130,7 +130,7 @@ pub struct Chrome {
 pub struct Layout<'a> {
     pub page: &'a Page,
     /// `None` before the user is authenticated.
-    pub chrome: Option<Chrome>,
+    pub session_info: Option<SessionInfo>,
 }
 
 impl Layout<'_> {
