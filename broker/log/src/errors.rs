@@ -277,6 +277,17 @@ pub enum AppendRefusal {
     },
 }
 
+impl AppendRefusal {
+    /// Returns true if the batch may be valid after records that this log lacks, such as those of a newer leader.
+    #[must_use]
+    pub fn may_be_outdated(&self) -> bool {
+        matches!(
+            self,
+            Self::OutOfOrderSequence { .. } | Self::TransactionOpen { .. }
+        )
+    }
+}
+
 /// The error of an append.
 #[derive(Debug, thiserror::Error)]
 pub enum AppendError {

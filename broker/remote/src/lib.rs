@@ -47,5 +47,6 @@ pub use replica::{LocalLog, may_lead, remote_tier};
 pub use settings::{CompactionPolicy, PackSettings, RemoteSettings, TopicPolicy, WalSettings};
 pub use step::{Outcome, StoreRequest};
 pub use wal::{
-    Appended, EncodeJob, LocalReplica, LogCommand, WalContext, WalManager, WalStatus, WalStep, WalTicket,
+    Appended, EncodeJob, LeadershipCheck, LocalReplica, LogCommand, WalContext, WalManager, WalStatus,
+    WalStep, WalTicket,
 };

@@ -8,7 +8,7 @@ use std::time::Duration;
 use broker_core::produce::{ProduceRefusal, WaitOutcome, WaiterId};
 use ids::{Offset, PartitionId};
 use parking_lot::Mutex;
-use partition_log::{AppendError, AppendInfo};
+use partition_log::{AppendError, AppendInfo, AppendRefusal};
 use tokio::sync::Notify;
 
 /// The state of one partition's batch.
@@ -22,6 +22,12 @@ pub enum AppendState {
     Appended {
         appended: AppendInfo,
         outcome: WaitOutcome,
+    },
+    /// The log rejected the batch, and the response waits for proof that this broker is still the leader.
+    CheckingLeadership {
+        refusal: AppendRefusal,
+        log_start: Offset,
+        waiter: WaiterId,
     },
     /// The replica does not accept batches.
     Rejected {
@@ -37,7 +43,44 @@ pub enum AppendState {
 
 impl AppendState {
     fn is_complete(&self) -> bool {
-        !matches!(self, AppendState::Queued | AppendState::Waiting { .. })
+        !matches!(self, AppendState::Queued) && self.waiter().is_none()
+    }
+
+    fn waiter(&self) -> Option<WaiterId> {
+        match self {
+            AppendState::Waiting { waiter, .. } | AppendState::CheckingLeadership { waiter, .. } => {
+                Some(*waiter)
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the state after the wait has ended, or `None` if the batch does not wait.
+    fn after_wait(&self, outcome: WaitOutcome) -> Option<AppendState> {
+        Some(match *self {
+            AppendState::Waiting { appended, .. } => AppendState::Appended { appended, outcome },
+            AppendState::CheckingLeadership {
+                ref refusal,
+                log_start,
+                ..
+            } => {
+                let retriable = |refusal| AppendState::Rejected {
+                    refusal,
+                    log_start: Some(log_start),
+                };
+                match outcome {
+                    WaitOutcome::Replicated => AppendState::Failed {
+                        error: refusal.clone().into(),
+                        log_start,
+                    },
+                    WaitOutcome::NotLeader { leader, epoch } => {
+                        retriable(ProduceRefusal::NotLeader { leader, epoch })
+                    }
+                    _ => retriable(ProduceRefusal::WalBacklog),
+                }
+            }
+            _ => return None,
+        })
     }
 }
 
@@ -112,11 +155,15 @@ impl DelayedProduce {
 
     /// Completes the replication wait of the batch at `index`.
     pub fn complete_wait(&self, index: usize, outcome: WaitOutcome) {
-        let appended = match self.inner.lock().states.get(index) {
-            Some((_, AppendState::Waiting { appended, .. })) => *appended,
-            _ => return,
-        };
-        self.report(index, AppendState::Appended { appended, outcome });
+        let state = self
+            .inner
+            .lock()
+            .states
+            .get(index)
+            .and_then(|(_, it)| it.after_wait(outcome));
+        if let Some(state) = state {
+            self.report(index, state);
+        }
     }
 
     /// Adds the time that a lane spent validating, writing or syncing a batch.
@@ -157,12 +204,9 @@ impl DelayedProduce {
         } = &mut *inner;
         let mut abandoned = Vec::new();
         for (partition, state) in states.iter_mut() {
-            if let AppendState::Waiting { appended, waiter } = state {
-                abandoned.push((*partition, *waiter));
-                *state = AppendState::Appended {
-                    appended: *appended,
-                    outcome: WaitOutcome::TimedOut,
-                };
+            if let Some((waiter, timed_out)) = state.waiter().zip(state.after_wait(WaitOutcome::TimedOut)) {
+                abandoned.push((*partition, waiter));
+                *state = timed_out;
                 *incomplete -= 1;
             }
         }

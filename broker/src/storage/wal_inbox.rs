@@ -3,13 +3,15 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
-use remote_log::{Appended, WalStatus};
+use remote_log::{Appended, LeadershipCheck, WalStatus};
 use tokio::sync::Notify;
 
 /// The appends that the WAL task has not seen yet, and its state.
 #[derive(Default)]
 pub struct WalInbox {
     appends: Mutex<Vec<Appended>>,
+    checks: Mutex<Vec<LeadershipCheck>>,
+    /// Notified after an append or a check.
     pub appended: Notify,
     /// Notified when a partition starts to serve after its takeover, which no metadata image shows.
     pub taken_over: Notify,
@@ -27,6 +29,17 @@ impl WalInbox {
     /// Exchanges the reported appends for an empty list.
     pub fn swap(&self, empty: &mut Vec<Appended>) {
         std::mem::swap(&mut *self.appends.lock(), empty);
+    }
+
+    /// Requests a leadership check.
+    pub fn push_check(&self, check: LeadershipCheck) {
+        self.checks.lock().push(check);
+        self.appended.notify_one();
+    }
+
+    /// Takes the requested checks.
+    pub fn take_checks(&self) -> Vec<LeadershipCheck> {
+        std::mem::take(&mut self.checks.lock())
     }
 
     /// Returns true if appends must be rejected.

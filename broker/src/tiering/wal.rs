@@ -39,6 +39,9 @@ pub(super) async fn run(node: Arc<Node>, remote: Arc<RemoteStorage>, committer: 
     loop {
         // The image is loaded after the appends, so that it has their partitions.
         node.wal.swap(&mut appends);
+        for check in node.wal.take_checks() {
+            manager.check_leadership(check);
+        }
         let (is_busy, image) = (!appends.is_empty(), Arc::clone(&node.published.load().image));
         appends
             .drain(..)

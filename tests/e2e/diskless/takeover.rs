@@ -3,7 +3,9 @@
 use tests::cluster::{broker, controller};
 use tests::diskless::{kill_and_wipe, led_by, replace_brokers};
 use tests::load::read_all;
-use tests::load::transactional::{TxnProducer, TxnVersion, group_coordinator, retry_until_ok, stable_offset};
+use tests::load::transactional::{
+    TxnProducer, TxnVersion, group_coordinator, retry_until_final, retry_until_ok, stable_offset,
+};
 use tests::oracle::Reader;
 use tests::raw::transactions::{IsolationLevel, TxnResult};
 use tests::scenarios::transactions::brokers;
@@ -48,10 +50,32 @@ fn a_paused_leader_acknowledges_nothing_after_its_takeover() {
     write(&other, 10..30);
     tiered.cluster.resume(old).unwrap();
 
+    // Its log ends at offset 10, but it must not take the producer's next batch for a gap.
+    assert_ne!(
+        try_write(&mut connection, 30),
+        ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
+    );
     assert_ne!(try_write(&mut connection, 10), ErrorCode::NONE);
     tiered.cluster.heal_link(old, controller(1));
     write(&other, 30..40);
     assert_reads(&tiered, "orders", 0..40);
+}
+
+#[test]
+fn a_gap_in_the_sequence_numbers_is_rejected_and_the_check_leaves_a_readable_wal() {
+    let mut tiered = start(brokers(2), UNFLUSHED);
+    write(&tiered.bootstrap, 0..10);
+    let (old, mut connection) = leader(&tiered);
+    let other = tiered.cluster.address(broker(old.0 % 2 + 1)).unwrap();
+
+    let (code, ()) = retry_until_final("Produce", || Ok((try_write(&mut connection, 20), ()))).unwrap();
+
+    assert_eq!(code, ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER);
+    write(&tiered.bootstrap, 10..20);
+    tiered.cluster.kill(old).unwrap();
+    write(&other, 20..30);
+    tiered.bootstrap = other;
+    assert_reads(&tiered, "orders", 0..30);
 }
 
 #[test]

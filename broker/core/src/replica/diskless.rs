@@ -4,7 +4,7 @@ use ids::{LeaderEpoch, Moment};
 
 use super::{Effect, Replica, Role};
 use crate::offsets::LogEnd;
-use crate::produce::{Acks, ProduceRefusal};
+use crate::produce::{Acks, ProduceRefusal, WaitOutcome, WaiterId};
 
 impl Replica {
     /// Records that the WAL has the records of this leader epoch up to `end`.
@@ -23,6 +23,35 @@ impl Replica {
     #[must_use]
     pub fn must_await_commit(&self, acks: Acks) -> bool {
         acks == Acks::All || (acks == Acks::Leader && self.assignment().is_diskless())
+    }
+
+    /// Adds a waiter for [`Self::on_leadership_confirmed`], and returns the leader epoch to confirm. Returns `None` if a
+    /// rejection can be sent at once.
+    ///
+    /// A diskless partition can return to a broker that has not noticed its deposition. Clients then find a log that lacks
+    /// the records of the leader in between. With followers that cannot happen, because only an ISR member is elected.
+    #[must_use]
+    pub fn await_leadership_check(&mut self, waiter: WaiterId, acks: Acks) -> Option<LeaderEpoch> {
+        match &mut self.role {
+            Role::Leader(leader) if leader.assignment().is_diskless() && acks != Acks::None => {
+                leader.leadership_waiters.insert(waiter);
+                Some(leader.assignment().state.leader_epoch)
+            }
+            _ => None,
+        }
+    }
+
+    /// Records that the WAL was still unsealed after `last` began to wait. Waiter IDs must increase.
+    #[must_use]
+    pub fn on_leadership_confirmed(&mut self, last: WaiterId) -> Vec<Effect> {
+        let Role::Leader(leader) = &mut self.role else {
+            return Vec::new();
+        };
+        let outcome = WaitOutcome::Replicated;
+        let confirmed = leader.leadership_waiters.extract_if(..=last, |_| true);
+        confirmed
+            .map(|waiter| Effect::Completed { waiter, outcome })
+            .collect()
     }
 
     /// Applies back-pressure. A duplicate passes, for the reason that [`Self::validate_append`] gives.

@@ -31,7 +31,7 @@ pub use self::encode::EncodeJob;
 use self::flush::Flusher;
 use self::pack_scan::PackScanner;
 use self::probe::Prober;
-pub use self::step::{Appended, LocalReplica, LogCommand, WalContext, WalStep, WalTicket};
+pub use self::step::{Appended, LeadershipCheck, LocalReplica, LogCommand, WalContext, WalStep, WalTicket};
 use self::step::{Leadership, Poll, Purpose, RETRY_PAUSE, Retry, TakeoverPurpose};
 use self::takeover::Takeover;
 use self::writer::Writer;
@@ -109,6 +109,11 @@ impl WalManager {
     /// Records an append. Every append of a diskless leader must be reported, in order.
     pub fn on_appended(&mut self, appended: &Appended) {
         self.writer.on_appended(appended);
+    }
+
+    /// Confirms a leadership with the next WAL object. If no records wait, that object has no slices.
+    pub fn check_leadership(&mut self, check: LeadershipCheck) {
+        self.writer.check_leadership(check);
     }
 
     /// Returns the steps to execute. Call it after appends, completions and new images, and at [`Self::next_poll_at`].

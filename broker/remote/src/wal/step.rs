@@ -54,6 +54,15 @@ pub struct Appended {
     pub is_urgent: bool,
 }
 
+/// A request for proof that no newer leader has taken over a partition.
+#[derive(Clone, Copy, Debug)]
+pub struct LeadershipCheck {
+    pub partition: PartitionId,
+    pub leader_epoch: LeaderEpoch,
+    /// Returned in [`LogCommand::ConfirmLeadership`], which also covers the earlier checks of the partition.
+    pub id: u64,
+}
+
 /// A step for the broker to execute. Each ends with a call of [`super::WalManager::complete`]. Steps run concurrently, but
 /// the commands for one log must be applied in order.
 #[derive(Clone, Debug)]
@@ -82,6 +91,8 @@ pub enum LogCommand {
     Serve(Offset),
     /// The WAL has the log up to this offset.
     Confirm(Offset),
+    /// The WAL had no seal after the [`LeadershipCheck`] with this ID was requested.
+    ConfirmLeadership(u64),
     /// Call [`partition_log::Log::roll_for_flush`].
     Roll,
     /// Call [`partition_log::Log::evict_flushed`].

@@ -40,7 +40,7 @@ struct Upload {
 #[derive(Debug)]
 pub(super) struct Uploads {
     pub wal: WalId,
-    next_number: u64,
+    pub next_number: u64,
     unconfirmed: BTreeMap<u64, Upload>,
     is_sealed: bool,
     latencies: VecDeque<Duration>,

@@ -9,7 +9,7 @@ use ids::{Moment, Offset};
 use metadata::wal::{WalId, WalRequest};
 
 use super::encode::{EncodeJob, Source};
-use super::step::{Appended, Leadership, LogCommand, Poll, Purpose, Retry, WalStep};
+use super::step::{Appended, Leadership, LeadershipCheck, LogCommand, Poll, Purpose, Retry, WalStep};
 use super::uploads::Uploads;
 use crate::format::{WalObject, WalSlice};
 use crate::mutants::{self, Mutant};
@@ -45,11 +45,20 @@ struct Cursor {
     is_unreadable: bool,
 }
 
+/// The newest [`LeadershipCheck`] of a partition.
+#[derive(Debug)]
+struct PendingCheck {
+    id: u64,
+    /// The first object of the open WAL whose upload starts after the request.
+    object: u64,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Writer {
     cursors: BTreeMap<Leadership, Cursor>,
     /// The cursors with unconfirmed records.
     active: BTreeSet<Leadership>,
+    checks: BTreeMap<Leadership, PendingCheck>,
     pub uploads: Option<Uploads>,
     pub open: Retry,
     is_encoding: bool,
@@ -85,6 +94,20 @@ impl Writer {
         self.active.insert(leadership);
     }
 
+    pub(super) fn check_leadership(&mut self, check: LeadershipCheck) {
+        let (id, object) = (check.id, self.next_object());
+        self.checks
+            .insert((check.partition, check.leader_epoch), PendingCheck { id, object });
+    }
+
+    fn next_object(&self) -> u64 {
+        self.uploads.as_ref().map_or(0, |it| it.next_number)
+    }
+
+    fn has_unwritten_check(&self) -> bool {
+        self.checks.values().any(|it| self.next_object() <= it.object)
+    }
+
     pub(super) fn unconfirmed_bytes(&self) -> u64 {
         self.active
             .iter()
@@ -105,6 +128,7 @@ impl Writer {
         self.cursors
             .retain(|(id, epoch), _| image.partition(*id).is_some_and(|it| it.leader_epoch <= *epoch));
         self.active.retain(|it| self.cursors.contains_key(it));
+        self.checks.retain(|it, _| poll.leads(*it));
         let open = image
             .wal
             .open_log(poll.me)
@@ -112,6 +136,7 @@ impl Writer {
             .filter(|id| id.writer == writer);
         if open != self.uploads.as_ref().map(|it| it.wal) {
             (self.uploads, self.open, self.encoded_at) = (open.map(Uploads::new), Retry::default(), None);
+            self.checks.values_mut().for_each(|it| it.object = 0);
             if !mutants::is_selected(Mutant::NotWrittenAgain) {
                 self.cursors.values_mut().for_each(|it| it.written = it.confirmed);
             }
@@ -125,6 +150,10 @@ impl Writer {
         self.due_at = None;
         let Some(uploads) = &mut self.uploads else { return };
         let confirmed = uploads.poll(poll);
+        let first_unconfirmed = uploads.first_unconfirmed();
+        for (leadership, check) in self.checks.extract_if(.., |_, it| it.object < first_unconfirmed) {
+            poll.command(leadership, LogCommand::ConfirmLeadership(check.id));
+        }
         if uploads.has_room() && !self.is_encoding {
             let wal = uploads.wal;
             self.maybe_encode(poll, wal);
@@ -162,7 +191,7 @@ impl Writer {
             .sum();
         let due_at = self.encoded_at.map_or(now, |at| at.after(interval));
         if now < due_at && bytes < settings.object_bytes.into() {
-            self.due_at = (0 < bytes).then_some(due_at);
+            self.due_at = (0 < bytes || self.has_unwritten_check()).then_some(due_at);
             return;
         }
         waiting.sort_by_key(|(_, it)| it.written_at);
@@ -179,7 +208,7 @@ impl Writer {
             sources: sources.collect(),
             max_bytes: settings.object_bytes,
         };
-        if !job.sources.is_empty() {
+        if !job.sources.is_empty() || self.has_unwritten_check() {
             (self.is_encoding, self.encoded_at) = (true, Some(now));
             poll.push(Purpose::Encode(wal), WalStep::Encode(job));
         }
@@ -187,6 +216,7 @@ impl Writer {
 
     pub(super) fn on_encoded(&mut self, wal: WalId, object: WalObject, now: Moment) {
         self.is_encoding = false;
+        let is_needed = !object.slices.is_empty() || self.has_unwritten_check();
         let Some(uploads) = self.uploads.as_mut().filter(|it| it.wal == wal) else {
             return;
         };
@@ -201,7 +231,7 @@ impl Writer {
                 .entry((*partition, *epoch))
                 .and_modify(|it| it.is_unreadable = true);
         }
-        if !object.slices.is_empty() {
+        if is_needed {
             uploads.add(object, now);
         }
     }

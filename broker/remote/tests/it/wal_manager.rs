@@ -7,7 +7,8 @@ use metadata::wal::{Wal, WalChange, WalId};
 use remote_log::format::{WalObject, WalSlice};
 use remote_log::keys::{PROBE, wal_object};
 use remote_log::{
-    Appended, LocalReplica, LogCommand, Outcome, StoreRequest, WalContext, WalManager, WalSettings, WalStep,
+    Appended, LeadershipCheck, LocalReplica, LogCommand, Outcome, StoreRequest, WalContext, WalManager,
+    WalSettings, WalStep,
 };
 
 use crate::fixture::{BATCH_BYTES, Fixture, PARTITION, diskless};
@@ -143,6 +144,26 @@ fn a_conflict_without_an_object_is_retried_and_a_seal_confirms_nothing() {
         write(|broker| drop(broker.create(wal_object(WAL, 0), Bytes::new()))),
         (false, 0)
     );
+}
+
+#[test]
+fn a_leadership_is_confirmed_only_if_the_wal_has_no_seal() {
+    let is_confirmed = |is_sealed: bool| {
+        let mut broker = Broker::new(diskless(0), open_wal());
+        broker
+            .fixture
+            .objects
+            .extend(is_sealed.then(|| (wal_object(WAL, 0), Bytes::new())));
+        broker.manager.check_leadership(LeadershipCheck {
+            partition: PARTITION,
+            leader_epoch: LeaderEpoch(0),
+            id: 5,
+        });
+        broker.run();
+        matches!(broker.commands[..], [LogCommand::ConfirmLeadership(5)])
+    };
+
+    assert_eq!((is_confirmed(false), is_confirmed(true)), (true, false));
 }
 
 /// AutoMQ/automq#3412

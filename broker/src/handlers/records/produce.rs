@@ -515,13 +515,15 @@ fn to_result(
             None,
         ),
         // Not expected: results are only taken after every partition has completed.
-        Some(AppendState::Queued | AppendState::Waiting { .. }) => error_result(
-            index,
-            ProduceError::without_log_start(errors::TIMED_OUT),
-            None,
-            hints,
-            None,
-        ),
+        Some(AppendState::Queued | AppendState::Waiting { .. } | AppendState::CheckingLeadership { .. }) => {
+            error_result(
+                index,
+                ProduceError::without_log_start(errors::TIMED_OUT),
+                None,
+                hints,
+                None,
+            )
+        }
     }
 }
 

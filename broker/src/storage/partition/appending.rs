@@ -74,13 +74,10 @@ impl LocalPartition {
             }
             Err(error) => {
                 self.record_append_failure(&error, batch);
-                let log_start = self.log.log_start();
                 if let AppendError::Fault(fault) = &error {
                     self.handle_fault(shared, "an append failed", fault);
                 }
-                delayed
-                    .0
-                    .report(delayed.1, AppendState::Failed { error, log_start });
+                self.report_failure(shared, error, acks, delayed);
             }
         }
     }

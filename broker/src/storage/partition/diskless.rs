@@ -1,15 +1,20 @@
 //! Applies the commands of the write-ahead log (WAL) to a diskless partition, and reports its appends to the WAL.
 
+use std::sync::Arc;
+
 use broker_core::coordinator::CoordinatorType;
 use broker_core::offsets::{LogEnd, LogStart};
+use broker_core::produce::{Acks, WaiterId};
 use ids::{LeaderEpoch, Offset};
 use partition_log::{AppendError, AppendInfo, AppendOutcome};
-use remote_log::{Appended, LogCommand};
+use remote_log::{Appended, LeadershipCheck, LogCommand};
 use tokio::sync::oneshot;
 use tracing::error;
 use wire::batch::Batch;
 
+use super::super::delayed_produce::{AppendState, DelayedProduce};
 use super::super::shared::{LaneContext, PendingDeletion};
+use super::super::waiter::Waiter;
 use super::LocalPartition;
 use crate::convert;
 
@@ -25,6 +30,39 @@ impl LocalPartition {
                 is_urgent: batch.header.attributes.is_control()
                     || self.handle.name.topic == CoordinatorType::Transactions.topic(),
             });
+        }
+    }
+
+    /// Reports a failed append. A rejection that a newer leader might not share waits for a leadership check.
+    pub(super) fn report_failure(
+        &mut self,
+        shared: &LaneContext,
+        error: AppendError,
+        acks: Acks,
+        (delayed, index): (Arc<DelayedProduce>, usize),
+    ) {
+        let (waiter, log_start) = (shared.new_waiter_id(), self.log.log_start());
+        if let AppendError::Rejected(refusal) = &error
+            && refusal.may_be_outdated()
+            && let Some(leader_epoch) = self.replica.await_leadership_check(waiter, acks)
+        {
+            let refusal = refusal.clone();
+            delayed.report(
+                index,
+                AppendState::CheckingLeadership {
+                    refusal,
+                    log_start,
+                    waiter,
+                },
+            );
+            self.waiters.insert(waiter, Waiter::Produce(delayed, index));
+            shared.wal.push_check(LeadershipCheck {
+                partition: self.handle.id,
+                leader_epoch,
+                id: waiter.0,
+            });
+        } else {
+            delayed.report(index, AppendState::Failed { error, log_start });
         }
     }
 
@@ -83,6 +121,10 @@ impl LocalPartition {
             LogCommand::Serve(log_start) => self.end_takeover(shared, log_start)?,
             LogCommand::Confirm(end) => {
                 let effects = self.replica.on_wal_confirmed(epoch, LogEnd(end), shared.now());
+                self.apply_effects(shared, effects);
+            }
+            LogCommand::ConfirmLeadership(last) => {
+                let effects = self.replica.on_leadership_confirmed(WaiterId(last));
                 self.apply_effects(shared, effects);
             }
             LogCommand::Roll => {

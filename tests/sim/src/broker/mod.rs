@@ -55,9 +55,7 @@ use broker_core::replica_fetcher::ReplicaFetcher;
 use broker_core::transaction::{MarkerResult, TxnMarker};
 use broker_core::witness::Witness;
 use host::{SimDisk, WallMs};
-use ids::{
-    BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, Moment, Offset, PartitionId, Uuid,
-};
+use ids::{BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, Moment, PartitionId, Uuid};
 use metadata::image::Image;
 use metadata::witness_report::WitnessReport;
 use partition_log::{
@@ -208,8 +206,8 @@ pub struct Broker {
     active: Option<ControllerId>,
     connections: BTreeMap<StreamKey, Connection>,
     waiters: BTreeMap<WaiterId, RequestKey>,
-    /// Produce requests waiting for replication, with their first offset and end offset.
-    delayed_produces: BTreeMap<RequestKey, (PendingProduce, Offset, Offset)>,
+    /// Produce requests waiting for replication, with the result that they get afterwards.
+    delayed_produces: BTreeMap<RequestKey, (PendingProduce, pending::AppendResult)>,
     /// Markers waiting for replication, with the call that requested each.
     pending_markers: BTreeMap<WaiterId, CallKey>,
     next_waiter: u64,

@@ -16,7 +16,7 @@ use partition_log::{FutureLog, PartitionDir, RestartPoint, VerificationGuard};
 
 use super::dirs::DirIndex;
 use super::share_calls::ShareCall;
-use crate::message::{CallKey, ClientRequest, ResponseBody, StreamKey};
+use crate::message::{CallKey, ClientError, ClientRequest, ResponseBody, StreamKey};
 
 /// An outbound request that awaits its response.
 pub(super) enum InFlight {
@@ -143,3 +143,6 @@ impl DelayedFetch {
         }
     }
 }
+
+/// The offsets of an appended batch, or the reason for its rejection.
+pub(super) type AppendResult = Result<std::ops::Range<Offset>, ClientError>;

@@ -1,6 +1,7 @@
 //! The produce path: request ordering, the append, and the wait for the ISR.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::time::Duration;
 
 use broker_core::fetch::WakeReason;
@@ -15,11 +16,12 @@ use partition_log::{
     AppendError, AppendOrigin, AppendOutcome, AppendRefusal, LeaderAppendParams, ProduceVersionLimits,
     TxnAppend, VerificationGuard, check_payload,
 };
+use remote_log::LeadershipCheck;
 use wire::batch::Batch;
 
 use super::coordinator_state::{Caller, ReplyAudit};
 use super::partition::LocalPartition;
-use super::pending::{Connection, HeldProduce, RequestKey};
+use super::pending::{AppendResult, Connection, HeldProduce, RequestKey};
 use super::tiering::Tiering;
 use super::{Broker, Task};
 use crate::coverage::Mark;
@@ -371,15 +373,8 @@ impl Broker {
         let transaction = guard.map(TxnAppend::Records);
         let appended = match local.log.append_as_leader(transaction, &batch, append) {
             Ok(appended) => appended,
-            Err(AppendError::Rejected(AppendRefusal::OutOfOrderSequence { .. })) => {
-                out.push(Output::Mark(Mark::SequenceRefused));
-                return self.reject_produce(at, handle, ClientError::OutOfOrderSequence, out);
-            }
-            Err(AppendError::Rejected(AppendRefusal::StaleGuard)) => {
-                return self.reject_produce(at, handle, ClientError::NotLeader, out);
-            }
             Err(AppendError::Rejected(refusal)) => {
-                return self.reject_produce(at, handle, ClientError::Refused(refusal.to_string()), out);
+                return self.reject_batch(at, handle, partition, &refusal, out);
             }
             Err(AppendError::Fault(fault)) => {
                 self.on_log_fault(partition, &fault, out);
@@ -405,6 +400,57 @@ impl Broker {
         self.await_replicas(at, handle, partition, (first, required), appended.outcome, out);
     }
 
+    /// Rejects a batch, after a leadership check if a newer leader might accept it.
+    fn reject_batch(
+        &mut self,
+        at: SimTime,
+        handle: RequestKey,
+        partition: PartitionId,
+        refusal: &AppendRefusal,
+        out: &mut Vec<Output>,
+    ) {
+        let error = match refusal {
+            AppendRefusal::OutOfOrderSequence { .. } => {
+                out.push(Output::Mark(Mark::SequenceRefused));
+                ClientError::OutOfOrderSequence
+            }
+            AppendRefusal::StaleGuard => ClientError::NotLeader,
+            _ => ClientError::Refused(refusal.to_string()),
+        };
+        let waiter = WaiterId(self.next_waiter);
+        let local = self
+            .partitions
+            .get_mut(&partition)
+            .filter(|_| refusal.may_be_outdated());
+        let Some(leader_epoch) = local.and_then(|it| it.replica.await_leadership_check(waiter, Acks::All))
+        else {
+            return self.reject_produce(at, handle, error, out);
+        };
+        let id = self.delay_produce(at, handle, partition, Err(error)).0;
+        self.request_leadership_check(LeadershipCheck {
+            partition,
+            leader_epoch,
+            id,
+        });
+        self.step_pipeline(at, handle.connection, Event::Appended(handle.request), out);
+    }
+
+    fn delay_produce(
+        &mut self,
+        at: SimTime,
+        handle: RequestKey,
+        partition: PartitionId,
+        result: AppendResult,
+    ) -> WaiterId {
+        let waiter = WaiterId(self.next_waiter);
+        self.next_waiter += 1;
+        let mut pending = PendingProduce::with_deadline(self.now(at).after(PRODUCE_TIMEOUT));
+        pending.wait_for(waiter, partition);
+        self.delayed_produces.insert(handle, (pending, result));
+        self.waiters.insert(waiter, handle);
+        waiter
+    }
+
     fn await_replicas(
         &mut self,
         at: SimTime,
@@ -415,12 +461,7 @@ impl Broker {
         out: &mut Vec<Output>,
     ) {
         let now = self.now(at);
-        let waiter = WaiterId(self.next_waiter);
-        self.next_waiter += 1;
-        let mut pending = PendingProduce::with_deadline(now.after(PRODUCE_TIMEOUT));
-        pending.wait_for(waiter, partition);
-        self.delayed_produces.insert(handle, (pending, first, required));
-        self.waiters.insert(waiter, handle);
+        let waiter = self.delay_produce(at, handle, partition, Ok(first..required));
         let Some(local) = self.partitions.get_mut(&partition) else {
             return;
         };
@@ -466,12 +507,12 @@ impl Broker {
     }
 
     fn complete_produce(&mut self, at: SimTime, handle: RequestKey, out: &mut Vec<Output>) {
-        let Some((pending, first, end)) = self.delayed_produces.remove(&handle) else {
+        let Some((pending, result)) = self.delayed_produces.remove(&handle) else {
             return;
         };
         let outcome = pending.into_outcomes().into_iter().next();
         let result = match outcome {
-            Some((partition, WaitOutcome::Replicated)) => {
+            Some((partition, WaitOutcome::Replicated)) => result.map(|Range { start, end }| {
                 if let Some(local) = self.partitions.get(&partition) {
                     let epoch = local.replica.assignment().state.leader_epoch;
                     out.push(Output::Observe(Observation::Acknowledged {
@@ -480,8 +521,8 @@ impl Broker {
                         end,
                     }));
                 }
-                Ok(first)
-            }
+                start
+            }),
             Some((_, WaitOutcome::NotLeader { .. })) => Err(ClientError::NotLeader),
             Some(_) | None => Err(ClientError::OutcomeUnknown),
         };

@@ -89,3 +89,10 @@ fn a_registration_that_a_rollback_kept_may_be_retried() {
         },
     );
 }
+
+/// A deposed leader that was cut off from the controllers was elected again, and checked sequence numbers against its old log.
+#[test]
+fn a_deposed_leader_does_not_reject_a_correct_sequence_number() {
+    let faults = [PartitionControllers, Reassign, FlakyStore, PauseLeader];
+    assert_passes_as_given(260, &diskless_limits(3, &faults));
+}

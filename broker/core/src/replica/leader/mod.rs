@@ -6,7 +6,7 @@
 
 mod high_watermark;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,6 +37,8 @@ pub struct LeaderState {
     waiters: Waiters,
     /// DeleteRecords waiters, by the log start offset that every replica must reach. Boxed because they are rare.
     pub(super) delete_records_waiters: Box<Waiters>,
+    /// The waiters of a diskless partition that need proof that no newer leader exists.
+    pub(super) leadership_waiters: BTreeSet<WaiterId>,
     lag_max: Duration,
     next_shrink_check: Moment,
 }
@@ -59,6 +61,7 @@ impl LeaderState {
             log,
             waiters: Waiters::default(),
             delete_records_waiters: Box::default(),
+            leadership_waiters: BTreeSet::new(),
             lag_max,
             next_shrink_check: at.after(lag_max / 2),
             assignment,
@@ -154,6 +157,7 @@ impl LeaderState {
             .drain()
             .into_iter()
             .chain(self.delete_records_waiters.drain())
+            .chain(self.leadership_waiters)
             .map(|waiter| Effect::Completed { waiter, outcome });
         std::iter::once(Effect::RoleChanged).chain(completions).collect()
     }
@@ -411,6 +415,7 @@ impl LeaderState {
     pub(super) fn cancel_waiter(&mut self, waiter: WaiterId) {
         self.waiters.remove(waiter);
         self.delete_records_waiters.remove(waiter);
+        self.leadership_waiters.remove(&waiter);
     }
 
     pub(super) fn assignment(&self) -> &ReplicaAssignment {

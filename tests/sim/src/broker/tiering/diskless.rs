@@ -1,6 +1,7 @@
 //! Applies the commands of the write-ahead log to a diskless partition, and discards the logs of earlier processes.
 
 use broker_core::offsets::{HighWatermark, LogEnd, LogOffsets, LogStart};
+use broker_core::produce::WaiterId;
 use broker_core::replica_changes;
 use ids::{LeaderEpoch, PartitionId, PartitionIndex};
 use metadata::image::Image;
@@ -84,6 +85,10 @@ impl Broker {
             LogCommand::Serve(log_start) => self.end_takeover(at, id, log_start, out)?,
             LogCommand::Confirm(end) => {
                 let effects = local.replica.on_wal_confirmed(epoch, LogEnd(end), now);
+                self.apply_effects(at, id, effects, out);
+            }
+            LogCommand::ConfirmLeadership(last) => {
+                let effects = local.replica.on_leadership_confirmed(WaiterId(last));
                 self.apply_effects(at, id, effects, out);
             }
             LogCommand::Roll => {

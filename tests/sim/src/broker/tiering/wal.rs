@@ -45,6 +45,13 @@ impl Broker {
         }
     }
 
+    pub(in crate::broker) fn request_leadership_check(&mut self, check: remote_log::LeadershipCheck) {
+        if let Some(wal) = &mut self.tiering.wal {
+            wal.check_leadership(check);
+            self.tiering.wal_polled_with = None;
+        }
+    }
+
     /// Polls the manager after an append, an outcome or a new image, and when its timer is due.
     pub(super) fn drive_wal(&mut self, at: SimTime, out: &mut Vec<Output>) {
         self.continue_wal_restarts(at, out);
