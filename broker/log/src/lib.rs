@@ -54,7 +54,7 @@ pub use log::{
     DeletionReason, EmptyTail, FileSlice, FirstBatch, FollowerAppendInfo, FullScan, FutureLog,
     LeaderAppendParams, ListLimits, ListedBatch, Log, LogBounds, LogExcerpt, LogTail, ProduceVersionLimits,
     ReadView, ReplacedFiles, RestartPoint, RetentionLimits, ScratchEnvironment, ScratchLog, SyncAction,
-    SyncJob, SyncReceipt, TimestampedOffset, Writeback, check_payload,
+    SyncJob, SyncReceipt, TimestampedOffset, Writeback, check_payload, mirrored_header,
 };
 pub use producer_state::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
 pub use recovery::{OpenOptions, OpenReport, TruncatedTail};

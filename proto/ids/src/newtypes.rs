@@ -155,3 +155,22 @@ impl DirectoryId {
         self.0.0 < 100
     }
 }
+
+impl ProducerId {
+    /// The first ID of mirrored producers. A cluster allocates only lower IDs, also after the gap of a rollback.
+    pub const FIRST_MIRRORED: Self = Self(1 << 54);
+
+    /// Returns the ID that a source's producer has in a mirror. It is an addition, so that the producers of a source and
+    /// those that the source has mirrored itself stay apart.
+    #[must_use]
+    pub const fn mirrored(self) -> Self {
+        let step = Self::FIRST_MIRRORED.0;
+        Self(step + self.0 % (i64::MAX - step))
+    }
+
+    /// Returns true if the producer wrote to another cluster.
+    #[must_use]
+    pub const fn is_mirrored(self) -> bool {
+        Self::FIRST_MIRRORED.0 <= self.0
+    }
+}

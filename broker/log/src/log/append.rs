@@ -248,7 +248,10 @@ impl Log {
     }
 
     /// Splits batches into runs that each fit into one segment. Usually there is one run.
-    fn split_by_segment<'a>(&self, stored: &'a [(BatchHeader, u32)]) -> Vec<&'a [(BatchHeader, u32)]> {
+    pub(super) fn split_by_segment<'a>(
+        &self,
+        stored: &'a [(BatchHeader, u32)],
+    ) -> Vec<&'a [(BatchHeader, u32)]> {
         let limit = u64::from(self.config.segment_bytes);
         let mut runs = Vec::new();
         let mut start = 0;
@@ -267,7 +270,7 @@ impl Log {
 
     /// Appends batches that have their offsets: rolls if needed, writes once, and updates the indexes and state.
     /// Positions in `stored` are relative to the first byte of `parts`.
-    fn append_batches(
+    pub(super) fn append_batches(
         &mut self,
         stored: &[(BatchHeader, u32)],
         parts: &[IoSlice<'_>],
@@ -346,7 +349,7 @@ impl Log {
         replay(&mut self.producers, header, marker, Some(&segment))
     }
 
-    fn sync_action(&self, rolled: Rolled) -> SyncAction {
+    pub(super) fn sync_action(&self, rolled: Rolled) -> SyncAction {
         let unsynced = self.bounds.log_end.0.saturating_sub(self.recovery_point.0);
         if self.config.flush_messages <= u64::try_from(unsynced).unwrap_or(0) {
             SyncAction::BeforeResponse
@@ -363,7 +366,10 @@ type FetchedBatches = (Vec<(BatchHeader, u32)>, Vec<Batch>);
 
 /// checks that batches are complete, intact and in order, and stops at an epoch that this follower does not know
 /// yet.
-fn check_fetched(batches: &Bytes, leader_epoch: LeaderEpoch) -> Result<FetchedBatches, AppendRefusal> {
+pub(super) fn check_fetched(
+    batches: &Bytes,
+    leader_epoch: LeaderEpoch,
+) -> Result<FetchedBatches, AppendRefusal> {
     let (mut stored, mut markers) = (Vec::new(), Vec::new());
     let mut position = 0_u32;
     let mut expected = None;

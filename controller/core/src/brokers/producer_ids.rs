@@ -25,6 +25,7 @@ pub fn allocate(
     let next = first
         .0
         .checked_add(i64::from(BLOCK_SIZE))
+        .filter(|next| !ProducerId(*next).is_mirrored())
         .ok_or(Refusal::ProducerIdsExhausted)?;
     let record = Record::ProducerIdsAllocated {
         broker,
