@@ -10,6 +10,7 @@
 mod configs;
 mod error;
 mod expiry;
+mod export;
 mod handshake_error;
 mod identity;
 mod peer;
@@ -25,6 +26,7 @@ mod trust;
 
 pub use error::TlsError;
 pub use expiry::CertificateInfo;
+pub use export::inline_stores;
 pub use handshake_error::describe_error;
 pub use peer::Peer;
 pub use self_check::CertificateProblem;

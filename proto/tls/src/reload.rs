@@ -148,7 +148,7 @@ fn load_identity(
     bytes: &[u8],
     passwords: &Passwords,
 ) -> Result<Arc<Identity>, TlsError> {
-    let key = store::load_identity_key(store_key, kind, bytes, passwords)?;
+    let (key, _) = store::load_identity_key(store_key, kind, bytes, passwords)?;
     Identity::from_key(store_key, key).map(Arc::new)
 }
 

@@ -18,7 +18,7 @@ const BYTES_MAX: u64 = 16 << 20;
 const K8S_SECRET_FILES: [&str; 2] = ["tls.key", "tls.crt"];
 
 type FileStamps = Vec<(PathBuf, FileStamp)>;
-type ParseFn<T> = fn(&StoreConfigKey, StoreType, &[u8], &Passwords) -> Result<T, TlsError>;
+pub(crate) type ParseFn<T> = fn(&StoreConfigKey, StoreType, &[u8], &Passwords) -> Result<T, TlsError>;
 
 /// A reloadable store that parses to a `T`.
 pub(crate) struct StoreSource<T> {

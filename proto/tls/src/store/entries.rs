@@ -43,13 +43,13 @@ pub(crate) type IdentityKey = Arc<CertifiedKey>;
 pub(super) fn first_usable_key(
     store_key: &StoreConfigKey,
     mut keys: Vec<KeyEntry>,
-) -> Result<IdentityKey, TlsError> {
+) -> Result<(IdentityKey, PrivateKeyDer<'static>), TlsError> {
     let buckets = (keys.len() * 4).div_ceil(3).next_power_of_two().max(16);
     keys.sort_by_key(|entry| java_bucket(&entry.alias, buckets));
     let mut first_error = None;
     for entry in keys {
-        match to_certified_key(store_key, entry) {
-            Ok(key) => return Ok(key),
+        match to_certified_key(store_key, &entry) {
+            Ok(key) => return Ok((key, entry.key)),
             Err(error) => first_error = first_error.or(Some(error)),
         }
     }
@@ -64,11 +64,11 @@ fn java_bucket(alias: &str, buckets: usize) -> u32 {
     (hash ^ (hash >> 16)) & (u32::try_from(buckets).unwrap_or(u32::MAX) - 1)
 }
 
-fn to_certified_key(store_key: &StoreConfigKey, entry: KeyEntry) -> Result<IdentityKey, TlsError> {
+fn to_certified_key(store_key: &StoreConfigKey, entry: &KeyEntry) -> Result<IdentityKey, TlsError> {
     if entry.chain.is_empty() {
         return Err(store_key.error("the store contains a private key, but no certificate"));
     }
-    let key = signing_key(store_key, &entry)?;
+    let key = signing_key(store_key, entry)?;
     let public = key.public_key().map(|key| key.to_vec()).unwrap_or_default();
     let public = SubjectPublicKeyInfo::from_der(&public).map(|(_, key)| key.subject_public_key.data);
     let public = public.map_err(|_| store_key.error("the private key has an unsupported type"))?;

@@ -9,20 +9,20 @@ mod pem;
 mod pkcs12;
 
 use metadata::config::StoreType;
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 pub(crate) use entries::{IdentityKey, Passwords};
 
 use crate::error::{StoreConfigKey, TlsError};
 use entries::Contents;
 
-/// Loads the private key and certificate chain from a key store.
+/// Loads the private key and certificate chain from a key store. Also returns the key as it was stored.
 pub(crate) fn load_identity_key(
     store_key: &StoreConfigKey,
     kind: StoreType,
     bytes: &[u8],
     passwords: &Passwords,
-) -> Result<IdentityKey, TlsError> {
+) -> Result<(IdentityKey, PrivateKeyDer<'static>), TlsError> {
     let contents = parse_contents(store_key, kind, bytes, passwords)?;
     entries::first_usable_key(store_key, contents.keys)
 }
