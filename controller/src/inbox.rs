@@ -12,6 +12,7 @@ use controller_core::requester::Requester;
 use host::Clock;
 use ids::{MetadataOffset, Moment, Term};
 use metadata::batch::Provenance;
+use metadata::mirror::MirrorAction;
 use metadata::rollback::BrokerLineage;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -189,5 +190,10 @@ impl CommandQueue {
 /// Returns true if the command adds metadata that later causes more records. Commands that keep the cluster running on
 /// a full disk, or that free space, must not be rejected.
 fn grows_metadata(command: &Command) -> bool {
-    matches!(command, Command::CreateTopics(_) | Command::CreatePartitions(_))
+    match command {
+        Command::AlterMirror { command, .. } => {
+            matches!(command.action, MirrorAction::Create(_) | MirrorAction::Follow(_))
+        }
+        _ => matches!(command, Command::CreateTopics(_) | Command::CreatePartitions(_)),
+    }
 }

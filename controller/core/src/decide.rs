@@ -8,6 +8,7 @@ use crate::diskless;
 use crate::features::{gate, update_features};
 use crate::leaders::{alter_partition, elect_leaders, preferred, unclean_election};
 use crate::liveness::BrokerLiveness;
+use crate::mirror;
 use crate::reassignment;
 use crate::refusal::Refusal;
 use crate::remote;
@@ -82,6 +83,7 @@ fn dispatch(
             epoch,
             changes,
         } => remote::commit(context.image, *broker, *epoch, changes),
+        Command::AlterMirror { command, entropy } => mirror::alter(context, command, *entropy),
         Command::RecordRollback => reset::record_recovery(context),
         Command::AcceptRollback(command) => accept::accept(context, liveness, command),
         Command::ElectDeferredLeaders => Ok(deferred::elect(context)),

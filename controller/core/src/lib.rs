@@ -5,7 +5,7 @@
 //!  driver       the state machine around the decisions               feed   committed metadata for followers
 //!  decide       dispatches a command to its subject
 //!  features   liveness   leaders   topics   brokers   configs        one folder per subject, with its transcripts
-//!  security   reassignment   voters   rollback   restart
+//!  security   reassignment   voters   mirror   rollback   restart
 //!  command   refusal   decision   mutation_quota   settings   …      the types that every subject uses
 //! ```
 //!
@@ -34,6 +34,7 @@ pub mod configs;
 pub mod features;
 pub mod leaders;
 pub mod liveness;
+mod mirror;
 pub mod reassignment;
 mod remote;
 pub mod restart;

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use imbl::ordmap::DiffItem;
 
 use crate::image::{Broker, Image, Partition, Topic};
+use crate::mirror::MirrorImage;
 use crate::record::ConfigResource;
 use crate::remote::{AttachedStore, RemoteLog};
 use crate::restart::RestartImage;
@@ -35,6 +36,8 @@ pub struct Delta {
     pub restarts: Option<RestartImage>,
     /// The new state of the write-ahead logs, if it changed.
     pub wal: Option<WalImage>,
+    /// The new state of the mirrors, if it changed.
+    pub mirrors: Option<MirrorImage>,
     /// The new state of the object store, if it changed.
     pub object_store: Option<Option<AttachedStore>>,
     /// Pointers to remote logs that were set or removed (`None`).
@@ -106,6 +109,7 @@ impl Delta {
                 .map(|id| (id, after.remote.logs.get(&id).copied()))
                 .collect(),
             wal: (before.wal != after.wal).then(|| after.wal.clone()),
+            mirrors: (before.mirrors != after.mirrors).then(|| after.mirrors.clone()),
             restarts: (before.restarts != after.restarts).then(|| after.restarts.clone()),
             rollback: (before.rollback != after.rollback).then(|| after.rollback.clone()),
             brokers: changed_values(&touched.brokers, &before.brokers, &after.brokers),
@@ -170,6 +174,7 @@ impl Delta {
             && self.rollback.is_none()
             && self.restarts.is_none()
             && self.wal.is_none()
+            && self.mirrors.is_none()
             && self.object_store.is_none()
             && self.remote_logs.is_empty()
             && self.next_producer_id.is_none()
@@ -183,6 +188,9 @@ impl Delta {
         image.remote.store = self.object_store.unwrap_or(image.remote.store);
         if let Some(wal) = &self.wal {
             image.wal = wal.clone();
+        }
+        if let Some(mirrors) = &self.mirrors {
+            image.mirrors = mirrors.clone();
         }
         if let Some(access) = &self.security {
             image.security = access.clone();

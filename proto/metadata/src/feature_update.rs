@@ -12,6 +12,7 @@ use crate::feature::{
 };
 use crate::image::Image;
 use crate::min_isr;
+use crate::mirror::MirrorImage;
 use crate::reassignment_keys::{ALL, CORDONED_LOG_DIRS};
 use crate::record::{ConfigResource, LevelRange, Record};
 use crate::remote::{REMOTE_STORAGE_ENABLE, RemoteImage};
@@ -156,6 +157,11 @@ pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeL
     rest.restarts.leases.clear();
     // Without a tiered topic, every pointer and every WAL is empty.
     (rest.remote, rest.wal) = (RemoteImage::default(), WalImage::default());
+    // A mirror counts once, however many topics and ACLs it has.
+    rest.mirrors = MirrorImage {
+        by_name: image.mirrors.by_name.clone(),
+        ..MirrorImage::default()
+    };
     let mut lost: BTreeMap<RequiredLevel, Vec<Record>> = BTreeMap::new();
     for topic in image.tiered_topics() {
         let (requirement, key) = match image.is_diskless(topic.id) {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 
+use crate::mirror::MirrorImage;
 pub use crate::partition::{LogEndPosition, LogReport, Partition};
 use crate::partition_index::PartitionLookup;
 use crate::record::{ConfigResource, Endpoint, LevelRange};
@@ -40,6 +41,8 @@ pub struct Image {
     pub remote: RemoteImage,
     /// The write-ahead logs of diskless topics.
     pub wal: WalImage,
+    /// The mirrors of other clusters.
+    pub mirrors: MirrorImage,
     /// Registered brokers, fenced ones included.
     pub brokers: OrdMap<BrokerId, Arc<Broker>>,
     /// Topics by ID.

@@ -21,6 +21,7 @@ pub mod history;
 pub mod image;
 pub mod inventory;
 pub mod min_isr;
+pub mod mirror;
 pub mod mutant_macro;
 #[cfg(feature = "mutants")]
 pub mod mutants;
@@ -34,6 +35,7 @@ pub mod replay;
 pub mod restart;
 pub mod rollback;
 pub mod security;
+mod security_protocol;
 pub mod snapshot;
 pub mod tiering;
 pub mod wal;

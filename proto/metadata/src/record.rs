@@ -2,11 +2,13 @@
 //!
 //! This module has only the types. [`crate::codec`] encodes records, and [`crate::replay`] applies them.
 
+use crate::mirror::MirrorChange;
 use crate::partition::Partition;
 use crate::remote::{AttachedStore, RemoteLog};
 use crate::restart::{ClusterNode, RestartLease};
 use crate::rollback::{Counters, ReportedLogs, Rollback, TermHistory};
 use crate::security::{Acl, QuotaEntity, QuotaKey, Rate, ScramCredential, ScramMechanism};
+pub use crate::security_protocol::SecurityProtocol;
 use crate::wal::WalChange;
 use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, PartitionIndex,
@@ -124,6 +126,8 @@ pub enum Record {
     ObjectStoreSet(Option<AttachedStore>),
     /// The state of the write-ahead logs changed.
     WalChanged(WalChange),
+    /// The mirror with this name changed.
+    MirrorChanged(String, MirrorChange),
 }
 
 /// A network address under a listener name.
@@ -136,44 +140,6 @@ pub struct Endpoint {
     /// Advertised port.
     pub port: u16,
     pub security: SecurityProtocol,
-}
-
-/// The security protocol of a listener. The wire numbers are Kafka's.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SecurityProtocol {
-    /// 0
-    Plaintext,
-    /// 1
-    Ssl,
-    /// 2
-    SaslPlaintext,
-    /// 3
-    SaslSsl,
-}
-
-impl SecurityProtocol {
-    /// All protocols, ordered by number.
-    pub const ALL: [Self; 4] = [Self::Plaintext, Self::Ssl, Self::SaslPlaintext, Self::SaslSsl];
-
-    /// Returns Kafka's name for the protocol.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Plaintext => "PLAINTEXT",
-            Self::Ssl => "SSL",
-            Self::SaslPlaintext => "SASL_PLAINTEXT",
-            Self::SaslSsl => "SASL_SSL",
-        }
-    }
-}
-
-impl std::str::FromStr for SecurityProtocol {
-    type Err = ();
-
-    /// Parses a protocol name, ignoring case.
-    fn from_str(name: &str) -> Result<Self, ()> {
-        let mut all = Self::ALL.into_iter();
-        all.find(|one| one.name().eq_ignore_ascii_case(name)).ok_or(())
-    }
 }
 
 /// An inclusive range of supported feature levels.

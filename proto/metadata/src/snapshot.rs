@@ -1,7 +1,8 @@
 //! Conversion between an image and the records of a snapshot.
 //!
 //! The order is: features, brokers, each topic with its partitions and configuration, other configuration, ACLs,
-//! quotas, credentials, producer IDs, tiered storage, write-ahead logs, the most recent rollback, the term history.
+//! quotas, credentials, producer IDs, tiered storage, write-ahead logs, mirrors, the most recent rollback, the term
+//! history.
 //!
 //! Equal images must give equal snapshots.
 
@@ -112,6 +113,12 @@ pub fn snapshot_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
             image.remote.logs.iter().map(|(id, log)| (*id, Some(*log))),
         ))
         .chain(wal_records(&image.wal))
+        .chain(
+            image
+                .mirrors
+                .snapshot()
+                .map(|(name, change)| Record::MirrorChanged(name.clone(), change)),
+        )
         .chain(restart_records(image))
         .chain(rollback_records(image))
 }

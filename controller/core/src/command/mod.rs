@@ -14,6 +14,7 @@ mod security;
 mod topics;
 
 use ids::{BrokerEpoch, BrokerId, PartitionId, ProducerId};
+use metadata::mirror::MirrorCommand;
 use metadata::remote::RemoteChange;
 use metadata::restart::ClusterNode;
 
@@ -131,6 +132,12 @@ pub enum Command {
         epoch: BrokerEpoch,
         changes: Vec<RemoteChange>,
     },
+    /// Changes a mirror, or applies what has changed at its source.
+    AlterMirror {
+        command: Box<MirrorCommand>,
+        /// The seed for topic IDs and replica placement.
+        entropy: u128,
+    },
 }
 
 /// The reply to a command.
@@ -187,6 +194,8 @@ pub enum Reply {
     ClusterStopping(LeaseDenial),
     /// True for each change that was accepted, in request order.
     RemoteCommitted(Vec<bool>),
+    /// The topics that cannot follow their source.
+    MirrorFollowed(Vec<(String, Refusal)>),
     /// Success, with no data.
     Done,
 }

@@ -12,6 +12,7 @@ use crate::command::Reply;
 use crate::decision::{Decision, DecisionContext};
 use crate::leaders::broker_changes;
 use crate::liveness::BrokerLiveness;
+use crate::mirror;
 use crate::mutants::{self, Mutant};
 use crate::refusal::Refusal;
 
@@ -126,7 +127,13 @@ fn reset(
         Record::EpochsRaised { floor, distrusted },
         Record::RollbackSet(Some(rollback)),
     ];
-    draft.extend(level.into_iter().chain(records).collect());
+    draft.extend(
+        level
+            .into_iter()
+            .chain(records)
+            .chain(mirror::pause_all(&draft.image))
+            .collect(),
+    );
     draft.extend(broker_changes::elect_leaderless(&draft.image, context.settings));
     Ok(())
 }

@@ -27,7 +27,10 @@ pub fn create(context: &DecisionContext<'_>, command: &CreatePartitions) -> Resu
     let mut rng = SeededRng::from_seed(command.entropy);
     let mut directories = DirectoryAssigner::new(image);
     let (unique, repeated) = split_duplicates(&command.topics, |topic| &topic.name);
-    let authorize = |topic: &NewPartitions| context.authorize_topic(Operation::Alter, &topic.name);
+    let authorize = |topic: &NewPartitions| {
+        context.authorize_topic(Operation::Alter, &topic.name)?;
+        check_not_mirrored(context, &topic.name)
+    };
     // Unauthorized topics do not count toward the partition limit.
     let allowed: Vec<&NewPartitions> = unique
         .iter()
@@ -69,6 +72,20 @@ pub fn create(context: &DecisionContext<'_>, command: &CreatePartitions) -> Resu
         ..Decision::new(Reply::PartitionsCreated(outcomes))
     };
     Ok(decision.with_quota_usage(&usage))
+}
+
+/// Only its mirror may add partitions to a mirror topic.
+fn check_not_mirrored(context: &DecisionContext<'_>, name: &str) -> Result<(), Refusal> {
+    let topic = context
+        .image
+        .topic_by_name(name)
+        .filter(|_| context.requester.is_some());
+    match topic.and_then(|topic| context.image.mirrors.owner_of(topic.id)) {
+        Some((mirror, _)) => Err(Refusal::PolicyViolation(format!(
+            "topic {name} belongs to mirror {mirror}; add the partitions at its source"
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// Checks the partition limit per request (R2.2), which takes precedence over per-topic checks.

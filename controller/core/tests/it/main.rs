@@ -6,6 +6,7 @@ mod diskless;
 mod driver;
 mod fixture;
 mod initial_credentials;
+mod mirrors;
 mod mutation_quota;
 mod properties;
 mod registration;

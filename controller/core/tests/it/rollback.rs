@@ -12,10 +12,12 @@ use controller_core::rollback::adoption::may_have_unlisted_topics;
 use ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionId, PartitionIndex, Term, Uuid};
 use metadata::image::{Image, Partition};
 use metadata::inventory::Inventory;
+use metadata::mirror::MirrorState;
 use metadata::record::ConfigResource;
 use metadata::rollback::{BrokerLineage, ReplicaLog, StoredLog, StoredLogs, recovery_term};
 
 use crate::fixture::{Fixture, settings};
+use crate::mirrors::create_mirror;
 
 const SESSION_AND_GRACE: Duration = Duration::from_secs(15);
 
@@ -601,4 +603,15 @@ fn adoption_keeps_the_replicas_that_did_not_see_the_lost_history() {
     accept(&mut cluster, inventories.to_vec(), &[]);
 
     assert_eq!(state(&cluster, "old").replicas, expected);
+}
+
+#[test]
+fn a_rollback_pauses_a_mirror_whose_promotion_it_may_have_lost() {
+    let mut disaster = Disaster::new(&[], create_mirror);
+    disaster.backup.mirrors = disaster.lost.mirrors.clone();
+    let mut restored = disaster.recovered_quorum();
+
+    disaster.rejoin_with_old(&mut restored, 1, ending(0, 0, 10));
+
+    assert_eq!(restored.image().mirrors.by_name["m"].state, MirrorState::Paused);
 }

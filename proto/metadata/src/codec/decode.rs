@@ -7,7 +7,7 @@ use super::encoded::RecordType;
 use super::error::{DecodeError, malformed};
 use super::fields::FieldReader;
 use super::messages;
-use super::{remote, restart, rollback, security, wal};
+use super::{mirror, remote, restart, rollback, security, wal};
 use crate::image::Partition;
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, Endpoint, LeaderChange, LeaderRecovery,
@@ -60,14 +60,7 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
                 level: fields.level("level", it.level)?,
             }
         }
-        RecordType::ProducerIdsAllocated => {
-            let it: messages::ProducerIdsAllocated = decode_message(bytes)?;
-            Record::ProducerIdsAllocated {
-                broker: fields.broker("broker", it.broker)?,
-                broker_epoch: BrokerEpoch(fields.non_negative_i64("broker_epoch", it.broker_epoch)?),
-                next: ProducerId(fields.non_negative_i64("next", it.next)?),
-            }
-        }
+        RecordType::ProducerIdsAllocated => producer_ids_allocated(fields, &decode_message(bytes)?)?,
         RecordType::EligibleReplicasCleared => {
             let it: messages::EligibleReplicasCleared = decode_message(bytes)?;
             let topic = it.topic.map(|topic| fields.topic(&topic)).transpose()?;
@@ -85,8 +78,20 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
         RecordType::RemoteLogsChanged => remote::decode_logs(&decode_message(bytes)?)?,
         RecordType::ObjectStoreSet => Record::ObjectStoreSet(remote::decode_store(&decode_message(bytes)?)?),
         RecordType::WalChanged => Record::WalChanged(wal::decode_change(&decode_message(bytes)?)?),
+        RecordType::MirrorChanged => mirror::decode_change(decode_message(bytes)?)?,
         RecordType::RollbackSet => rollback::decode_rollback(fields, &decode_message(bytes)?)?,
         RecordType::ElectionDeferred => rollback::decode_deferred(fields, &decode_message(bytes)?)?,
+    })
+}
+
+fn producer_ids_allocated(
+    fields: FieldReader,
+    it: &messages::ProducerIdsAllocated,
+) -> Result<Record, DecodeError> {
+    Ok(Record::ProducerIdsAllocated {
+        broker: fields.broker("broker", it.broker)?,
+        broker_epoch: BrokerEpoch(fields.non_negative_i64("broker_epoch", it.broker_epoch)?),
+        next: ProducerId(fields.non_negative_i64("next", it.next)?),
     })
 }
 
@@ -145,7 +150,7 @@ impl FieldReader {
         Ok(Uuid::from_bytes(bytes))
     }
 
-    fn topic(self, bytes: &[u8]) -> Result<TopicId, DecodeError> {
+    pub(super) fn topic(self, bytes: &[u8]) -> Result<TopicId, DecodeError> {
         self.uuid("topic", bytes).map(TopicId)
     }
 

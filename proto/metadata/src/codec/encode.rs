@@ -5,7 +5,8 @@ use prost::Message;
 
 use super::encoded::RecordType;
 use super::messages;
-use super::{remote, restart, rollback, security, wal};
+use super::rollback::encode_epochs_raised;
+use super::{mirror, remote, restart, rollback, security, wal};
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, LeaderChange, LeaderRecovery,
     PartitionChanged, PartitionCreated, Record, SecurityProtocol,
@@ -67,15 +68,15 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
             &directories_cordoned(*broker, directories),
         ),
         Record::TermsListed(terms) => typed(Type::NoOp, &rollback::encode_terms(terms)),
-        Record::EpochsRaised { floor, distrusted } => typed(
-            Type::EpochsRaised,
-            &rollback::encode_epochs_raised(floor, distrusted),
-        ),
+        Record::EpochsRaised { floor, distrusted } => {
+            typed(Type::EpochsRaised, &encode_epochs_raised(floor, distrusted))
+        }
         Record::RestartLeaseSet { node, lease } => restart::encode_lease(*node, lease.as_ref()),
         Record::MaintenanceSet { broker, is_on } => restart::encode_maintenance(*broker, *is_on),
         Record::RemoteLogsChanged(logs) => typed(Type::RemoteLogsChanged, &remote::encode_logs(logs)),
         Record::ObjectStoreSet(store) => typed(Type::ObjectStoreSet, &remote::encode_store(*store)),
         Record::WalChanged(change) => typed(Type::WalChanged, &wal::encode_change(change)),
+        Record::MirrorChanged(name, it) => typed(Type::MirrorChanged, &mirror::encode_change(name, it)),
         Record::RollbackSet(last) => typed(Type::RollbackSet, &rollback::encode_rollback(last.as_ref())),
         Record::ElectionDeferred { partition, logs } => typed(
             Type::ElectionDeferred,

@@ -38,10 +38,11 @@ pub(super) enum RecordType {
     RemoteLogsChanged = 1007,
     ObjectStoreSet = 1008,
     WalChanged = 1009,
+    MirrorChanged = 1010,
 }
 
 impl RecordType {
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 27] = [
         Self::BrokerRegistered,
         Self::BrokerUnregistered,
         Self::TopicCreated,
@@ -68,6 +69,7 @@ impl RecordType {
         Self::RemoteLogsChanged,
         Self::ObjectStoreSet,
         Self::WalChanged,
+        Self::MirrorChanged,
     ];
 
     /// Returns the stored number of this type.

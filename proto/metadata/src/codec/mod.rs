@@ -11,6 +11,8 @@ mod encoded;
 mod error;
 mod fields;
 mod messages;
+mod mirror;
+mod mirror_command;
 mod remote;
 mod restart;
 mod rollback;

@@ -11,11 +11,11 @@ use super::host_port::{is_valid_host, split_host_port};
 use super::key_errors::{is_safe_value, unsupported_error};
 use super::properties::Properties;
 use super::providers::{ConfigSources, PROVIDERS, Providers};
-use super::sasl::SaslClientSettings;
+use super::sasl::{SaslClientSettings, SaslCredentials};
 use super::sasl_parser::parse_client_sasl;
-use super::tls::{TlsConfigReader, TlsSettings};
+use super::tls::{Store, TlsConfigReader, TlsSettings};
 use super::value::{Value, ValueType};
-use crate::record::SecurityProtocol;
+use crate::security_protocol::SecurityProtocol;
 
 const BOOTSTRAP: &str = "bootstrap.servers";
 const PROTOCOL: &str = "security.protocol";
@@ -45,25 +45,48 @@ impl ClientSettings {
     /// # Errors
     /// Every error in the file. The value of an unknown key is omitted, because it may be a secret.
     pub fn load(text: &str, sources: ConfigSources<'_>) -> Result<ClientSettings, Vec<ConfigError>> {
+        Self::from_properties(&Self::properties(text, sources)?)
+    }
+
+    /// Returns the keys of the file that concern the connection, with their placeholders resolved.
+    ///
+    /// # Errors
+    /// Every syntax error and unresolved placeholder.
+    pub fn properties(
+        text: &str,
+        sources: ConfigSources<'_>,
+    ) -> Result<BTreeMap<String, String>, Vec<ConfigError>> {
         let mut errors = Vec::new();
         let properties = connection_properties(text, sources, &mut errors);
-        if !errors.is_empty() {
-            return Err(errors);
+        if errors.is_empty() {
+            Ok(properties)
+        } else {
+            Err(errors)
         }
+    }
+
+    /// Parses the result of [`Self::properties`].
+    ///
+    /// # Errors
+    /// Every invalid key.
+    pub fn from_properties(
+        properties: &BTreeMap<String, String>,
+    ) -> Result<ClientSettings, Vec<ConfigError>> {
+        let mut errors = Vec::new();
         errors.extend(
             properties
                 .keys()
                 .filter_map(|key| check_unknown_security_key(key)),
         );
-        let bootstrap = parse_bootstrap(&properties, &mut errors);
-        let protocol = parse_protocol(&properties, &mut errors);
+        let bootstrap = parse_bootstrap(properties, &mut errors);
+        let protocol = parse_protocol(properties, &mut errors);
         let tls = match protocol {
-            SecurityProtocol::Ssl | SecurityProtocol::SaslSsl => Some(parse_tls(&properties, &mut errors)),
+            SecurityProtocol::Ssl | SecurityProtocol::SaslSsl => Some(parse_tls(properties, &mut errors)),
             SecurityProtocol::Plaintext | SecurityProtocol::SaslPlaintext => None,
         };
         let sasl = match protocol {
             SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl => {
-                parse_sasl(&properties, &mut errors)
+                parse_sasl(properties, &mut errors)
             }
             SecurityProtocol::Plaintext | SecurityProtocol::Ssl => None,
         };
@@ -72,9 +95,20 @@ impl ClientSettings {
             false => Err(errors),
         }
     }
+
+    /// Returns true if a client with these settings reads a store or a token from a file.
+    pub fn reads_files(&self) -> bool {
+        let token = self.sasl.as_ref().and_then(|sasl| match &sasl.credentials {
+            SaslCredentials::Token(endpoint) => Some(endpoint),
+            SaslCredentials::Password { .. } => None,
+        });
+        let all_tls = self.tls.iter().chain(token.and_then(|it| it.tls.as_ref()));
+        let mut stores = all_tls.flat_map(|tls| tls.key_store.iter().chain(&tls.trust_store));
+        stores.any(|store| matches!(store, Store::File { .. }))
+            || token.is_some_and(|it| !it.url.to_ascii_lowercase().starts_with("http"))
+    }
 }
 
-/// Returns the keys that concern the connection, with their placeholders resolved.
 fn connection_properties(
     text: &str,
     sources: ConfigSources<'_>,

@@ -11,7 +11,7 @@ use super::sasl_parser::{check_mechanism_enabled, parse_node_sasl, parse_server_
 use super::sasl_scope::push_once;
 use super::tls::{ClientAuth, TlsConfigReader, TlsSettings};
 use super::voters::is_unspecified;
-use crate::record::SecurityProtocol;
+use crate::security_protocol::SecurityProtocol;
 
 /// The bind address of a listener.
 #[derive(Debug, Clone, PartialEq, Eq)]

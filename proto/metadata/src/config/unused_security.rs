@@ -6,7 +6,7 @@ use super::listeners::{declared_protocols, used_protocols, uses_sasl, uses_tls};
 use super::node::{NodeConfig, Role};
 use super::sasl::{ENABLED_MECHANISMS, REQUIRED_SCOPES, SaslMechanism};
 use super::value::Value;
-use crate::record::SecurityProtocol;
+use crate::security_protocol::SecurityProtocol;
 
 const CLIENT_AUTH: &str = "ssl.client.auth";
 

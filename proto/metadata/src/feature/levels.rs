@@ -54,7 +54,7 @@ const SUPPORTED: &[(&str, LevelRange)] = &[
             max: METADATA_VERSION_MAX,
         },
     ),
-    (MILLRACE_VERSION, LevelRange { min: 0, max: 6 }),
+    (MILLRACE_VERSION, LevelRange { min: 0, max: 7 }),
     (SHARE_VERSION, LevelRange { min: 0, max: 2 }),
     (TRANSACTION_VERSION, LevelRange { min: 0, max: 2 }),
 ];

@@ -38,12 +38,13 @@ const ROLLBACKS: RequiredLevel = required_level("records of a metadata rollback"
 const RESTARTS: RequiredLevel = required_level("brokers in maintenance mode", MILLRACE_VERSION, 4);
 const TIERING: RequiredLevel = required_level("tiered topics", MILLRACE_VERSION, 5);
 const DISKLESS: RequiredLevel = required_level("diskless topics", MILLRACE_VERSION, 6);
+const MIRRORS: RequiredLevel = required_level("mirrors", MILLRACE_VERSION, 7);
 const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
 const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
     /// All requirements.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         ACLS,
         QUOTAS,
         CREDENTIALS,
@@ -53,6 +54,7 @@ impl RequiredLevel {
         RESTARTS,
         TIERING,
         DISKLESS,
+        MIRRORS,
         CORDONS,
         CIDR_ACLS,
     ];
@@ -69,6 +71,8 @@ impl RequiredLevel {
     pub const FOR_TIERING: Self = TIERING;
     /// The requirement of diskless topics.
     pub const FOR_DISKLESS: Self = DISKLESS;
+    /// The requirement of mirrors.
+    pub const FOR_MIRRORS: Self = MIRRORS;
     /// The requirements of an ACL whose host is a CIDR range (R4.51).
     pub const FOR_CIDR_ACLS: &[Self] = &[CIDR_ACLS, ACLS];
 
@@ -88,6 +92,7 @@ impl RequiredLevel {
             Record::RestartLeaseSet { .. } | Record::MaintenanceSet { .. } => &[RESTARTS],
             Record::RemoteLogsChanged(_) | Record::ObjectStoreSet(_) => &[TIERING],
             Record::WalChanged(_) => &[DISKLESS],
+            Record::MirrorChanged(..) => &[MIRRORS],
             Record::NoOp
             | Record::TermsListed(_)
             | Record::BrokerRegistered(_)

@@ -10,9 +10,10 @@ use crate::config::is_secret;
 use crate::delta::Delta;
 use crate::feature::format_level;
 use crate::image::{Image, Partition};
+use crate::mirror::MirrorSettings;
 use crate::record::{ConfigResource, LeaderRecovery};
 use crate::security::{EntityKind, EntityName, QuotaEntity, SecurityImage};
-use ids::{BrokerId, PartitionId};
+use ids::{BrokerId, PartitionId, TopicId};
 
 /// A value that was added, removed or changed. For a secret, `before` and `after` may look the same.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -137,6 +138,9 @@ impl<'a> LeafCollector<'a> {
                 );
             }
         }
+        if delta.mirrors.is_some() {
+            leaves.mirrors();
+        }
         if delta.next_producer_id.is_some() {
             leaves.put(root_path("producer-ids").join("next"), image.next_producer_id);
         }
@@ -250,6 +254,45 @@ impl<'a> LeafCollector<'a> {
                 true => self.put_secret(path, "(secret)", value.clone().into()),
                 false => self.put(path, value),
             }
+        }
+    }
+
+    fn mirrors(&mut self) {
+        let (image, root) = (self.image, root_path("mirrors"));
+        for (name, mirror) in &image.mirrors.by_name {
+            let (at, settings) = (root.join(name), &mirror.settings);
+            self.put(at.join("state"), mirror.state.name());
+            self.put(at.join("source-cluster-id"), &mirror.source_cluster_id);
+            self.put_list(at.join("topic-names"), &settings.topics);
+            self.put_list(at.join("include"), &settings.include);
+            self.put_list(at.join("exclude"), &settings.exclude);
+            self.put_list(at.join("groups"), &settings.groups);
+            self.put_list(at.join("copies-acls"), settings.copies_acls.then_some(true));
+            self.put_list(at.join("throttle"), settings.throttle);
+            self.put_list(at.join("replication-factor"), settings.replication_factor);
+            for (key, value) in &settings.topic_configs {
+                self.put(at.join("topic-config").join(key), value);
+            }
+            for (key, value) in &settings.client {
+                let (path, value) = (at.join("client").join(key), value.reveal().to_owned());
+                match MirrorSettings::is_public_client_key(key) {
+                    true => self.put(path, value),
+                    false => self.put_secret(path, "(secret)", value.into()),
+                }
+            }
+        }
+        let topic_path = |id: &TopicId| root_path("topics").join(&image.topics[id].name);
+        for (id, origin) in &image.mirrors.topics {
+            self.put(topic_path(id).join("mirror"), &origin.mirror);
+        }
+        for (id, cause) in &image.mirrors.stopped {
+            self.put(
+                topic_path(&id.topic)
+                    .join("partitions")
+                    .join(id.index)
+                    .join("mirror-stopped"),
+                cause,
+            );
         }
     }
 

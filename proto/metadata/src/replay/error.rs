@@ -17,6 +17,8 @@ pub struct ReplayError {
 pub enum ReplayErrorKind {
     #[error("broker {0} is not registered")]
     UnknownBroker(BrokerId),
+    #[error("mirror {0:?} does not exist")]
+    UnknownMirror(String),
     /// The record names an incarnation other than the registered one (R5.70).
     #[error("broker {broker} is registered with epoch {current}, not {given}")]
     BrokerEpochMismatch {

@@ -8,6 +8,7 @@
 mod brokers;
 mod changed_keys;
 mod error;
+mod mirror;
 mod rollback;
 mod security;
 mod topics;
@@ -209,6 +210,7 @@ impl Image {
             }
             Record::RemoteLogsChanged(logs) => self.replay_remote_logs(logs),
             Record::WalChanged(change) => self.replay_wal_changed(change),
+            Record::MirrorChanged(name, change) => self.replay_mirror_changed(name, change),
             Record::ObjectStoreSet(store) => {
                 self.remote.store = *store;
                 Ok(())

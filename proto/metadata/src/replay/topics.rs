@@ -48,6 +48,7 @@ impl Image {
             self.wal.released.remove(&partition_id);
         }
         self.topic_names.remove(&topic.name);
+        self.mirrors.remove_topic(id);
         let resource = ConfigResource::Topic(topic.name.clone());
         if self.configs.remove(&resource).is_some() {
             touched.configs.insert(resource);

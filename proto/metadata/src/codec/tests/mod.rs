@@ -1,5 +1,7 @@
 //! Golden bytes of every record type, and rejection of invalid bytes.
 
+mod mirrors;
+
 use super::*;
 use crate::image::Partition;
 use crate::record::*;
@@ -101,6 +103,7 @@ fn golden() -> Vec<(Record, &'static str)> {
         golden_rollback(),
         restart_records(),
         remote_records(),
+        mirrors::records(),
         wal_records(),
     ]
     .concat()

@@ -1,0 +1,257 @@
+//! The stored form of the records about mirrors.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ids::{Offset, PartitionId, TopicId};
+use prost::{Message, Oneof};
+
+use super::encoded::RecordType;
+use super::error::{DecodeError, check_size, malformed};
+use super::fields::FieldReader;
+use super::messages;
+use super::security::{decode_acl, encode_acl};
+use crate::config::Secret;
+use crate::mirror::{Mirror, MirrorChange, MirrorSettings, MirrorState, StopCause};
+use crate::record::Record;
+
+pub(super) const FIELDS: FieldReader = FieldReader {
+    kind: RecordType::MirrorChanged,
+};
+
+/// A state is stored as its index.
+const STATES: [MirrorState; 3] = [MirrorState::Running, MirrorState::Paused, MirrorState::Promoted];
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct MirrorChanged {
+    #[prost(string, tag = "1")]
+    mirror: String,
+    #[prost(oneof = "Change", tags = "2, 3, 4, 5, 6, 7, 8")]
+    change: Option<Change>,
+}
+
+#[derive(Clone, PartialEq, Oneof)]
+enum Change {
+    #[prost(message, tag = "2")]
+    Set(StoredMirror),
+    #[prost(uint32, tag = "3")]
+    StateSet(u32),
+    #[prost(bool, tag = "4")]
+    Deleted(bool),
+    #[prost(message, tag = "5")]
+    TopicAdded(Topic),
+    #[prost(message, tag = "6")]
+    PartitionStopped(Stop),
+    #[prost(message, tag = "7")]
+    AclAdded(messages::Acl),
+    #[prost(message, tag = "8")]
+    AclRemoved(messages::Acl),
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct StoredMirror {
+    #[prost(message, optional, tag = "1")]
+    settings: Option<Settings>,
+    #[prost(string, tag = "2")]
+    source_cluster_id: String,
+    #[prost(uint32, tag = "3")]
+    state: u32,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Settings {
+    #[prost(btree_map = "string, string", tag = "1")]
+    client: BTreeMap<String, String>,
+    #[prost(string, repeated, tag = "2")]
+    topics: Vec<String>,
+    #[prost(string, optional, tag = "3")]
+    include: Option<String>,
+    #[prost(string, optional, tag = "4")]
+    exclude: Option<String>,
+    #[prost(string, optional, tag = "5")]
+    groups: Option<String>,
+    #[prost(bool, tag = "6")]
+    copies_acls: bool,
+    #[prost(uint64, optional, tag = "7")]
+    throttle: Option<u64>,
+    #[prost(int32, optional, tag = "8")]
+    replication_factor: Option<i32>,
+    #[prost(btree_map = "string, string", tag = "9")]
+    topic_configs: BTreeMap<String, String>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Topic {
+    #[prost(bytes = "bytes", tag = "1")]
+    topic: Bytes,
+    #[prost(bytes = "bytes", optional, tag = "2")]
+    source_id: Option<Bytes>,
+}
+
+/// Without either offset, the topic was recreated.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Stop {
+    #[prost(bytes = "bytes", tag = "1")]
+    topic: Bytes,
+    #[prost(int32, tag = "2")]
+    index: i32,
+    #[prost(int64, optional, tag = "3")]
+    truncated_below: Option<i64>,
+    #[prost(int64, optional, tag = "4")]
+    missed_marker_at: Option<i64>,
+}
+
+pub(super) fn encode_change(mirror: &str, change: &MirrorChange) -> MirrorChanged {
+    let change = match change {
+        MirrorChange::Set(mirror) => Change::Set(encode_mirror(mirror)),
+        MirrorChange::StateSet(state) => Change::StateSet(encode_state(*state)),
+        MirrorChange::Deleted => Change::Deleted(true),
+        MirrorChange::TopicAdded { topic, source_id } => Change::TopicAdded(Topic {
+            topic: encode_topic_id(*topic),
+            source_id: source_id.map(encode_topic_id),
+        }),
+        MirrorChange::PartitionStopped(id, cause) => Change::PartitionStopped(encode_stop(*id, *cause)),
+        MirrorChange::AclAdded(acl) => Change::AclAdded(encode_acl(acl)),
+        MirrorChange::AclRemoved(acl) => Change::AclRemoved(encode_acl(acl)),
+    };
+    MirrorChanged {
+        mirror: mirror.to_owned(),
+        change: Some(change),
+    }
+}
+
+pub(super) fn decode_change(stored: MirrorChanged) -> Result<Record, DecodeError> {
+    let change = match stored.change.ok_or(FIELDS.invalid("change"))? {
+        Change::Set(mirror) => MirrorChange::Set(decode_mirror(mirror)?),
+        Change::StateSet(state) => MirrorChange::StateSet(decode_state(state)?),
+        Change::Deleted(_) => MirrorChange::Deleted,
+        Change::TopicAdded(it) => MirrorChange::TopicAdded {
+            topic: FIELDS.topic(&it.topic)?,
+            source_id: it.source_id.map(|id| FIELDS.topic(&id)).transpose()?,
+        },
+        Change::PartitionStopped(stop) => {
+            let (id, cause) = decode_stop(&stop)?;
+            MirrorChange::PartitionStopped(id, cause)
+        }
+        Change::AclAdded(acl) => MirrorChange::AclAdded(decode_acl(FIELDS, acl)?),
+        Change::AclRemoved(acl) => MirrorChange::AclRemoved(decode_acl(FIELDS, acl)?),
+    };
+    Ok(Record::MirrorChanged(stored.mirror, change))
+}
+
+impl Mirror {
+    /// Encodes the mirror for a broker's report, without its secrets.
+    #[must_use]
+    pub fn encode_without_secrets(&self) -> Bytes {
+        let settings = Arc::new(self.settings.without_secrets());
+        encode_mirror(&Self {
+            settings,
+            ..self.clone()
+        })
+        .encode_to_vec()
+        .into()
+    }
+
+    /// Decodes the result of [`Self::encode_without_secrets`].
+    ///
+    /// # Errors
+    /// The bytes are malformed or too long.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        check_size(bytes)?;
+        decode_mirror(StoredMirror::decode(bytes).map_err(malformed)?)
+    }
+}
+
+fn encode_mirror(mirror: &Mirror) -> StoredMirror {
+    StoredMirror {
+        settings: Some(encode_settings(&mirror.settings)),
+        source_cluster_id: mirror.source_cluster_id.clone(),
+        state: encode_state(mirror.state),
+    }
+}
+
+fn decode_mirror(stored: StoredMirror) -> Result<Mirror, DecodeError> {
+    Ok(Mirror {
+        settings: Arc::new(decode_settings(
+            stored.settings.ok_or(FIELDS.invalid("settings"))?,
+        )),
+        source_cluster_id: stored.source_cluster_id,
+        state: decode_state(stored.state)?,
+    })
+}
+
+pub(super) fn encode_settings(it: &MirrorSettings) -> Settings {
+    Settings {
+        client: it
+            .client
+            .iter()
+            .map(|(key, value)| (key.clone(), value.reveal().to_owned()))
+            .collect(),
+        topics: it.topics.iter().cloned().collect(),
+        include: it.include.clone(),
+        exclude: it.exclude.clone(),
+        groups: it.groups.clone(),
+        copies_acls: it.copies_acls,
+        throttle: it.throttle,
+        replication_factor: it.replication_factor,
+        topic_configs: it.topic_configs.clone(),
+    }
+}
+
+pub(super) fn decode_settings(it: Settings) -> MirrorSettings {
+    MirrorSettings {
+        client: it
+            .client
+            .into_iter()
+            .map(|(key, value)| (key, Secret::new(value)))
+            .collect(),
+        topics: it.topics.into_iter().collect(),
+        include: it.include,
+        exclude: it.exclude,
+        groups: it.groups,
+        copies_acls: it.copies_acls,
+        throttle: it.throttle,
+        replication_factor: it.replication_factor,
+        topic_configs: it.topic_configs,
+    }
+}
+
+pub(super) fn encode_state(state: MirrorState) -> u32 {
+    let numbered = (0..).zip(STATES).find(|(_, it)| *it == state);
+    numbered.expect("every state must have a number").0
+}
+
+pub(super) fn decode_state(number: u32) -> Result<MirrorState, DecodeError> {
+    STATES
+        .get(number as usize)
+        .copied()
+        .ok_or(FIELDS.invalid("state"))
+}
+
+pub(super) fn encode_topic_id(id: TopicId) -> Bytes {
+    Bytes::copy_from_slice(&id.0.to_bytes())
+}
+
+pub(super) fn encode_stop(id: PartitionId, cause: StopCause) -> Stop {
+    let (truncated_below, missed_marker_at) = match cause {
+        StopCause::Truncated(end) => (Some(end.0), None),
+        StopCause::MissedMarker(first) => (None, Some(first.0)),
+        StopCause::Recreated => (None, None),
+    };
+    Stop {
+        topic: encode_topic_id(id.topic),
+        index: id.index.0,
+        truncated_below,
+        missed_marker_at,
+    }
+}
+
+pub(super) fn decode_stop(stop: &Stop) -> Result<(PartitionId, StopCause), DecodeError> {
+    let cause = match (stop.truncated_below, stop.missed_marker_at) {
+        (Some(end), _) => StopCause::Truncated(Offset(end)),
+        (None, Some(first)) => StopCause::MissedMarker(Offset(first)),
+        (None, None) => StopCause::Recreated,
+    };
+    Ok((FIELDS.partition(&stop.topic, stop.index)?, cause))
+}

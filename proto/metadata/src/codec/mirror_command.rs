@@ -1,0 +1,257 @@
+//! The encoding of a [`MirrorCommand`] between tools, brokers and controllers.
+
+use bytes::Bytes;
+use ids::LeaderEpoch;
+use prost::{Message, Oneof};
+
+use super::error::{DecodeError, check_size, malformed};
+use super::messages;
+use super::mirror::{
+    FIELDS, Settings, Stop, decode_settings, decode_state, decode_stop, encode_settings, encode_state,
+    encode_stop, encode_topic_id,
+};
+use super::security::{decode_acl, encode_acl};
+use crate::mirror::{MirrorAction, MirrorCommand, SourceChanges, SourceTopic};
+
+#[derive(Clone, PartialEq, Message)]
+struct Command {
+    #[prost(string, tag = "1")]
+    mirror: String,
+    #[prost(string, tag = "2")]
+    source_cluster_id: String,
+    #[prost(oneof = "Action", tags = "3, 4, 5, 6, 7, 8")]
+    action: Option<Action>,
+}
+
+#[derive(Clone, PartialEq, Oneof)]
+enum Action {
+    #[prost(message, tag = "3")]
+    Create(Settings),
+    #[prost(message, tag = "4")]
+    Update(Settings),
+    #[prost(uint32, tag = "5")]
+    SetState(u32),
+    /// True if the topics are deleted too.
+    #[prost(bool, tag = "6")]
+    Delete(bool),
+    #[prost(message, tag = "7")]
+    Follow(Changes),
+    #[prost(message, tag = "8")]
+    Stop(Stops),
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Changes {
+    #[prost(message, repeated, tag = "1")]
+    topics: Vec<Topic>,
+    #[prost(message, repeated, tag = "2")]
+    added_acls: Vec<messages::Acl>,
+    #[prost(message, repeated, tag = "3")]
+    removed_acls: Vec<messages::Acl>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Topic {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(bytes = "bytes", optional, tag = "2")]
+    id: Option<Bytes>,
+    #[prost(int32, tag = "3")]
+    partitions: i32,
+    #[prost(int32, tag = "4")]
+    replication_factor: i32,
+    #[prost(message, repeated, tag = "5")]
+    configs: Vec<Config>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Config {
+    #[prost(string, tag = "1")]
+    key: String,
+    #[prost(string, optional, tag = "2")]
+    value: Option<String>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Stops {
+    #[prost(message, repeated, tag = "1")]
+    partitions: Vec<LeaderStop>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct LeaderStop {
+    #[prost(message, required, tag = "1")]
+    stop: Stop,
+    #[prost(int32, tag = "2")]
+    leader_epoch: i32,
+}
+
+impl MirrorCommand {
+    /// Encodes the command.
+    #[must_use]
+    pub fn encode(&self) -> Bytes {
+        let action = match &self.action {
+            MirrorAction::Create(settings) => Action::Create(encode_settings(settings)),
+            MirrorAction::Update(settings) => Action::Update(encode_settings(settings)),
+            MirrorAction::SetState(state) => Action::SetState(encode_state(*state)),
+            MirrorAction::Delete { deletes_topics } => Action::Delete(*deletes_topics),
+            MirrorAction::Follow(changes) => Action::Follow(encode_changes(changes)),
+            MirrorAction::Stop(stops) => {
+                let partitions = stops.iter().map(|(id, epoch, cause)| LeaderStop {
+                    stop: encode_stop(*id, *cause),
+                    leader_epoch: epoch.0,
+                });
+                Action::Stop(Stops {
+                    partitions: partitions.collect(),
+                })
+            }
+        };
+        let command = Command {
+            mirror: self.mirror.clone(),
+            source_cluster_id: self.source_cluster_id.clone(),
+            action: Some(action),
+        };
+        command.encode_to_vec().into()
+    }
+
+    /// Decodes a command.
+    ///
+    /// # Errors
+    /// The bytes are malformed or too long, or the action is unknown.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        check_size(bytes)?;
+        let command = Command::decode(bytes).map_err(malformed)?;
+        let action = match command.action.ok_or(FIELDS.invalid("action"))? {
+            Action::Create(settings) => MirrorAction::Create(decode_settings(settings)),
+            Action::Update(settings) => MirrorAction::Update(decode_settings(settings)),
+            Action::SetState(state) => MirrorAction::SetState(decode_state(state)?),
+            Action::Delete(deletes_topics) => MirrorAction::Delete { deletes_topics },
+            Action::Follow(changes) => MirrorAction::Follow(decode_changes(changes)?),
+            Action::Stop(stops) => {
+                let decode = |it: &LeaderStop| {
+                    decode_stop(&it.stop).map(|(id, cause)| (id, LeaderEpoch(it.leader_epoch), cause))
+                };
+                MirrorAction::Stop(stops.partitions.iter().map(decode).collect::<Result<_, _>>()?)
+            }
+        };
+        Ok(Self {
+            mirror: command.mirror,
+            source_cluster_id: command.source_cluster_id,
+            action,
+        })
+    }
+}
+
+fn encode_changes(changes: &SourceChanges) -> Changes {
+    let topic = |it: &SourceTopic| Topic {
+        name: it.name.clone(),
+        id: it.id.map(encode_topic_id),
+        partitions: it.partitions,
+        replication_factor: it.replication_factor,
+        configs: it
+            .configs
+            .iter()
+            .cloned()
+            .map(|(key, value)| Config { key, value })
+            .collect(),
+    };
+    Changes {
+        topics: changes.topics.iter().map(topic).collect(),
+        added_acls: changes.added_acls.iter().map(encode_acl).collect(),
+        removed_acls: changes.removed_acls.iter().map(encode_acl).collect(),
+    }
+}
+
+fn decode_changes(changes: Changes) -> Result<SourceChanges, DecodeError> {
+    let topic = |it: Topic| {
+        Ok(SourceTopic {
+            name: it.name,
+            id: it.id.map(|id| FIELDS.topic(&id)).transpose()?,
+            partitions: it.partitions,
+            replication_factor: it.replication_factor,
+            configs: it.configs.into_iter().map(|it| (it.key, it.value)).collect(),
+        })
+    };
+    let acls = |acls: Vec<messages::Acl>| {
+        acls.into_iter()
+            .map(|acl| decode_acl(FIELDS, acl))
+            .collect::<Result<_, _>>()
+    };
+    Ok(SourceChanges {
+        topics: changes
+            .topics
+            .into_iter()
+            .map(topic)
+            .collect::<Result<_, DecodeError>>()?,
+        added_acls: acls(changes.added_acls)?,
+        removed_acls: acls(changes.removed_acls)?,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use ids::{Offset, PartitionId, PartitionIndex, TopicId, Uuid};
+
+    use super::*;
+    use crate::mirror::{MirrorSettings, MirrorState, StopCause};
+
+    fn commands() -> Vec<MirrorCommand> {
+        let topic = TopicId(Uuid(77));
+        let partition = PartitionId {
+            topic,
+            index: PartitionIndex(2),
+        };
+        let settings = MirrorSettings {
+            include: Some("a.*".to_owned()),
+            throttle: Some(5),
+            ..MirrorSettings::default()
+        };
+        let changes = SourceChanges {
+            topics: vec![SourceTopic {
+                id: Some(topic),
+                configs: vec![("retention.ms".to_owned(), None)],
+                ..SourceTopic::default()
+            }],
+            ..SourceChanges::default()
+        };
+        let actions = [
+            MirrorAction::Create(settings.clone()),
+            MirrorAction::Update(settings),
+            MirrorAction::SetState(MirrorState::Running),
+            MirrorAction::Delete {
+                deletes_topics: false,
+            },
+            MirrorAction::Follow(changes),
+            MirrorAction::Stop(vec![(
+                partition,
+                LeaderEpoch(3),
+                StopCause::MissedMarker(Offset(0)),
+            )]),
+        ];
+        let command = |action| MirrorCommand {
+            mirror: "kafka".to_owned(),
+            source_cluster_id: "id".to_owned(),
+            action,
+        };
+        actions.map(command).into()
+    }
+
+    #[test]
+    fn every_action_survives_encoding() {
+        for command in commands() {
+            assert_eq!(MirrorCommand::decode(&command.encode()), Ok(command));
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn a_damaged_command_is_rejected_or_decodes_to_a_valid_one(which in 0_usize..6, at in 0_usize..64, flip in 1_u8..=255) {
+            let mut bytes = commands()[which].encode().to_vec();
+            let at = at % bytes.len();
+            bytes[at] ^= flip;
+            if let Ok(command) = MirrorCommand::decode(&bytes) {
+                assert_eq!(MirrorCommand::decode(&command.encode()), Ok(command));
+            }
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! The requests that change a mirror. Tools send them to a broker, and brokers to the controller.
+
+use ids::{LeaderEpoch, PartitionId, TopicId};
+
+use super::settings::MirrorSettings;
+use super::state::{MirrorState, StopCause};
+use crate::security::Acl;
+
+/// A request for one mirror.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MirrorCommand {
+    pub mirror: String,
+    /// The ID that the broker has found at the source. It is empty in actions that do not contact the source.
+    pub source_cluster_id: String,
+    pub action: MirrorAction,
+}
+
+/// The change that a [`MirrorCommand`] asks for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MirrorAction {
+    Create(MirrorSettings),
+    /// Replaces the settings. If they have no client keys, the mirror keeps its own.
+    Update(MirrorSettings),
+    SetState(MirrorState),
+    Delete {
+        deletes_topics: bool,
+    },
+    /// Applies what has changed at the source. Only brokers may send it.
+    Follow(SourceChanges),
+    /// Stops partitions that the sender leads in these epochs. Only brokers may send it.
+    Stop(Vec<(PartitionId, LeaderEpoch, StopCause)>),
+}
+
+/// The differences between the source and this cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SourceChanges {
+    pub topics: Vec<SourceTopic>,
+    pub added_acls: Vec<Acl>,
+    pub removed_acls: Vec<Acl>,
+}
+
+/// A topic to create or to alter.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SourceTopic {
+    pub name: String,
+    /// `None` if the source has no topic IDs.
+    pub id: Option<TopicId>,
+    pub partitions: i32,
+    pub replication_factor: i32,
+    /// The configs that differ. `None` removes one.
+    pub configs: Vec<(String, Option<String>)>,
+}

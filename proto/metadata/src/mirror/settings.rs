@@ -1,0 +1,223 @@
+//! The settings of a mirror, and the topics and groups that they select.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use regex::Regex;
+
+use crate::config::{ClientSettings, Scope, Secret, catalogue};
+
+const BOOTSTRAP: &str = "bootstrap.servers";
+/// The client keys that anyone who may describe the cluster can see.
+const PUBLIC_CLIENT_KEYS: [&str; 3] = [BOOTSTRAP, "security.protocol", "sasl.mechanism"];
+/// The topics of coordinators. Their records refer to the source's partitions, producer IDs and leader epochs.
+const INTERNAL_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
+
+/// What an operator configures.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MirrorSettings {
+    /// The Kafka client keys for the source. They name no files.
+    pub client: BTreeMap<String, Secret>,
+    pub topics: BTreeSet<String>,
+    /// A regular expression for more topics.
+    pub include: Option<String>,
+    /// A regular expression for the topics that `include` must not select.
+    pub exclude: Option<String>,
+    /// A regular expression for the groups whose offsets follow. `None` selects all.
+    pub groups: Option<String>,
+    pub copies_acls: bool,
+    /// The bytes per second that each broker may fetch.
+    pub throttle: Option<u64>,
+    pub replication_factor: Option<i32>,
+    /// Topic configs that take the place of the source's.
+    pub topic_configs: BTreeMap<String, String>,
+}
+
+impl MirrorSettings {
+    /// Returns the source's `bootstrap.servers`.
+    #[must_use]
+    pub fn bootstrap(&self) -> &str {
+        self.client.get(BOOTSTRAP).map_or("", Secret::reveal)
+    }
+
+    /// Returns true if the value of this client key may be shown.
+    #[must_use]
+    pub fn is_public_client_key(key: &str) -> bool {
+        PUBLIC_CLIENT_KEYS.contains(&key)
+    }
+
+    /// Returns these settings without credentials, keys and certificates.
+    #[must_use]
+    pub fn without_secrets(&self) -> Self {
+        let mut public = self.clone();
+        public.client.retain(|key, _| Self::is_public_client_key(key));
+        public
+    }
+
+    /// Parses the client keys.
+    ///
+    /// # Errors
+    /// A key is invalid, or names a file. A mirror must not make brokers send their own keys or tokens elsewhere.
+    pub fn client_settings(&self) -> Result<ClientSettings, String> {
+        let properties = self
+            .client
+            .iter()
+            .map(|(key, value)| (key.clone(), value.reveal().to_owned()));
+        let settings = ClientSettings::from_properties(&properties.collect()).map_err(|errors| {
+            errors
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+                .join("; ")
+        })?;
+        if settings.bootstrap.is_empty() {
+            return Err(format!("{BOOTSTRAP} of the source is not set"));
+        }
+        if settings.reads_files() {
+            return Err(
+                "brokers read no files for a mirror: give key stores and trust stores as PEM text, and \
+                 an http or https URL for OAuth tokens"
+                    .to_owned(),
+            );
+        }
+        Ok(settings)
+    }
+
+    /// Compiles the selection of topics and groups.
+    ///
+    /// # Errors
+    /// No topic is selected, an internal topic is, or a regular expression is invalid.
+    pub fn selection(&self) -> Result<Selection, String> {
+        if self.topics.is_empty() && self.include.is_none() {
+            return Err("a mirror needs topic names or a pattern".to_owned());
+        }
+        if let Some(name) = INTERNAL_TOPICS.iter().find(|name| self.topics.contains(**name)) {
+            return Err(format!(
+                "{name} cannot be mirrored; committed offsets follow by themselves"
+            ));
+        }
+        Ok(Selection {
+            topics: self.topics.clone(),
+            include: compile(self.include.as_deref())?,
+            exclude: compile(self.exclude.as_deref())?,
+            groups: compile(self.groups.as_deref())?,
+        })
+    }
+
+    /// Checks all settings.
+    ///
+    /// # Errors
+    /// The first invalid setting.
+    pub fn validate(&self) -> Result<(), String> {
+        self.client_settings()?;
+        self.selection()?;
+        if self.throttle == Some(0) || self.replication_factor.is_some_and(|factor| factor < 1) {
+            return Err("the throttle and the replication factor must be positive".to_owned());
+        }
+        for (name, value) in &self.topic_configs {
+            let key = catalogue().find(Scope::Topic, name);
+            let key = key.ok_or_else(|| format!("unknown topic configuration: {}", name.escape_debug()))?;
+            key.parse(value).map_err(|error| error.to_string())?;
+        }
+        Ok(())
+    }
+}
+
+/// The topics and groups of a mirror.
+#[derive(Clone, Debug)]
+pub struct Selection {
+    topics: BTreeSet<String>,
+    include: Option<Regex>,
+    exclude: Option<Regex>,
+    groups: Option<Regex>,
+}
+
+impl Selection {
+    /// Returns true if the topic is selected. A pattern never selects a name that starts with two underscores.
+    #[must_use]
+    pub fn has_topic(&self, name: &str) -> bool {
+        let matches = |pattern: &Option<Regex>| pattern.as_ref().is_some_and(|it| it.is_match(name));
+        self.topics.contains(name)
+            || (matches(&self.include) && !matches(&self.exclude) && !name.starts_with("__"))
+    }
+
+    /// Returns true if the group's offsets follow.
+    #[must_use]
+    pub fn has_group(&self, name: &str) -> bool {
+        self.groups.as_ref().is_none_or(|it| it.is_match(name))
+    }
+}
+
+/// Compiles a pattern that must match a whole name, as in Kafka's tools.
+fn compile(pattern: Option<&str>) -> Result<Option<Regex>, String> {
+    let Some(pattern) = pattern else { return Ok(None) };
+    // Inside the anchors, an unbalanced pattern such as `a)|(b` would compile.
+    let anchored = Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$")));
+    anchored
+        .map(Some)
+        .map_err(|_| format!("{pattern:?} is not a valid regular expression; use .* to match any text"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with_client(lines: &[(&str, &str)]) -> MirrorSettings {
+        let client = [(BOOTSTRAP, "kafka:9092")].iter().chain(lines);
+        MirrorSettings {
+            client: client
+                .map(|(key, value)| ((*key).to_owned(), Secret::new(*value)))
+                .collect(),
+            include: Some(".*s".to_owned()),
+            ..MirrorSettings::default()
+        }
+    }
+
+    #[test]
+    fn a_pattern_matches_whole_names_and_a_listed_name_overrides_the_exclusion() {
+        let settings = MirrorSettings {
+            topics: ["tmp-kept".to_owned()].into(),
+            exclude: Some("tmp-.*".to_owned()),
+            ..with_client(&[])
+        };
+        let selection = settings.selection().unwrap();
+
+        let names = [
+            "orders",
+            "orders-1",
+            "tmp-orders",
+            "tmp-kept",
+            "__consumer_offsets",
+            "_schemas",
+        ];
+        assert_eq!(
+            names.map(|it| selection.has_topic(it)),
+            [true, false, false, true, false, true]
+        );
+    }
+
+    #[test]
+    fn settings_that_would_make_a_broker_read_a_file_are_rejected() {
+        let token_file = [
+            ("security.protocol", "SASL_PLAINTEXT"),
+            ("sasl.mechanism", "OAUTHBEARER"),
+            ("sasl.oauthbearer.token.endpoint.url", "file:/token"),
+        ];
+        let key_file = [
+            ("security.protocol", "SSL"),
+            ("ssl.keystore.location", "/broker.jks"),
+        ];
+
+        for lines in [&token_file[..], &key_file] {
+            let error = with_client(lines).validate().unwrap_err();
+            assert!(error.contains("read no files"), "{error}");
+        }
+    }
+
+    #[test]
+    fn secrets_are_neither_printed_nor_public() {
+        let settings = with_client(&[("sasl.jaas.config", "hunter2")]);
+
+        assert!(!format!("{settings:?}").contains("hunter2"));
+        assert_eq!(settings.without_secrets(), with_client(&[]));
+    }
+}

@@ -1,0 +1,51 @@
+//! Replay of the records about mirrors.
+
+use super::ReplayErrorKind;
+use crate::image::Image;
+use crate::mirror::{MirrorChange, MirrorTopic};
+
+impl Image {
+    pub(super) fn replay_mirror_changed(
+        &mut self,
+        name: &str,
+        change: &MirrorChange,
+    ) -> Result<(), ReplayErrorKind> {
+        if !matches!(change, MirrorChange::Set(_)) && !self.mirrors.by_name.contains_key(name) {
+            return Err(ReplayErrorKind::UnknownMirror(name.to_owned()));
+        }
+        match change {
+            MirrorChange::Set(mirror) => drop(self.mirrors.by_name.insert(name.to_owned(), mirror.clone())),
+            MirrorChange::StateSet(state) => self.mirrors.by_name[name].state = *state,
+            MirrorChange::Deleted => self.remove_mirror(name),
+            MirrorChange::TopicAdded { topic, source_id } => {
+                if !self.topics.contains_key(topic) {
+                    return Err(ReplayErrorKind::UnknownTopic(*topic));
+                }
+                let (mirror, source_id) = (name.to_owned(), *source_id);
+                self.mirrors
+                    .topics
+                    .insert(*topic, MirrorTopic { mirror, source_id });
+            }
+            MirrorChange::PartitionStopped(id, cause) => {
+                if self.partition(*id).is_none() || !self.mirrors.topics.contains_key(&id.topic) {
+                    return Err(ReplayErrorKind::UnknownPartition(*id));
+                }
+                self.mirrors.stopped.insert(*id, *cause);
+            }
+            MirrorChange::AclAdded(acl) => drop(self.mirrors.acls.insert(acl.clone(), name.to_owned())),
+            MirrorChange::AclRemoved(acl) => drop(self.mirrors.acls.remove(acl)),
+        }
+        Ok(())
+    }
+
+    fn remove_mirror(&mut self, name: &str) {
+        let before = self.mirrors.clone();
+        for topic in before.topics_of(name) {
+            self.mirrors.remove_topic(topic);
+        }
+        for acl in before.acls_of(name) {
+            self.mirrors.acls.remove(acl);
+        }
+        self.mirrors.by_name.remove(name);
+    }
+}
