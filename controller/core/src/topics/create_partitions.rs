@@ -139,7 +139,11 @@ fn add_partitions(
             topic: topic.id,
             index: PartitionIndex(index),
         };
-        let state = initial_partition_state(image, replicas, directories);
+        let mut state = initial_partition_state(image, replicas, directories);
+        // The metadata that a rollback has lost may have had this partition already.
+        if let Some(rollback) = image.rollback.last {
+            (state.leader_epoch, state.epoch) = (rollback.floor.leader_epoch, rollback.floor.partition_epoch);
+        }
         Record::PartitionCreated(PartitionCreated { partition, state })
     });
     Ok(created.collect())

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use controller_core::command::{
     AcceptRollback, AdoptionPolicy, AlterConfigs, Command, ConfigAlteration, ConfigChange, ConfigOperation,
-    CreateTopics, NewTopic, RejoinBroker, Reply,
+    CreatePartitions, CreateTopics, NewPartitions, NewTopic, RejoinBroker, Reply,
 };
 use controller_core::driver::event::Effect;
 use controller_core::refusal::Refusal;
@@ -614,4 +614,35 @@ fn a_rollback_pauses_a_mirror_whose_promotion_it_may_have_lost() {
     disaster.rejoin_with_old(&mut restored, 1, ending(0, 0, 10));
 
     assert_eq!(restored.image().mirrors.by_name["m"].state, MirrorState::Paused);
+}
+
+#[test]
+fn a_partition_that_is_added_again_after_a_rollback_reuses_no_epoch() {
+    let add_partition = |cluster: &mut Fixture| {
+        let topics = vec![NewPartitions {
+            name: "old".to_owned(),
+            count: 2,
+            assignments: Some(vec![vec![BrokerId(1), BrokerId(2), BrokerId(3)]]),
+        }];
+        let request = CreatePartitions {
+            topics,
+            validate_only: false,
+            timeout_ms: 1_000,
+            strict_quota: false,
+            entropy: 1,
+        };
+        cluster.call(Command::CreatePartitions(request)).unwrap();
+    };
+    let epochs = |image: &Image| {
+        let added = &image.topic_by_name("old").unwrap().partitions[&PartitionIndex(1)];
+        (added.leader_epoch, added.epoch)
+    };
+    let disaster = Disaster::new(&[], add_partition);
+    let mut restored = disaster.recovered_quorum();
+    disaster.rejoin_with_old(&mut restored, 1, ending(0, 0, 10));
+
+    add_partition(&mut restored);
+
+    let (lost, new) = (epochs(&disaster.lost), epochs(restored.image()));
+    assert!(lost.0 < new.0 && lost.1 < new.1, "{lost:?} and {new:?}");
 }
