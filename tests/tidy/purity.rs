@@ -9,6 +9,7 @@ const PURE: &[&str] = &[
     "controller/core/src",
     "broker/records/src",
     "broker/remote/src",
+    "broker/mirror/src",
     "broker/core/src",
 ];
 
@@ -23,6 +24,7 @@ const WITHOUT_ASYNC: &[&str] = &[
     "broker/log/src",
     "broker/records/src",
     "broker/remote/src",
+    "broker/mirror/src",
 ];
 
 /// All shipped code except `host` and the directory store, which the simulator replaces as a whole.
@@ -40,6 +42,7 @@ const OUTSIDE_HOST: &[&str] = &[
     "broker/log/src",
     "broker/records/src",
     "broker/remote/src",
+    "broker/mirror/src",
     "broker/store/src/s3",
     "deploy/cli/src",
 ];

@@ -1,0 +1,149 @@
+//! Compares the source's topics and ACLs with the image, and returns the commands that make them equal.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ids::{BrokerId, TopicId};
+use metadata::image::Image;
+use metadata::mirror::{SourceChanges, SourceTopic};
+use metadata::record::ConfigResource;
+use metadata::security::{Acl, PatternType, ResourceType, WILDCARD};
+
+use crate::configs::{SourceConfig, config_changes};
+
+/// The partitions, configs and ACLs in one command, so that its records fit into one metadata batch.
+const ITEMS_MAX: usize = 2_000;
+
+/// A topic at the source.
+#[derive(Clone, Debug)]
+pub struct DescribedTopic {
+    pub name: String,
+    pub id: Option<TopicId>,
+    pub partitions: i32,
+    pub replication_factor: i32,
+    pub configs: Vec<SourceConfig>,
+}
+
+/// The work that makes a mirror follow its source.
+#[derive(Debug, Default)]
+pub struct Differences {
+    /// They must be applied in order, so that no topic exists before the ACLs that deny access to it.
+    pub commands: Vec<SourceChanges>,
+    /// The selected topics whose names other topics of this cluster have.
+    pub conflicts: Vec<String>,
+}
+
+/// Returns the broker that compares a mirror's topics with the source. Two brokers that do so at once do no harm.
+#[must_use]
+pub fn responsible_broker(image: &Image, mirror: &str) -> Option<BrokerId> {
+    let active: Vec<_> = image.brokers.iter().filter(|(_, it)| it.is_active()).collect();
+    let position = image.mirrors.by_name.keys().position(|name| name == mirror)?;
+    Some(*active.get(position.checked_rem(active.len())?)?.0)
+}
+
+/// Compares the selected topics, and the source's ACLs if the mirror copies them.
+#[must_use]
+pub fn compare(image: &Image, mirror: &str, topics: &[DescribedTopic], acls: Option<&[Acl]>) -> Differences {
+    let mut differences = Differences::default();
+    let Some(settings) = image.mirrors.by_name.get(mirror).map(|it| &it.settings) else {
+        return differences;
+    };
+    let is_foreign = |name: &str| {
+        let local = image.topic_by_name(name);
+        local.is_some_and(|it| {
+            image
+                .mirrors
+                .owner_of(it.id)
+                .is_none_or(|(owner, _)| owner != mirror)
+        })
+    };
+    let (conflicts, topics): (Vec<_>, Vec<_>) = topics.iter().partition(|it| is_foreign(&it.name));
+    differences.conflicts = conflicts.into_iter().map(|it| it.name.clone()).collect();
+    if let Some(acls) = acls {
+        let owned = image
+            .mirrors
+            .topics_of(mirror)
+            .map(|id| image.topics[&id].name.as_str());
+        let names = topics.iter().map(|it| it.name.as_str()).chain(owned).collect();
+        differences.commands = acl_changes(image, mirror, acls, &names);
+    }
+    let mut items = ITEMS_MAX;
+    for topic in topics
+        .into_iter()
+        .filter_map(|it| topic_change(image, it, &settings.topic_configs))
+    {
+        let size = usize::try_from(topic.partitions).unwrap_or(0) + topic.configs.len();
+        if ITEMS_MAX < items + size {
+            differences.commands.push(SourceChanges::default());
+            items = 0;
+        }
+        items += size;
+        if let Some(command) = differences.commands.last_mut() {
+            command.topics.push(topic);
+        }
+    }
+    differences
+}
+
+fn topic_change(
+    image: &Image,
+    source: &DescribedTopic,
+    fixed: &BTreeMap<String, String>,
+) -> Option<SourceTopic> {
+    let (local, none) = (image.topic_by_name(&source.name), BTreeMap::new());
+    let origin = local.and_then(|it| image.mirrors.topics.get(&it.id)?.source_id);
+    // The partitions of a topic that was created again stop, and its local records keep their retention.
+    if origin.is_some_and(|id| Some(id) != source.id) {
+        return None;
+    }
+    let overrides = image.configs.get(&ConfigResource::Topic(source.name.clone()));
+    let configs = config_changes(&source.configs, fixed, overrides.map_or(&none, |it| it));
+    let lacks_partitions =
+        local.map_or(0, |it| it.partitions.len()) < usize::try_from(source.partitions).unwrap_or(0);
+    (lacks_partitions || !configs.is_empty()).then(|| SourceTopic {
+        name: source.name.clone(),
+        id: source.id,
+        partitions: source.partitions,
+        replication_factor: source.replication_factor,
+        configs,
+    })
+}
+
+fn acl_changes(image: &Image, mirror: &str, source: &[Acl], topics: &BTreeSet<&str>) -> Vec<SourceChanges> {
+    let wanted: BTreeSet<&Acl> = source.iter().filter(|acl| is_copied(acl, topics)).collect();
+    let mut added: Vec<Acl> = wanted
+        .iter()
+        .copied()
+        .filter(|acl| !image.security.acls.contains(acl))
+        .cloned()
+        .collect();
+    // No step may allow what the source denies.
+    added.sort_by_key(|acl| acl.permission.number());
+    let removed: Vec<Acl> = image
+        .mirrors
+        .acls_of(mirror)
+        .filter(|acl| !wanted.contains(acl))
+        .cloned()
+        .collect();
+    let additions = added.chunks(ITEMS_MAX).map(|acls| SourceChanges {
+        added_acls: acls.to_vec(),
+        ..SourceChanges::default()
+    });
+    let removals = removed.chunks(ITEMS_MAX).map(|acls| SourceChanges {
+        removed_acls: acls.to_vec(),
+        ..SourceChanges::default()
+    });
+    additions.chain(removals).collect()
+}
+
+/// Returns true if the applications of these topics may need the ACL. Permissions on the source cluster itself never follow.
+#[must_use]
+pub fn is_copied(acl: &Acl, topics: &BTreeSet<&str>) -> bool {
+    let name = acl.name.as_str();
+    match (acl.resource_type, acl.pattern_type) {
+        (ResourceType::Topic, PatternType::Literal) => name == WILDCARD || topics.contains(name),
+        (ResourceType::Topic, PatternType::Prefixed) => {
+            topics.range(name..).next().is_some_and(|it| it.starts_with(name))
+        }
+        (kind, _) => [ResourceType::Group, ResourceType::TransactionalId].contains(&kind),
+    }
+}

@@ -1,0 +1,69 @@
+//! Compares the last batch of the local log with the batch that the source has at its offsets.
+//!
+//! The local log has this cluster's leader epochs, so a new leader cannot ask the source where their logs diverge. A source
+//! that has truncated below the local log end offset has lost the last batch too, so comparing that one is enough.
+
+use bytes::Bytes;
+use ids::Offset;
+use partition_log::mirrored_header;
+use wire::batch::{Attributes, Batch, BatchHeader};
+
+/// The result of the comparison.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Overlap {
+    Same,
+    /// The source's compaction has removed the batch.
+    Removed,
+    Different,
+}
+
+/// Compares `last` with the first batch of a fetch at its base offset.
+pub(crate) fn compare(last: &BatchHeader, fetched: &Batch) -> Overlap {
+    if last.last_offset() < fetched.header.base_offset {
+        return Overlap::Removed;
+    }
+    let source = mirrored_header(fetched);
+    // Compaction, on either side, keeps these fields and changes the others.
+    let identity = |it: &BatchHeader| {
+        let producer = (it.producer_id, it.producer_epoch, it.base_sequence);
+        (
+            it.base_offset,
+            it.last_offset_delta,
+            producer,
+            it.attributes.is_control(),
+        )
+    };
+    let is_compacted =
+        |it: &BatchHeader| it.record_count <= it.last_offset_delta || it.attributes.has_delete_horizon();
+    match identity(last) == identity(&source)
+        && (last.crc == source.crc || is_compacted(last) || is_compacted(&source))
+    {
+        true => Overlap::Same,
+        false => Overlap::Different,
+    }
+}
+
+/// Returns a batch without records that ends at `end`. It takes a log and its replicas to the offsets of an empty source.
+pub(crate) fn placeholder(end: Offset) -> Bytes {
+    let mut header = BatchHeader {
+        base_offset: end.0 - 1,
+        length: 0,
+        partition_leader_epoch: -1,
+        crc: 0,
+        attributes: Attributes::default(),
+        last_offset_delta: 0,
+        base_timestamp: -1,
+        max_timestamp: -1,
+        producer_id: -1,
+        producer_epoch: -1,
+        base_sequence: -1,
+        record_count: 0,
+    };
+    header.update_length_and_checksum(&[]);
+    header.to_bytes().to_vec().into()
+}
+
+/// Returns true if the source cannot be expected to have this batch.
+pub(crate) fn is_placeholder(header: &BatchHeader) -> bool {
+    header.record_count == 0 && header.producer_id < 0
+}

@@ -1,0 +1,124 @@
+//! The configs, ACLs and committed offsets that follow the source, and the throttle.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use ids::{Moment, Offset, PartitionId, PartitionIndex, TopicId, Uuid};
+use metadata::security::{Acl, Operation, PatternType, Permission, ResourceType};
+use mirror::OffsetAction::{Commit, KeepLocal, Unchanged};
+use mirror::configs::{ConfigLevel, SourceConfig, config_changes};
+use mirror::{OffsetSync, Throttle, changes};
+
+const KEY: (&str, PartitionId) = (
+    "billing",
+    PartitionId {
+        topic: TopicId(Uuid(5)),
+        index: PartitionIndex(0),
+    },
+);
+
+fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
+    pairs
+        .iter()
+        .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+        .collect()
+}
+
+#[test]
+fn configs_follow_unless_they_describe_one_cluster_or_are_fixed() {
+    let source = [
+        ("retention.ms", "5", ConfigLevel::Default),
+        ("segment.ms", "6", ConfigLevel::Topic),
+        ("max.message.bytes", "7", ConfigLevel::Broker),
+        ("retention.bytes", "8", ConfigLevel::Topic),
+        ("flush.ms", "9", ConfigLevel::Broker),
+        ("compression.type", "gzip", ConfigLevel::Default),
+        ("remote.storage.enable", "true", ConfigLevel::Topic),
+        ("vendor.key", "1", ConfigLevel::Topic),
+    ];
+    let source = source.map(|(key, value, level)| SourceConfig {
+        key: key.to_owned(),
+        value: value.to_owned(),
+        level,
+    });
+    let local = map(&[
+        ("segment.ms", "6"),
+        ("flush.messages", "1"),
+        ("min.insync.replicas", "2"),
+        ("diskless.enable", "true"),
+    ]);
+
+    let changes = config_changes(&source, &map(&[("retention.bytes", "-1")]), &local);
+
+    let changes: Vec<_> = changes
+        .iter()
+        .map(|(key, value)| (key.as_str(), value.as_deref()))
+        .collect();
+    let expected = [
+        ("max.message.bytes", Some("7")),
+        ("retention.bytes", Some("-1")),
+        ("retention.ms", Some("5")),
+        ("flush.messages", None),
+    ];
+    assert_eq!(changes, expected);
+}
+
+#[test]
+fn only_the_acls_of_mirrored_topics_groups_and_transactions_are_copied() {
+    use PatternType::{Literal, Prefixed};
+    use ResourceType::{Cluster, Group, Topic, TransactionalId};
+    for (resource_type, pattern_type, name, expected) in [
+        (Topic, Literal, "orders", true),
+        (Topic, Literal, "*", true),
+        (Topic, Literal, "ord", false),
+        (Topic, Prefixed, "ord", true),
+        (Topic, Prefixed, "orders-eu", false),
+        (Group, Literal, "any", true),
+        (TransactionalId, Prefixed, "any", true),
+        (Cluster, Literal, "kafka-cluster", false),
+    ] {
+        let acl = Acl {
+            resource_type,
+            pattern_type,
+            name: name.to_owned(),
+            principal: "User:alice".to_owned(),
+            host: "*".to_owned(),
+            operation: Operation::Read,
+            permission: Permission::Allow,
+        };
+        assert_eq!(
+            changes::is_copied(&acl, &BTreeSet::from(["orders"])),
+            expected,
+            "{acl:?}"
+        );
+    }
+}
+
+#[test]
+fn a_committed_offset_never_passes_the_mirrored_records_or_rewinds_a_local_consumer() {
+    let mut sync = OffsetSync::default();
+    let decide = |sync: &mut OffsetSync, source, end, local: Option<i64>| {
+        sync.decide(KEY, Offset(source), Offset(end), local.map(Offset))
+    };
+
+    assert_eq!(decide(&mut sync, 90, 50, None), Commit(Offset(50)));
+    assert_eq!(decide(&mut sync, 40, 100, Some(50)), KeepLocal);
+    assert_eq!(decide(&mut sync, 90, 50, Some(50)), Unchanged);
+    // A new local leader may report a high watermark that is too low.
+    assert_eq!(decide(&mut sync, 90, 45, Some(50)), KeepLocal);
+    // The offset 50 came from the source, so it follows a reset there.
+    assert_eq!(decide(&mut sync, 40, 100, Some(50)), Commit(Offset(40)));
+    assert_eq!(decide(&mut sync, 40, 100, Some(60)), KeepLocal);
+}
+
+#[test]
+fn a_throttle_saves_no_credit_while_it_is_idle() {
+    let mut throttle = Throttle::new(Some(1000));
+    let now = Moment::from_start(Duration::from_secs(60));
+
+    throttle.record(1500, now);
+    throttle.record(500, now);
+
+    assert_eq!(throttle.delay(now), Duration::from_secs(2));
+    assert_eq!(throttle.response_bytes(), 250);
+}
