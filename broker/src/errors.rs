@@ -42,7 +42,7 @@ pub struct ProduceError {
     pub log_start: LogStartVisibility,
     /// The invalid records.
     pub records: Vec<RecordError>,
-    /// The error message that accompanies `records`.
+    /// The error message, if the code alone does not name the cause.
     pub message: Option<String>,
 }
 
@@ -139,6 +139,10 @@ pub fn code_for_produce_refusal(refusal: ProduceRefusal) -> ProduceError {
         ProduceRefusal::NotLeader { .. } => {
             ProduceError::without_log_start(ErrorCode::NOT_LEADER_OR_FOLLOWER)
         }
+        ProduceRefusal::MirrorTopic => ProduceError {
+            message: Some(refusal.to_string()),
+            ..ProduceError::with_log_start(ErrorCode::POLICY_VIOLATION)
+        },
         ProduceRefusal::LogOffline => ProduceError::without_log_start(ErrorCode::KAFKA_STORAGE_ERROR),
         ProduceRefusal::NotEnoughReplicas { .. } | ProduceRefusal::WalBacklog => {
             ProduceError::with_log_start(ErrorCode::NOT_ENOUGH_REPLICAS)

@@ -18,6 +18,7 @@ mod handlers;
 mod high_watermarks;
 mod log_mover;
 mod metrics;
+mod mirror;
 mod net;
 mod node;
 mod peers;

@@ -982,6 +982,85 @@ pub struct BrokerReport {
     /// Absent from releases that do not report it.
     #[prost(message, optional, tag = "9")]
     pub traffic: ::core::option::Option<TrafficTotals>,
+    /// All mirrors. Their partitions are listed only on request.
+    #[prost(message, repeated, tag = "10")]
+    pub mirrors: ::prost::alloc::vec::Vec<MirrorReport>,
+}
+/// One broker's view of a mirror.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct MirrorReport {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// An encoded `metadata::mirror::Mirror`, without its secrets.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub mirror: ::prost::bytes::Bytes,
+    /// The reasons why topics, configs, ACLs or committed offsets do not follow the source.
+    #[prost(string, repeated, tag = "3")]
+    pub problems: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The partitions that this broker leads. Without a request for all, only some that have a problem.
+    #[prost(message, repeated, tag = "4")]
+    pub partitions: ::prost::alloc::vec::Vec<MirrorPartitionReport>,
+    /// The number of partitions of each topic. Listed with all partitions.
+    #[prost(message, repeated, tag = "5")]
+    pub topics: ::prost::alloc::vec::Vec<MirrorTopicReport>,
+    /// A checksum of the source's committed offsets, of the groups that this broker coordinates.
+    #[prost(fixed64, tag = "6")]
+    pub group_offsets_checksum: u64,
+    /// The number of those groups.
+    #[prost(uint32, tag = "7")]
+    pub groups: u32,
+    /// Those of them that have members at the source.
+    #[prost(string, repeated, tag = "8")]
+    pub active_source_groups: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Those of them whose offsets do not follow, because they have members or newer offsets in this cluster.
+    #[prost(string, repeated, tag = "9")]
+    pub local_groups: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The broker has compared the mirror with its source for this request.
+    #[prost(bool, tag = "10")]
+    pub is_synced: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MirrorTopicReport {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "2")]
+    pub partitions: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MirrorPartitionReport {
+    #[prost(string, tag = "1")]
+    pub topic: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub partition: i32,
+    #[prost(int64, tag = "3")]
+    pub high_watermark: i64,
+    /// The source's high watermark. Absent if this leader has not reached the source.
+    #[prost(int64, optional, tag = "4")]
+    pub source_end: ::core::option::Option<i64>,
+    #[prost(int64, tag = "5")]
+    pub source_start: i64,
+    /// The time since this partition last had all of the source's records. Absent if that is unknown.
+    #[prost(uint64, optional, tag = "6")]
+    pub lag_ms: ::core::option::Option<u64>,
+    /// The log is known to continue the source's log.
+    #[prost(bool, tag = "7")]
+    pub is_verified: bool,
+    #[prost(string, optional, tag = "8")]
+    pub problem: ::core::option::Option<::prost::alloc::string::String>,
+    /// The problem is permanent.
+    #[prost(bool, tag = "9")]
+    pub is_stopped: bool,
+    #[prost(bool, tag = "10")]
+    pub is_writable: bool,
+    /// A transaction is open in the log.
+    #[prost(bool, tag = "11")]
+    pub has_open_transaction: bool,
+    /// The offsets that are committed at the source and not here. Absent like `source_end`.
+    #[prost(uint64, optional, tag = "12")]
+    pub lag: ::core::option::Option<u64>,
+    /// The problem has lasted longer than a failover does.
+    #[prost(bool, tag = "13")]
+    pub needs_operator: bool,
 }
 /// Client traffic since the broker started.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2731,6 +2810,25 @@ pub struct Candidate {
     #[prost(int64, optional, tag = "6")]
     pub committed_end: ::core::option::Option<i64>,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AlterMirrorRequest {
+    /// Absent if a broker reports the state of a source.
+    #[prost(message, optional, tag = "1")]
+    pub caller: ::core::option::Option<Caller>,
+    /// An encoded `metadata::mirror::MirrorCommand`.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub command: ::prost::bytes::Bytes,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AlterMirrorReply {
+    #[prost(message, optional, tag = "1")]
+    pub refusal: ::core::option::Option<Refusal>,
+    #[prost(int64, tag = "2")]
+    pub visible_at: i64,
+    /// The topics that cannot follow their source, with the reasons.
+    #[prost(string, repeated, tag = "3")]
+    pub failures: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum ElectionKind {
@@ -3287,6 +3385,30 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("millrace.v1.Admin", "UpdateFeatures"));
             self.inner.unary(req, path, codec).await
         }
+        pub async fn alter_mirror(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AlterMirrorRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AlterMirrorReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Admin/AlterMirror",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Admin", "AlterMirror"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Returns the replica that an unclean election would choose, and how many records would be lost.
         pub async fn preview_election(
             &mut self,
@@ -3435,6 +3557,13 @@ pub mod admin_server {
             request: tonic::Request<super::UpdateFeaturesRequest>,
         ) -> std::result::Result<
             tonic::Response<super::UpdateFeaturesReply>,
+            tonic::Status,
+        >;
+        async fn alter_mirror(
+            &self,
+            request: tonic::Request<super::AlterMirrorRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AlterMirrorReply>,
             tonic::Status,
         >;
         /// Returns the replica that an unclean election would choose, and how many records would be lost.
@@ -4270,6 +4399,49 @@ pub mod admin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = UpdateFeaturesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Admin/AlterMirror" => {
+                    #[allow(non_camel_case_types)]
+                    struct AlterMirrorSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::AlterMirrorRequest>
+                    for AlterMirrorSvc<T> {
+                        type Response = super::AlterMirrorReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AlterMirrorRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::alter_mirror(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AlterMirrorSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -711,5 +711,6 @@ fn incremental_alter_request(resource_type: i8, name: &str) -> IncrementalAlterC
     IncrementalAlterConfigsRequest {
         resources: vec![resource],
         validate_only: true,
+        ..Default::default()
     }
 }

@@ -442,6 +442,13 @@ impl Admin for FakeController {
         Ok(Response::new(v1::AlterPartitionReply::default()))
     }
 
+    async fn alter_mirror(
+        &self,
+        _: Request<v1::AlterMirrorRequest>,
+    ) -> Result<Response<v1::AlterMirrorReply>, Status> {
+        Ok(Response::new(v1::AlterMirrorReply::default()))
+    }
+
     async fn commit_remote(
         &self,
         _: Request<v1::CommitRemoteRequest>,

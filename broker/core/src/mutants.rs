@@ -62,4 +62,6 @@ metadata::define_mutants! {
     IdleShareStatePruned = "idle_share_state_pruned",
     /// The timeout of one acquisition lock ends all locks of its share partition (breaks H-4).
     ShareLocksExpireTogether = "share_locks_expire_together",
+    /// The leader of a promoted mirror topic does not abort the source's open transactions.
+    MirroredTransactionsStayOpen = "mirrored_transactions_stay_open",
 }

@@ -32,6 +32,7 @@ use metadata::image::Image;
 use tokio::sync::oneshot;
 
 pub use event::CoordinatorHandle;
+pub use load::wait_for_high_watermark;
 pub use settings::internal_topic;
 
 use self::event::{Event, ShardListing};

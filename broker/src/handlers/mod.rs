@@ -9,7 +9,7 @@
 //! | `groups` | classic and consumer groups, and what all group types have in common |
 //! | `share` | share groups: members, delivery, offsets and the share coordinator |
 //! | `transactions` | producer IDs and transactions |
-//! | `configs` | config resources and quotas |
+//! | `configs` | config resources, quotas and mirrors |
 //! | `cluster` | brokers and log directories |
 //!
 //! The admin APIs that controllers serve too are in the crate [`server`].
@@ -38,7 +38,7 @@ mod transactions;
 use std::sync::Arc;
 
 use server::cluster::{api_versions, unregister_broker, update_features, voters};
-use server::configs::{alter_configs, describe_configs, incremental_alter_configs};
+use server::configs::{alter_configs, describe_configs};
 use server::sasl::{sasl_authenticate, sasl_handshake};
 use server::security::{
     alter_client_quotas, alter_user_scram_credentials, create_acls, delegation_tokens, delete_acls,
@@ -56,7 +56,7 @@ use wire::messages::{
 use wire::{ApiKey, ApiVersion, Reader, RequestHeader};
 
 use self::cluster::{alter_replica_log_dirs, broker_report, describe_cluster, describe_log_dirs};
-use self::configs::{describe_client_quotas, list_config_resources};
+use self::configs::{alter_mirror, describe_client_quotas, list_config_resources};
 use self::context::{ConnectionContext, RequestContext};
 use self::decode::RawRequest;
 use self::groups::{
@@ -124,7 +124,7 @@ const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::DescribeDelegationToken, |asked| asked.run_sync(delegation_tokens::handle::<_, DescribeDelegationTokenRequest>)),
     (ApiKey::DeleteGroups, |asked| asked.run_async(delete_groups::handle)),
     (ApiKey::ElectLeaders, |asked| asked.run_async(elect_leaders::handle)),
-    (ApiKey::IncrementalAlterConfigs, |asked| asked.run_async(incremental_alter_configs::handle)),
+    (ApiKey::IncrementalAlterConfigs, |asked| asked.run_async(alter_mirror::handle)),
     (ApiKey::AlterPartitionReassignments, |asked| asked.run_async(alter_partition_reassignments::handle)),
     (ApiKey::ListPartitionReassignments, |asked| asked.run_async(list_partition_reassignments::handle)),
     (ApiKey::OffsetDelete, |asked| asked.run_async(offset_delete::handle)),

@@ -15,6 +15,7 @@ mod gauges;
 mod groups;
 mod health;
 mod idle;
+mod mirrors;
 mod partitions;
 mod produce_stages;
 mod purgatory;

@@ -35,6 +35,7 @@ use self::stop::StopSignal;
 use crate::controller_client::ControllerClient;
 use crate::coordinator::Coordinators;
 use crate::metrics::{BrokerMetrics, Health};
+use crate::mirror::state::RunningMirrors;
 use crate::net::connection_limits::ConnectionCounts;
 use crate::net::memory_pool::MemoryPool;
 use crate::peers::Connector;
@@ -78,6 +79,7 @@ pub struct Node {
     /// The partitions with a local replica.
     pub partitions: Arc<PartitionRegistry>,
     pub wal: Arc<crate::storage::wal_inbox::WalInbox>,
+    pub mirrors: RunningMirrors,
     /// The logs that cannot be compacted.
     pub uncleanable: UncleanableLogs,
     /// Logs being moved to another log directory.
@@ -158,6 +160,7 @@ impl Node {
         });
         Arc::new(Node {
             wal: Arc::default(),
+            mirrors: RunningMirrors::default(),
             share: ShareRegistry::new(&parts.config, &parts.metrics, &connector),
             memory_pool: Arc::new(pool),
             peers: PeerClients::new(&connector),

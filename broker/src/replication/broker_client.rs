@@ -11,6 +11,7 @@ use ids::{BrokerId, Moment};
 use metadata::image::Image;
 use net::NodeSecurity;
 use sasl::SaslClient;
+use tls::Tls;
 use wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use wire::{ApiVersion, CorrelationId, Request, frame};
 
@@ -22,6 +23,10 @@ use crate::node::identity::verify_broker;
 
 /// The client ID that brokers use with each other.
 pub const CLIENT_ID: &str = "millrace-replica";
+/// The client ID of a mirror at its source, for the source's quotas.
+const MIRROR_CLIENT_ID: &str = "millrace-mirror";
+/// The limit for a response from another cluster. The first bytes of TLS or HTTP would be a larger frame size.
+const SOURCE_FRAME_BYTES_MAX: usize = 256 << 20;
 /// Inter-broker frames have only the protocol's size limit, because one batch may exceed the requested size.
 const FRAME_BYTES_MAX: usize = i32::MAX as usize;
 /// The connect timeout for one address.
@@ -61,6 +66,7 @@ pub struct BrokerClient {
     socket: Socket,
     frame_reader: Box<FrameReader>,
     address: BrokerAddress,
+    client_id: &'static str,
     next_correlation_id: i32,
     /// The time at which to replace the connection, before its SASL session expires.
     reconnect_at: Option<Moment>,
@@ -87,8 +93,42 @@ impl BrokerClient {
                 return Ok(BrokerClient::new(stream.into(), address));
             };
             let mut client = BrokerClient::new(stream.into(), address);
-            let duration = client.authenticate(sasl_client).await?;
-            client.reconnect_at = duration.map(|duration| clock.now().after(duration / 4 * 3));
+            client
+                .authenticate(sasl_client, "sasl.mechanism.inter.broker.protocol", clock)
+                .await?;
+            Ok(client)
+        };
+        let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await;
+        handshake.map_err(|_| io::ErrorKind::TimedOut)?
+    }
+
+    /// Connects to a broker of another cluster, as an ordinary client.
+    ///
+    /// # Errors
+    /// Socket errors, `TimedOut`, or `PermissionDenied` if the broker rejects the credentials.
+    pub async fn connect_as_client(
+        address: BrokerAddress,
+        tls: Option<&Tls>,
+        sasl_client: Option<&SaslClient>,
+        clock: &dyn Clock,
+    ) -> io::Result<BrokerClient> {
+        let stream = net::dial(&address.host, address.port, DIAL_TIMEOUT).await?;
+        let handshake = async {
+            let socket = match tls {
+                Some(tls) => net::Stream::connect_tls(stream, &address.host, tls)
+                    .await?
+                    .0
+                    .into(),
+                None => Socket::Plain(stream),
+            };
+            let mut client = BrokerClient {
+                frame_reader: Box::new(FrameReader::new(SOURCE_FRAME_BYTES_MAX)),
+                client_id: MIRROR_CLIENT_ID,
+                ..BrokerClient::new(socket, address)
+            };
+            if let Some(sasl_client) = sasl_client {
+                client.authenticate(sasl_client, "sasl.mechanism", clock).await?;
+            }
             Ok(client)
         };
         let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await;
@@ -100,22 +140,27 @@ impl BrokerClient {
             socket,
             frame_reader: Box::new(FrameReader::new(FRAME_BYTES_MAX)),
             address,
+            client_id: CLIENT_ID,
             next_correlation_id: 0,
             reconnect_at: None,
         }
     }
 
-    /// Authenticates with this broker's SASL credentials and returns the session lifetime.
-    async fn authenticate(&mut self, sasl_client: &SaslClient) -> io::Result<Option<Duration>> {
+    /// Authenticates with SASL. `mechanism_key` names the setting in an error.
+    async fn authenticate(
+        &mut self,
+        sasl_client: &SaslClient,
+        mechanism_key: &str,
+        clock: &dyn Clock,
+    ) -> io::Result<()> {
         let request = SaslHandshakeRequest {
             mechanism: sasl_client.mechanism().to_owned(),
         };
         let offered = self.exchange(SASL_HANDSHAKE_VERSION, &request).await?;
         if offered.error_code.is_error() {
-            let (broker, offered) = (self.address.broker, offered.mechanisms.join(", "));
+            let offered = offered.mechanisms.join(", ");
             return Err(denied(format!(
-                "sasl.mechanism.inter.broker.protocol={}: broker {broker} has only {offered} in \
-                 sasl.enabled.mechanisms",
+                "{mechanism_key}={}: the other broker has only [{offered}] in sasl.enabled.mechanisms",
                 request.mechanism
             )));
         }
@@ -136,7 +181,9 @@ impl BrokerClient {
                 Some(next) => token = next,
                 None => {
                     let duration = u64::try_from(response.session_lifetime_ms).unwrap_or(0);
-                    return Ok((duration != 0).then(|| Duration::from_millis(duration)));
+                    self.reconnect_at =
+                        (duration != 0).then(|| clock.now().after(Duration::from_millis(duration) / 4 * 3));
+                    return Ok(());
                 }
             }
         }
@@ -144,7 +191,12 @@ impl BrokerClient {
 
     /// Returns true if the connection is to `address` and its SASL session will not expire during a fetch.
     pub fn is_usable_for(&self, address: &BrokerAddress, now: Moment) -> bool {
-        self.address == *address && self.reconnect_at.is_none_or(|reconnect_at| now < reconnect_at)
+        self.address == *address && !self.is_expiring(now)
+    }
+
+    /// Returns true if the connection must be replaced, because its SASL session expires soon.
+    pub fn is_expiring(&self, now: Moment) -> bool {
+        self.reconnect_at.is_some_and(|reconnect_at| reconnect_at <= now)
     }
 
     /// Returns true if the peer closed the idle connection, as a broker does on shutdown or idle timeout.
@@ -169,7 +221,7 @@ impl BrokerClient {
     async fn exchange<R: Request>(&mut self, version: ApiVersion, request: &R) -> io::Result<R::Response> {
         let correlation = CorrelationId(self.next_correlation_id);
         self.next_correlation_id = self.next_correlation_id.wrapping_add(1);
-        let encoded = frame::request(version, correlation, Some(CLIENT_ID), request).map_err(invalid)?;
+        let encoded = frame::request(version, correlation, Some(self.client_id), request).map_err(invalid)?;
         writer::send(&mut self.socket, &Response::new(encoded), None, None).await?;
         loop {
             if let Some(frame) = self.frame_reader.take_frame().map_err(invalid)? {

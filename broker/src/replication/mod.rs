@@ -8,7 +8,7 @@ pub mod broker_client;
 mod fetcher;
 mod fetcher_command;
 pub mod fetcher_pool;
-mod request;
+pub mod request;
 pub mod witness;
 
 pub use fetcher_command::FetcherCommand;

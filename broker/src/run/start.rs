@@ -158,6 +158,10 @@ pub fn housekeeping(
             "tiered storage",
             tiering::supervisor::run(Arc::clone(node)),
         )),
+        tokio::spawn(critical_task::guard(
+            "mirrors",
+            crate::mirror::supervisor::run(Arc::clone(node)),
+        )),
         tokio::spawn(cleaner::run(Arc::clone(node), lanes.clone())),
         tokio::spawn(log_mover::run(Arc::clone(node))),
         tokio::spawn(log_mover::directory_assignment::run(Arc::clone(node))),

@@ -10,7 +10,8 @@ use broker_core::offsets::LogStart;
 use broker_core::produce::{Acks, WaitOutcome, WaiterId};
 use broker_core::replica::{AlterPartitionResult, DeleteRecordsRefusal, FollowerFetch};
 use broker_core::replica_changes::ReplicaChange;
-use ids::{BrokerId, LeaderEpoch, PartitionId};
+use bytes::Bytes;
+use ids::{BrokerId, LeaderEpoch, Offset, PartitionId};
 use metadata::image::Image;
 use partition_log::{
     ActiveProducer, AppendOrigin, LeaderEpochCache, LogFault, SyncReceipt, TxnAppend, TxnProducer,
@@ -99,6 +100,8 @@ pub enum Event {
         Box<remote_log::LogCommand>,
         oneshot::Sender<()>,
     ),
+    /// Applies a mirror's write, if this broker still leads in this leader epoch.
+    Mirror(PartitionId, LeaderEpoch, MirrorWrite),
     /// Closes every log and stops the lane.
     Close(oneshot::Sender<Vec<CheckpointOffsets>>),
     /// Wakes the worker for the events that waited for an inline write.
@@ -123,6 +126,7 @@ impl Event {
             | Self::Clean(partition, _)
             | Self::RestoreEpochs(partition, _)
             | Self::Diskless(partition, ..)
+            | Self::Mirror(partition, ..)
             | Self::Move(partition, _) => Some(*partition),
             Self::Metadata { .. }
             | Self::CollectCheckpoints(_)
@@ -148,6 +152,14 @@ impl Event {
     }
 }
 
+/// A change that a mirror makes to a leader's log.
+pub enum MirrorWrite {
+    /// Appends the batches if the log ends at this offset. The reply has the new log end offset.
+    Append(Offset, Bytes, oneshot::Sender<Result<Offset, String>>),
+    /// Raises the log start offset.
+    LogStart(Offset),
+}
+
 /// The options of an append.
 #[derive(Clone, Copy, Debug)]
 pub struct AppendOptions {
@@ -171,7 +183,7 @@ pub struct DelayedDeleteRecords {
 pub enum DeletionFailure {
     /// The replica rejected the request or its offset.
     Refused(DeleteRecordsRefusal),
-    /// The topic's `cleanup.policy` only compacts (L-27).
+    /// The topic's `cleanup.policy` only compacts (L-27), or its log start offset follows a source.
     PolicyViolation,
     /// The disk failed.
     Fault,

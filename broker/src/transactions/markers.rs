@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use broker_core::coordinator::{self, GROUP_METADATA_TOPIC};
 use broker_core::group;
-use broker_core::produce::Acks;
+use broker_core::produce::{Acks, ProduceRefusal};
 use broker_core::transaction::{
     self, MarkerRequest, MarkerResult, TopicPartition, TransactionalId, TxnMarker,
 };
@@ -178,6 +178,11 @@ async fn write_one(
         .await;
     match delayed.take().pop() {
         Some(AppendState::Appended { outcome, .. }) => errors::code_for_wait(outcome),
+        // A local transaction may have added the partition, but has written nothing that a marker must end.
+        Some(AppendState::Rejected {
+            refusal: ProduceRefusal::MirrorTopic,
+            ..
+        }) if !marker.producer.id.is_mirrored() => ErrorCode::NONE,
         Some(AppendState::Rejected { refusal, .. }) => errors::code_for_produce_refusal(refusal).code,
         Some(AppendState::Failed { error, .. }) => errors::code_for_append(error).code,
         _ => ErrorCode::NOT_LEADER_OR_FOLLOWER,

@@ -47,7 +47,7 @@ fn split_throttle(response: CommandResult) -> (CommandResult, i32) {
 impl AdminService {
     /// Returns the seed for a command: the random bits of its request ID, so that a retry gets the same result, or else
     /// fresh random bits.
-    fn entropy(&self, caller: Option<&v1::Caller>) -> u128 {
+    pub(super) fn entropy(&self, caller: Option<&v1::Caller>) -> u128 {
         let named = caller.and_then(|caller| {
             let id = caller.request_id.as_str();
             let bits = id.get(id.len().checked_sub(32)?..)?;
@@ -506,6 +506,15 @@ impl v1::admin_server::Admin for AdminService {
     ) -> Result<Response<v1::PreviewElectionReply>, Status> {
         Ok(Response::new(
             self.handle_preview_election(request.into_inner()).await,
+        ))
+    }
+
+    async fn alter_mirror(
+        &self,
+        request: Request<v1::AlterMirrorRequest>,
+    ) -> Result<Response<v1::AlterMirrorReply>, Status> {
+        Ok(Response::new(
+            self.handle_alter_mirror(request.into_inner()).await,
         ))
     }
 

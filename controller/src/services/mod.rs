@@ -14,6 +14,7 @@ mod inventories;
 mod kafka;
 mod lineage;
 mod membership;
+mod mirror;
 mod observers;
 mod preview_election;
 mod refusal;

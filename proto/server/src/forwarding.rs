@@ -5,13 +5,14 @@ use millrace_proto::v1::admin_client::AdminClient;
 use millrace_proto::v1::admin_server::Admin;
 use millrace_proto::v1::{
     AllocateProducerIdsReply, AllocateProducerIdsRequest, AlterClientQuotasReply, AlterClientQuotasRequest,
-    AlterConfigsReply, AlterConfigsRequest, AlterPartitionReply, AlterPartitionRequest,
-    AlterUserScramCredentialsReply, AlterUserScramCredentialsRequest, AssignDirectoriesReply,
-    AssignDirectoriesRequest, ChangeVoterReply, ChangeVoterRequest, CommitRemoteReply, CommitRemoteRequest,
-    CreateAclsReply, CreateAclsRequest, CreatePartitionsReply, CreatePartitionsRequest, CreateTopicsReply,
-    CreateTopicsRequest, DeleteAclsReply, DeleteAclsRequest, DeleteTopicsReply, DeleteTopicsRequest,
-    ElectLeadersReply, ElectLeadersRequest, ReassignReply, ReassignRequest, Refusal, UnregisterBrokerReply,
-    UnregisterBrokerRequest, UpdateFeaturesReply, UpdateFeaturesRequest,
+    AlterConfigsReply, AlterConfigsRequest, AlterMirrorReply, AlterMirrorRequest, AlterPartitionReply,
+    AlterPartitionRequest, AlterUserScramCredentialsReply, AlterUserScramCredentialsRequest,
+    AssignDirectoriesReply, AssignDirectoriesRequest, ChangeVoterReply, ChangeVoterRequest,
+    CommitRemoteReply, CommitRemoteRequest, CreateAclsReply, CreateAclsRequest, CreatePartitionsReply,
+    CreatePartitionsRequest, CreateTopicsReply, CreateTopicsRequest, DeleteAclsReply, DeleteAclsRequest,
+    DeleteTopicsReply, DeleteTopicsRequest, ElectLeadersReply, ElectLeadersRequest, ReassignReply,
+    ReassignRequest, Refusal, UnregisterBrokerReply, UnregisterBrokerRequest, UpdateFeaturesReply,
+    UpdateFeaturesRequest,
 };
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
@@ -114,6 +115,7 @@ command!(
     assign_directories
 );
 command!(AlterPartitionRequest, AlterPartitionReply, alter_partition);
+command!(AlterMirrorRequest, AlterMirrorReply, alter_mirror);
 command!(CommitRemoteRequest, CommitRemoteReply, commit_remote);
 command!(
     AllocateProducerIdsRequest,

@@ -57,7 +57,9 @@ pub fn differs_from_default(field: &Field) -> String {
     let expr = format!("self.{}", names::field(&field.name));
     match (default(field), is_option(field)) {
         (None, true) => format!("{expr}.is_some()"),
-        (None, false) if field.array || field.item == Item::Bytes => format!("!{expr}.is_empty()"),
+        (None, false) if field.array || matches!(field.item, Item::Bytes | Item::String) => {
+            format!("!{expr}.is_empty()")
+        }
         (None, false) if field.item == Item::Bool => expr,
         (None, false) => format!("{expr} != Default::default()"),
         (Some(value), _) => format!("{expr} != {value}"),

@@ -33,6 +33,10 @@ pub enum ProduceRefusal {
     LogOffline,
     #[error("too many records wait for the object store")]
     WalBacklog,
+    #[error(
+        "the topic belongs to a mirror and rejects writes; write to its source, or run `millrace mirror promote`"
+    )]
+    MirrorTopic,
     /// The ISR is too small for acks=all.
     #[error("the ISR has {isr} replicas, but min.insync.replicas requires {required}")]
     NotEnoughReplicas {

@@ -46,6 +46,8 @@ pub struct ReplicaAssignment {
     pub registrations: BTreeMap<BrokerId, ReplicaRegistration>,
     /// For a diskless partition, the log start offset that its next leader would have. `None` for other partitions.
     pub stored_log_start: Option<Offset>,
+    /// Only a mirror may write to the partition.
+    pub is_mirror: bool,
 }
 
 impl ReplicaAssignment {
@@ -80,6 +82,7 @@ impl ReplicaAssignment {
             stored_log_start: image
                 .is_diskless(partition.topic)
                 .then(|| image.remote.log(partition).start),
+            is_mirror: image.mirrors.is_read_only(partition.topic),
         })
     }
 

@@ -20,6 +20,7 @@ mod follower;
 mod idle_follower_tests;
 mod isr;
 mod leader;
+mod mirror;
 mod missed_marker;
 mod progress;
 #[cfg(test)]
@@ -46,6 +47,10 @@ use crate::produce::{Acks, ProduceRefusal, WaitOutcome, WaiterId};
 
 /// The current role of a replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "a box would add an indirection to every append of a leader"
+)]
 pub enum Role {
     /// There is no usable log.
     Offline(ReplicaAssignment),

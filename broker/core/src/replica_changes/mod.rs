@@ -132,8 +132,8 @@ fn changed_partitions(delta: &Delta, after: &Image, me: BrokerId) -> BTreeSet<Pa
             index: *index,
         }));
     }
-    // Only leaders use broker registrations.
-    if !delta.brokers.is_empty() {
+    // Only leaders use broker registrations and mirrors.
+    if !delta.brokers.is_empty() || delta.mirrors.is_some() {
         touched.extend(after.lookup().led_by(me));
     }
     touched

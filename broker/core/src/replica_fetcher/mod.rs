@@ -33,7 +33,7 @@ pub use self::messages::{
 };
 pub use self::partition_state::truncation_offset;
 use self::partition_state::{Backoff, FetchStage, INITIAL_BACKOFF, PartitionFetchState};
-use self::session::FetchSessionHandler;
+pub use self::session::FetchSessionHandler;
 use crate::fetch_session::SessionId;
 use crate::offsets::{HighWatermark, LogEnd, LogStart};
 

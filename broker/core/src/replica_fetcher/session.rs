@@ -12,7 +12,7 @@ use crate::fetch_session::{SessionEpoch, SessionId};
 
 /// One fetch session with a leader. It has at most one request in flight.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct FetchSessionHandler {
+pub struct FetchSessionHandler {
     /// The session ID and next epoch, once the leader has created a session.
     session: Option<(SessionId, SessionEpoch)>,
     partitions: BTreeMap<PartitionId, PartitionFetch>,
@@ -30,7 +30,7 @@ impl FetchSessionHandler {
     }
 
     /// Returns the number of partitions in the session.
-    pub fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.partitions.len()
     }
 

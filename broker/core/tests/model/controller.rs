@@ -62,6 +62,7 @@ impl Controller {
     pub fn assignment(&self, me: BrokerId) -> ReplicaAssignment {
         ReplicaAssignment {
             stored_log_start: None,
+            is_mirror: false,
             partition: PARTITION,
             me,
             state: Arc::new(self.state.clone()),

@@ -7,6 +7,8 @@ use server::{AdminContext as _, Authorize as _};
 use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
 
 use crate::handlers::context::RequestContext;
+use crate::mirror::report::{self, Detail};
+use crate::mirror::sync::{self, Trigger};
 use crate::tiering::problems::{partition_problem, store_problem};
 
 /// A lost bucket affects every partition, and a few examples show that.
@@ -33,6 +35,7 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
         not_serving: ctx.node.health.not_serving_reason(ctx.node.now()),
         security_problem: ctx.node.health.security_problem(),
         tiering_problems: tiering_problems(ctx),
+        mirrors: mirrors(ctx, request).await,
         traffic: Some(traffic_totals(ctx)),
         controller_addresses: controllers.known_addresses(),
         controllers: match request.include_controller_statuses {
@@ -40,6 +43,27 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
             false => Vec::new(),
         },
     }
+}
+
+async fn mirrors(ctx: &RequestContext, request: &DescribeQuorumRequest) -> Vec<v1::MirrorReport> {
+    let node = &ctx.node;
+    let to_sync = node.mirrors.lock().get(&request.sync_mirror).cloned();
+    let mut synced = None;
+    // A round sends requests to the source, which a client that may only describe the cluster must not cause.
+    if let Some(mirror) = to_sync.filter(|_| ctx.authorize_cluster(Operation::Alter)) {
+        sync::run_once(node, &mirror, Trigger::Request).await;
+        synced = Some(&request.sync_mirror);
+    }
+    let detail = if request.include_mirror_partitions {
+        Detail::All
+    } else {
+        Detail::Examples
+    };
+    let mut reports = report::describe_all(node, &ctx.latest_image(), detail);
+    reports
+        .iter_mut()
+        .for_each(|it| it.is_synced = synced == Some(&it.name));
+    reports
 }
 
 fn traffic_totals(ctx: &RequestContext) -> v1::TrafficTotals {

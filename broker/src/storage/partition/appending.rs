@@ -7,7 +7,7 @@ use std::sync::Arc;
 use broker_core::fetch::WakeReason;
 use broker_core::offsets::LogEnd;
 use broker_core::produce::{ProduceRefusal, WaitOutcome};
-use ids::LeaderEpoch;
+use ids::{LeaderEpoch, Offset};
 use partition_log::{
     AppendError, AppendInfo, AppendOrigin, AppendOutcome, AppendRefusal, LeaderAppendParams, SyncAction,
 };
@@ -114,6 +114,7 @@ impl LocalPartition {
         options: AppendOptions,
     ) -> Result<LeaderEpoch, ProduceRefusal> {
         let is_duplicate = || options.origin == AppendOrigin::Client && self.log.is_duplicate(batch);
+        self.replica.check_writable()?;
         self.replica
             .check_wal_backlog(shared.wal.is_backlogged(), is_duplicate)?;
         match options.leader_epoch {
@@ -190,13 +191,15 @@ impl LocalPartition {
     }
 
     fn on_log_appended(&mut self, shared: &LaneContext, appended: AppendInfo) {
-        if appended.outcome != AppendOutcome::Written {
-            return;
+        if appended.outcome == AppendOutcome::Written {
+            self.on_log_extended(shared, appended.last_offset.next());
         }
-        let end = LogEnd(appended.last_offset.next());
+    }
+
+    pub(super) fn on_log_extended(&mut self, shared: &LaneContext, end: Offset) {
         let fetches = &self.handle.delayed_fetches;
         fetches.for_each_idle_follower(|follower, at| self.replica.on_idle_fetch(follower, at));
-        let effects = self.replica.on_appended(end, shared.now());
+        let effects = self.replica.on_appended(LogEnd(end), shared.now());
         self.apply_effects(shared, effects);
         self.handle.delayed_fetches.wake(WakeReason::Appended);
     }

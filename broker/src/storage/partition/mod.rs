@@ -12,6 +12,7 @@ mod diskless;
 mod dispatch;
 mod following;
 mod lifecycle;
+mod mirror;
 mod moving;
 mod retention;
 mod role;

@@ -26,7 +26,7 @@ impl LocalPartition {
             .replica
             .validate_delete_records(before)
             .map_err(DeletionFailure::Refused)?;
-        if self.log.config().cleanup == CleanupPolicy::Compact {
+        if self.log.config().cleanup == CleanupPolicy::Compact || self.replica.check_writable().is_err() {
             return Err(DeletionFailure::PolicyViolation);
         }
         if let Err(error) = self.log.increment_log_start(start.0) {

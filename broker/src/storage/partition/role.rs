@@ -49,6 +49,7 @@ impl LocalPartition {
         let effects = self.replica.apply_assignment(assignment, shared.now());
         self.apply_effects(shared, effects);
         self.publish_role();
+        self.abort_mirrored_transactions(shared);
     }
 
     /// Applies a changed log config or remote log.
@@ -91,7 +92,10 @@ impl LocalPartition {
     pub fn has_timers(&self) -> bool {
         let awaits_flush =
             self.log.config().flush_interval.is_some() && self.log.recovery_point() < self.log.log_end();
-        let is_busy = self.files_are_open || self.retry_sync_at.is_some() || awaits_flush;
+        let is_busy = self.files_are_open
+            || self.retry_sync_at.is_some()
+            || awaits_flush
+            || self.has_transactions_to_abort();
         !self.is_offline() && (is_busy || !self.replica.is_settled())
     }
 
@@ -104,6 +108,7 @@ impl LocalPartition {
             let effects = self.replica.tick(now);
             self.apply_effects(shared, effects);
         }
+        self.abort_mirrored_transactions(shared);
         self.publish_producers(shared);
         if !self.files_are_open && self.log.has_open_files() {
             // A reader reopened the files.

@@ -5,6 +5,7 @@ use millrace_proto::v1::BrokerReport;
 use wire::messages::DescribeQuorumRequest;
 
 use super::client::Client;
+use crate::error::ClientError;
 
 /// The contents of a report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,11 +20,22 @@ pub enum ReportScope {
 pub async fn fetch(client: &mut Client, scope: ReportScope) -> Option<BrokerReport> {
     // The request names no partition, so a broker without the extension responds immediately.
     let request = DescribeQuorumRequest {
-        topics: Vec::new(),
         include_broker_report: true,
         include_controller_statuses: scope == ReportScope::WithControllers,
+        ..Default::default()
     };
-    let (_, response) = client.call(2, &request).await.ok()?;
-    let encoded = Some(response.broker_report).filter(|bytes| !bytes.is_empty())?;
-    BrokerReport::decode(encoded).ok()
+    self::request(client, &request).await.ok()?
+}
+
+/// Sends a request that asks for the report.
+///
+/// # Errors
+/// The broker does not respond.
+pub async fn request(
+    client: &mut Client,
+    request: &DescribeQuorumRequest,
+) -> Result<Option<BrokerReport>, ClientError> {
+    let (_, response) = client.call(2, request).await?;
+    let encoded = Some(response.broker_report).filter(|bytes| !bytes.is_empty());
+    Ok(encoded.and_then(|it| BrokerReport::decode(it).ok()))
 }

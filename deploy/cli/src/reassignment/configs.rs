@@ -75,6 +75,7 @@ pub async fn alter(client: &mut Client, mut resources: Vec<AlterConfigsResource>
         IncrementalAlterConfigsRequest {
             resources,
             validate_only: false,
+            ..Default::default()
         },
     )
     .await
@@ -90,6 +91,7 @@ pub async fn validate(client: &mut Client, resources: Vec<AlterConfigsResource>)
         IncrementalAlterConfigsRequest {
             resources,
             validate_only: true,
+            ..Default::default()
         },
     )
     .await
@@ -152,7 +154,8 @@ async fn send(client: &mut Client, all: IncrementalAlterConfigsRequest) -> Resul
     for chunk in all.resources.chunks(RESOURCES_PER_REQUEST) {
         let request = IncrementalAlterConfigsRequest {
             resources: chunk.to_vec(),
-            ..all
+            validate_only: all.validate_only,
+            ..Default::default()
         };
         for item in client.call(1, &request).await?.1.responses {
             let owner = match item.resource_type {

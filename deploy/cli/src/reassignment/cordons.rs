@@ -27,6 +27,7 @@ pub async fn are_supported(state: &ClusterState) -> Result<bool, CliError> {
     let request = IncrementalAlterConfigsRequest {
         resources: vec![cordon_change(id, KeyChange::Set(ALL.to_owned()))],
         validate_only: true,
+        ..Default::default()
     };
     let (_, response) = Client::connect(own).await?.call(1, &request).await?;
     Ok(response

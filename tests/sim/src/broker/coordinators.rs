@@ -8,9 +8,7 @@ use broker_core::coordinator::{
     self, CommitStatus, CoordinatorChange, CoordinatorContext, CoordinatorType, CoordinatorUnavailable,
     Effect, Request,
 };
-use broker_core::fetch::WakeReason;
 use broker_core::group::{self, Reply};
-use broker_core::offsets::LogEnd;
 use broker_core::produce::{Acks, WaitOutcome, WaiterId};
 use broker_core::shard::{BatchLimit, Now, ReplyId, WriteError, WriteId, WriteOutcome};
 use broker_core::transaction::{MarkerResult, TxnNotice};
@@ -455,13 +453,7 @@ impl Broker {
         end: Offset,
         out: &mut Vec<Output>,
     ) {
-        let now = self.now(at);
-        let Some(local) = self.partitions.get_mut(&partition) else {
-            return;
-        };
-        let grown = local.replica.on_appended(LogEnd(end), now);
-        self.apply_effects(at, partition, grown, out);
-        self.wake_fetches(at, partition, WakeReason::Appended, out);
+        self.on_leader_appended(at, partition, end, out);
         let Some(local) = self.partitions.get_mut(&partition) else {
             return;
         };

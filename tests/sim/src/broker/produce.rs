@@ -451,6 +451,22 @@ impl Broker {
         waiter
     }
 
+    /// Tells the replica and the waiting fetches of an append.
+    pub(super) fn on_leader_appended(
+        &mut self,
+        at: SimTime,
+        id: PartitionId,
+        end: Offset,
+        out: &mut Vec<Output>,
+    ) {
+        let now = self.now(at);
+        if let Some(local) = self.partitions.get_mut(&id) {
+            let effects = local.replica.on_appended(LogEnd(end), now);
+            self.apply_effects(at, id, effects, out);
+            self.wake_fetches(at, id, WakeReason::Appended, out);
+        }
+    }
+
     fn await_replicas(
         &mut self,
         at: SimTime,
@@ -460,16 +476,13 @@ impl Broker {
         outcome: AppendOutcome,
         out: &mut Vec<Output>,
     ) {
-        let now = self.now(at);
         let waiter = self.delay_produce(at, handle, partition, Ok(first..required));
-        let Some(local) = self.partitions.get_mut(&partition) else {
+        if !self.partitions.contains_key(&partition) {
             return;
-        };
+        }
         // Register the waiter before the high watermark can pass the appended records.
         if outcome == AppendOutcome::Written {
-            let grown = local.replica.on_appended(LogEnd(required), now);
-            self.apply_effects(at, partition, grown, out);
-            self.wake_fetches(at, partition, WakeReason::Appended, out);
+            self.on_leader_appended(at, partition, required, out);
         }
         self.step_pipeline(at, handle.connection, Event::Appended(handle.request), out);
         let Some(local) = self.partitions.get_mut(&partition) else {
@@ -566,6 +579,7 @@ fn produce_error(refusal: &ProduceRefusal, out: &mut Vec<Output>) -> ClientError
     match refusal {
         ProduceRefusal::NotLeader { .. } => ClientError::NotLeader,
         ProduceRefusal::LogOffline => ClientError::Retriable("the log is offline"),
+        ProduceRefusal::MirrorTopic => ClientError::Refused(refusal.to_string()),
         ProduceRefusal::WalBacklog => {
             out.push(Output::Mark(Mark::WalBacklogged));
             ClientError::Retriable("too many records wait for the object store")

@@ -109,6 +109,7 @@ impl LeaderState {
         let newer = self.partition_epoch < new.state.epoch;
         self.assignment.registrations.clone_from(&new.registrations);
         self.assignment.min_isr = new.min_isr;
+        self.assignment.is_mirror = new.is_mirror;
         if self.assignment.stored_log_start < new.stored_log_start {
             self.assignment.stored_log_start = new.stored_log_start;
             effects.extend(self.complete_delete_records());

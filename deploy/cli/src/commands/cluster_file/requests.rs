@@ -207,6 +207,7 @@ async fn alter_configs(
     let request = IncrementalAlterConfigsRequest {
         resources: vec![resource],
         validate_only: false,
+        ..Default::default()
     };
     let (_, response) = client.call(1, &request).await?;
     collect_errors(

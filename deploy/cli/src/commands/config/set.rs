@@ -97,6 +97,7 @@ pub async fn alter(
             configs,
         }],
         validate_only,
+        ..Default::default()
     };
     let mut client = client_for(cluster, target).await?;
     let (_, response) = client.call(1, &request).await?;

@@ -1,0 +1,45 @@
+//! The rules of a replica whose topic belongs to a mirror.
+
+use ids::LeaderEpoch;
+
+use super::{Replica, Role};
+use crate::mutants::{self, Mutant};
+use crate::produce::{Acks, ProduceRefusal};
+
+impl Replica {
+    /// Checks that producers and coordinators may write.
+    ///
+    /// # Errors
+    /// This replica leads a partition of a mirror topic. Other replicas leave the error to [`Self::validate_append`].
+    pub fn check_writable(&self) -> Result<(), ProduceRefusal> {
+        match matches!(self.role, Role::Leader(_)) && self.assignment().is_mirror {
+            true => Err(ProduceRefusal::MirrorTopic),
+            false => Ok(()),
+        }
+    }
+
+    /// Checks that batches which a mirror has fetched in this leader epoch may be appended.
+    ///
+    /// # Errors
+    /// As for a write with `acks=all`. After a promotion, the mirror is treated like a deposed leader.
+    pub fn validate_mirror_append(&self, epoch: LeaderEpoch) -> Result<(), ProduceRefusal> {
+        self.validate_append_in_epoch(epoch, Acks::All, || false)?;
+        let assignment = self.assignment();
+        match assignment.is_mirror {
+            true => Ok(()),
+            false => Err(ProduceRefusal::NotLeader {
+                leader: assignment.state.leader,
+                epoch,
+            }),
+        }
+    }
+
+    /// Returns true if this replica must abort the transactions that a mirror has left open. Every leader after a promotion
+    /// does that, so that a failover cannot interrupt it.
+    #[must_use]
+    pub fn aborts_mirrored_transactions(&self) -> bool {
+        matches!(self.role, Role::Leader(_))
+            && !self.assignment().is_mirror
+            && !mutants::is_selected(Mutant::MirroredTransactionsStayOpen)
+    }
+}

@@ -1,0 +1,81 @@
+//! Changes a mirror. The command is a tagged field of IncrementalAlterConfigs, and the response has one result for it.
+
+use std::sync::Arc;
+
+use metadata::mirror::{MirrorAction, MirrorCommand};
+use metadata::security::Operation;
+use millrace_proto::v1;
+use server::configs::incremental_alter_configs;
+use server::errors::{code_for_forward_error, code_for_refusal};
+use server::{AdminContext as _, Authorize as _};
+use wire::ErrorCode;
+use wire::messages::incremental_alter_configs::{
+    AlterConfigsResourceResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+};
+
+use crate::handlers::context::RequestContext;
+use crate::mirror::source::Source;
+
+const TIMEOUT_MS: i32 = 20_000;
+
+/// Handles IncrementalAlterConfigs, with or without a command for a mirror.
+pub async fn handle(
+    ctx: RequestContext,
+    request: IncrementalAlterConfigsRequest,
+) -> IncrementalAlterConfigsResponse {
+    if request.mirror_command.is_empty() {
+        return incremental_alter_configs::handle(ctx, request).await;
+    }
+    let (error_code, error_message) = match alter(&ctx, &request.mirror_command).await {
+        Ok(()) => (ErrorCode::NONE, None),
+        Err((code, message)) => (code, Some(message)),
+    };
+    IncrementalAlterConfigsResponse {
+        responses: vec![AlterConfigsResourceResponse {
+            error_code,
+            error_message,
+            ..Default::default()
+        }],
+        ..Default::default()
+    }
+}
+
+async fn alter(ctx: &RequestContext, encoded: &[u8]) -> Result<(), (ErrorCode, String)> {
+    // The controller checks this too, but only an authorized client may make this broker connect to an address.
+    if !ctx.authorize_cluster(Operation::Alter) {
+        return Err((
+            ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
+            "changing a mirror needs Alter on the cluster".to_owned(),
+        ));
+    }
+    let mut command =
+        MirrorCommand::decode(encoded).map_err(|error| (ErrorCode::INVALID_REQUEST, error.to_string()))?;
+    if let MirrorAction::Create(settings) | MirrorAction::Update(settings) = &command.action
+        && !settings.client.is_empty()
+    {
+        settings
+            .validate()
+            .map_err(|reason| (ErrorCode::INVALID_CONFIG, reason))?;
+        let metadata = Source::new(settings, None, Arc::clone(&ctx.node.clock))
+            .metadata(Some(Vec::new()))
+            .await;
+        let unreachable = |reason| {
+            (
+                ErrorCode::INVALID_CONFIG,
+                format!("broker {} cannot use the source: {reason}", ctx.node.id),
+            )
+        };
+        command.source_cluster_id = metadata.map_err(unreachable)?.cluster_id;
+    }
+    let request = v1::AlterMirrorRequest {
+        caller: Some(ctx.caller()),
+        command: command.encode(),
+    };
+    let reply = ctx.forward(request, TIMEOUT_MS).await;
+    let reply = reply.map_err(|error| (code_for_forward_error(error), error.to_string()))?;
+    if let Some(refusal) = reply.refusal {
+        return Err((code_for_refusal(&refusal), refusal.message));
+    }
+    ctx.wait_until_visible(reply.visible_at, TIMEOUT_MS).await;
+    Ok(())
+}

@@ -1,0 +1,66 @@
+//! The metrics of mirrors, read at scrape time. They cover the partitions that this broker leads.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use millrace_proto::v1::MirrorReport;
+use observe::{Collected, Metrics};
+
+use crate::mirror::report::{self, Detail};
+use crate::node::Node;
+
+/// Registers the metrics for the lifetime of the node.
+pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
+    let node = Arc::downgrade(node);
+    metrics.register_collector(move |collected| {
+        let Some(node) = node.upgrade() else { return };
+        let reports = report::describe_all(&node, &node.published.load().image, Detail::All);
+        let failing = reports
+            .iter()
+            .flat_map(|it| &it.partitions)
+            .filter(|it| it.needs_operator);
+        let problems = failing.count() + reports.iter().map(|it| it.problems.len()).sum::<usize>();
+        collected.gauge(
+            "millrace_broker_mirror_problems",
+            "Partitions, topics and groups of mirrors that do not follow their source.",
+            problems as f64,
+        );
+        let running = node.mirrors.lock().clone();
+        for report in &reports {
+            if let Some(mirror) = running.get(&report.name) {
+                collect(report, mirror.fetched_bytes.load(Ordering::Relaxed), collected);
+            }
+        }
+    });
+}
+
+fn collect(report: &MirrorReport, fetched_bytes: u64, collected: &mut Collected) {
+    let (labels, partitions) = ([("mirror", report.name.as_str())], &report.partitions);
+    collected.gauge_with_labels(
+        "millrace_broker_mirror_lag_records",
+        "Offsets that are committed at the source and not yet here.",
+        &labels,
+        partitions
+            .iter()
+            .filter_map(|it| it.lag)
+            .fold(0, u64::saturating_add) as f64,
+    );
+    collected.gauge_with_labels(
+        "millrace_broker_mirror_lag_seconds",
+        "The longest time since a partition last had all of the source's records.",
+        &labels,
+        partitions.iter().filter_map(|it| it.lag_ms).max().unwrap_or(0) as f64 / 1e3,
+    );
+    collected.gauge_with_labels(
+        "millrace_broker_mirror_stopped_partitions",
+        "Partitions that have stopped, because the source has other records.",
+        &labels,
+        partitions.iter().filter(|it| it.is_stopped).count() as f64,
+    );
+    collected.counter_with_labels(
+        "millrace_broker_mirror_fetched_bytes_total",
+        "Bytes fetched from the source.",
+        &labels,
+        fetched_bytes,
+    );
+}

@@ -1,0 +1,21 @@
+//! The shell of mirrors: the tasks that talk to a source cluster and execute the decisions of the crate [`mirror`].
+//!
+//! ```text
+//!  supervisor ─► for each running mirror:
+//!                 router ─► one fetcher for each broker of the source ─► lanes
+//!                 sync   ─► topics (the controller), group_offsets (the local coordinators)
+//! ```
+//!
+//! `source` and `queries` send the requests, `state` is what the tasks share, and `report` describes it.
+
+mod fetch_session;
+mod fetcher;
+mod group_offsets;
+mod queries;
+pub mod report;
+mod router;
+pub mod source;
+pub mod state;
+pub mod supervisor;
+pub mod sync;
+mod topics;

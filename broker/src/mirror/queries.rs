@@ -1,0 +1,231 @@
+//! The requests to a source cluster, other than Metadata and Fetch. All of them only read.
+
+use std::collections::BTreeMap;
+
+use ids::{BrokerId, LeaderEpoch, Offset};
+use metadata::security::{Acl, Operation, PatternType, Permission, ResourceType};
+use mirror::configs::{ConfigLevel, SourceConfig};
+use wire::ApiVersion;
+use wire::messages::DescribeAclsRequest;
+use wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use wire::messages::list_groups::{ListGroupsRequest, ListedGroup};
+use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use wire::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup};
+
+use super::source::{REQUEST_TIMEOUT, Source, check};
+
+/// The number of topics or groups in one request.
+const REQUEST_ITEMS_MAX: usize = 200;
+const CONSUMER_REPLICA_ID: i32 = -1;
+const TOPIC_RESOURCE: i8 = 2;
+/// The code that matches everything in an ACL filter.
+const ANY: i8 = 1;
+/// The first OffsetFetch version that takes several groups.
+const MANY_GROUPS_VERSION: ApiVersion = ApiVersion(8);
+
+/// A topic name and a partition index.
+pub(super) type NamedPartition = (String, i32);
+
+/// The offsets that a group has committed, each with its metadata string.
+pub(super) type CommittedOffsets = Vec<(NamedPartition, Offset, String)>;
+
+/// Lists one offset of each partition. The results have the order of the partitions.
+pub(super) async fn list_offsets(
+    source: &Source,
+    broker: BrokerId,
+    partitions: &[(NamedPartition, LeaderEpoch)],
+    timestamp: i64,
+) -> Vec<Result<Offset, String>> {
+    let mut by_topic: BTreeMap<&str, Vec<ListOffsetsPartition>> = BTreeMap::new();
+    for ((topic, index), epoch) in partitions {
+        by_topic.entry(topic).or_default().push(ListOffsetsPartition {
+            partition_index: *index,
+            current_leader_epoch: epoch.0,
+            timestamp,
+        });
+    }
+    let topics = by_topic.into_iter().map(|(name, partitions)| ListOffsetsTopic {
+        name: name.to_owned(),
+        partitions,
+    });
+    let request = ListOffsetsRequest {
+        replica_id: CONSUMER_REPLICA_ID,
+        topics: topics.collect(),
+        ..Default::default()
+    };
+    let response = match source.call(broker, 7, |_| request, REQUEST_TIMEOUT).await {
+        Ok(response) => response,
+        Err(reason) => return vec![Err(reason); partitions.len()],
+    };
+    let mut found = BTreeMap::new();
+    for topic in &response.topics {
+        found.extend(
+            topic
+                .partitions
+                .iter()
+                .map(|it| ((topic.name.as_str(), it.partition_index), it)),
+        );
+    }
+    let result =
+        |((topic, index), _): &(NamedPartition, LeaderEpoch)| match found.get(&(topic.as_str(), *index)) {
+            Some(it) if it.error_code.is_error() || 0 <= it.offset => {
+                check(it.error_code).map(|()| Offset(it.offset))
+            }
+            _ => Err("the response has no offset".to_owned()),
+        };
+    partitions.iter().map(result).collect()
+}
+
+/// Describes the configs of topics. It always asks the same broker, because brokers may differ in their defaults.
+pub(super) async fn topic_configs(
+    source: &Source,
+    topics: &[&String],
+) -> Result<BTreeMap<String, Result<Vec<SourceConfig>, String>>, String> {
+    let broker = first_broker(source)?;
+    let mut described = BTreeMap::new();
+    for names in topics.chunks(REQUEST_ITEMS_MAX) {
+        let resources = names.iter().map(|name| DescribeConfigsResource {
+            resource_type: TOPIC_RESOURCE,
+            resource_name: (*name).clone(),
+            configuration_keys: None,
+        });
+        let request = DescribeConfigsRequest {
+            resources: resources.collect(),
+            ..Default::default()
+        };
+        for result in source
+            .call(broker, 4, |_| request, REQUEST_TIMEOUT)
+            .await?
+            .results
+        {
+            let configs = result.configs.into_iter().filter_map(|it| {
+                Some(SourceConfig {
+                    key: it.name,
+                    value: it.value?,
+                    level: ConfigLevel::from_number(it.config_source),
+                })
+            });
+            described.insert(
+                result.resource_name,
+                check(result.error_code).map(|()| configs.collect()),
+            );
+        }
+    }
+    Ok(described)
+}
+
+/// Lists all ACLs.
+pub(super) async fn acls(source: &Source) -> Result<Vec<Acl>, String> {
+    let request = DescribeAclsRequest {
+        resource_type_filter: ANY,
+        resource_name_filter: None,
+        pattern_type_filter: ANY,
+        principal_filter: None,
+        host_filter: None,
+        operation: ANY,
+        permission_type: ANY,
+    };
+    let response = source
+        .call(first_broker(source)?, 3, |_| request, REQUEST_TIMEOUT)
+        .await?;
+    check(response.error_code).map_err(|reason| format!("cannot list its ACLs: {reason}"))?;
+    let acls = response.resources.iter().flat_map(|resource| {
+        resource.acls.iter().filter_map(|acl| {
+            Some(Acl {
+                resource_type: ResourceType::from_number(resource.resource_type)?,
+                pattern_type: PatternType::from_number(resource.pattern_type)?,
+                name: resource.resource_name.clone(),
+                principal: acl.principal.clone(),
+                host: acl.host.clone(),
+                operation: Operation::from_number(acl.operation)?,
+                permission: Permission::from_number(acl.permission_type)?,
+            })
+        })
+    });
+    Ok(acls.collect())
+}
+
+/// Lists the groups with committed offsets that a broker coordinates.
+pub(super) async fn groups(source: &Source, broker: BrokerId) -> Result<Vec<ListedGroup>, String> {
+    let mut response = source
+        .call(broker, 4, |_| ListGroupsRequest::default(), REQUEST_TIMEOUT)
+        .await?;
+    check(response.error_code)?;
+    response
+        .groups
+        .retain(|it| mirror::GROUP_PROTOCOLS.contains(&it.protocol_type.as_str()));
+    Ok(response.groups)
+}
+
+/// Fetches the offsets of groups that a broker coordinates. Those of open transactions are not included.
+pub(super) async fn committed_offsets(
+    source: &Source,
+    broker: BrokerId,
+    mut groups: &[String],
+) -> Result<BTreeMap<String, CommittedOffsets>, String> {
+    let mut found: BTreeMap<String, CommittedOffsets> = BTreeMap::new();
+    while let Some(first) = groups.first() {
+        let mut count = 1;
+        let request = |version| {
+            if MANY_GROUPS_VERSION <= version {
+                count = groups.len().min(REQUEST_ITEMS_MAX);
+            }
+            let all_topics = |id: &String| OffsetFetchRequestGroup {
+                group_id: id.clone(),
+                topics: None,
+                ..Default::default()
+            };
+            let groups = groups[..count].iter().map(all_topics).collect();
+            OffsetFetchRequest {
+                group_id: first.clone(),
+                topics: None,
+                groups,
+                require_stable: false,
+            }
+        };
+        let response = source.call(broker, 9, request, REQUEST_TIMEOUT).await?;
+        check(response.error_code)?;
+        let mut add = |group: &str, name: NamedPartition, offset: i64, metadata: Option<String>| {
+            if 0 <= offset {
+                found.entry(group.to_owned()).or_default().push((
+                    name,
+                    Offset(offset),
+                    metadata.unwrap_or_default(),
+                ));
+            }
+        };
+        for topic in response.topics {
+            for it in topic.partitions {
+                add(
+                    first,
+                    (topic.name.clone(), it.partition_index),
+                    it.committed_offset,
+                    it.metadata,
+                );
+            }
+        }
+        for group in response.groups {
+            check(group.error_code).map_err(|reason| format!("group {}: {reason}", group.group_id))?;
+            for topic in group.topics {
+                for it in topic.partitions {
+                    add(
+                        &group.group_id,
+                        (topic.name.clone(), it.partition_index),
+                        it.committed_offset,
+                        it.metadata,
+                    );
+                }
+            }
+        }
+        groups = &groups[count..];
+    }
+    Ok(found)
+}
+
+fn first_broker(source: &Source) -> Result<BrokerId, String> {
+    source
+        .brokers()
+        .first()
+        .copied()
+        .ok_or_else(|| "its metadata lists no broker".to_owned())
+}
