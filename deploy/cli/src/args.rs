@@ -19,6 +19,7 @@ use crate::commands::group::GroupCommand;
 use crate::commands::kubernetes::KubernetesCommand;
 use crate::commands::metadata::MetadataCommand;
 use crate::commands::metadata::restore::cluster::ClusterCommand;
+use crate::commands::mirror::MirrorCommand;
 use crate::commands::options::{BootstrapArgs, with_lenient_options};
 use crate::commands::partition::PartitionCommand;
 use crate::commands::produce::args::ProduceArgs;
@@ -109,6 +110,12 @@ pub enum Command {
         /// The subcommand to run.
         #[command(subcommand)]
         command: TransactionCommand,
+    },
+    /// Copy topics from Apache Kafka or another Millrace cluster at the same offsets, and cut over to them.
+    Mirror {
+        /// The subcommand to run.
+        #[command(subcommand)]
+        command: MirrorCommand,
     },
     /// Create, show and renew keys and certificates for nodes and clients.
     Certificates {

@@ -8,8 +8,8 @@ use clap::CommandFactory as _;
 use crate::args::{Cli, Command, LogCommand};
 use crate::commands::{
     acl, bench, broker, certificates, cluster_file, config, console, consume, controller, drill, explain,
-    features, group, keys, kubernetes, log_dump, metadata, partition, produce, quota, ready, roll, status,
-    store, topic, transaction, up, user,
+    features, group, keys, kubernetes, log_dump, metadata, mirror, partition, produce, quota, ready, roll,
+    status, store, topic, transaction, up, user,
 };
 use crate::error::CliError;
 use crate::terminal::{self, Style, TrackedStdout, eprint};
@@ -73,6 +73,7 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Export(at) => cluster_file::export(at, style).await,
         Command::Group { command } => group::run(command, style).await,
         Command::Transaction { command } => transaction::run(command, style).await,
+        Command::Mirror { command } => mirror::run(command, style).await,
         Command::Certificates { command } => certificates::run(command, style),
         Command::Broker { command } => broker::run(command, style).await,
         Command::Partition { command } => partition::run(command, style).await,

@@ -186,6 +186,13 @@ spec:
           annotations:
             summary: "A remote log on {{ $labels.pod }} cannot be read or extended."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+        - alert: MillraceMirrorNotFollowing
+          expr: 'sum by (pod) (millrace_broker_mirror_problems{namespace="millrace",millrace_cluster="millrace"}) > 0'
+          for: 5m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "A mirror on {{ $labels.pod }} does not follow its source."
+            description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace mirror status"
         - alert: MillraceTransactionLate
           expr: 'sum by (pod) (kafka_server_replicamanager_partitionswithlatetransactionscount{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 1m

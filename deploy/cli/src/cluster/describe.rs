@@ -55,6 +55,35 @@ pub struct BrokerView {
     /// What it reports about tiered storage, if it was probed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tiering_problems: Vec<TieringProblem>,
+    /// What it reports about mirrors, if it was probed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub mirror_problems: Vec<MirrorProblem>,
+}
+
+/// A reason why a mirror does not follow its source.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct MirrorProblem {
+    pub mirror: String,
+    /// The topic and the index. `None` if the problem is not that of one partition.
+    pub partition: Option<(String, i32)>,
+    pub cause: String,
+    pub next: String,
+}
+
+impl MirrorProblem {
+    /// Returns the cause, with the mirror and the partition that it affects.
+    pub fn describe(&self) -> String {
+        let partition = self
+            .partition
+            .as_ref()
+            .map(|(topic, index)| format!("{topic}-{index}: "));
+        format!(
+            "mirror {}: {}{}",
+            self.mirror,
+            partition.unwrap_or_default(),
+            self.cause
+        )
+    }
 }
 
 /// A reason why tiered storage does not work on a broker.

@@ -11,6 +11,7 @@ use super::broker_report::{self, ReportScope};
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
 use super::describe::{self, BrokerView, TieringProblem};
+use super::mirrors;
 use super::retry::{RETRY_BACKOFF, Retry};
 
 /// Timeout for each step. A broker that does not respond is skipped, because it is fenced when its session expires.
@@ -49,6 +50,7 @@ async fn probe(
         broker.release = Some(report.release);
         broker.not_following = report.not_serving;
         broker.security_problem = report.security_problem;
+        broker.mirror_problems = report.mirrors.iter().flat_map(mirrors::problems_in).collect();
         let problems = report.tiering_problems.into_iter();
         broker.tiering_problems = problems
             .map(|it| TieringProblem {

@@ -5,8 +5,8 @@
 //! 1. `connection_config`, `sasl_client`, `client` (one connection), `errors` and `retry`.
 //! 2. `describe`, `acls`, `users`, `quotas`, `connections` (one per broker) and `fan_out` (several brokers at once).
 //! 3. Requests that need a specific broker: `temp_topic`, `unavailable`, `sizes`, `offsets`, `end_offsets`,
-//!    `fetch`, `producer_id`, `coordinator`, `group_offsets`, `groups`, `share_groups`, `all_groups`, `following`
-//!    and `transactions`.
+//!    `fetch`, `producer_id`, `coordinator`, `group_offsets`, `groups`, `share_groups`, `all_groups`, `following`,
+//!    `mirrors` and `transactions`.
 //!
 //! `controllers`, `controller_set`, `quorum` and `metadata_history` connect directly to controllers. `voters` and
 //! `quorum_status` use either route, and `broker_report` gets the status of the controllers through a broker.
@@ -31,6 +31,7 @@ pub mod following;
 pub mod group_offsets;
 pub mod groups;
 pub mod metadata_history;
+pub mod mirrors;
 pub mod offsets;
 pub mod producer_id;
 pub mod quorum;

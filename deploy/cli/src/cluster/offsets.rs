@@ -116,10 +116,26 @@ pub async fn resolve(
     partitions: &[i32],
     spec: OffsetSpec,
 ) -> Result<BTreeMap<i32, PartitionOffsets>, CliError> {
+    resolve_with_isolation(cluster, topic, partitions, spec, IsolationLevel::ReadUncommitted).await
+}
+
+/// Like [`resolve`], as a consumer with this isolation level.
+///
+/// # Errors
+/// As for [`resolve`].
+pub async fn resolve_with_isolation(
+    cluster: &mut Cluster,
+    topic: &TopicLeaders,
+    partitions: &[i32],
+    spec: OffsetSpec,
+    isolation: IsolationLevel,
+) -> Result<BTreeMap<i32, PartitionOffsets>, CliError> {
     let mut retry = Retry::every(RETRY_BACKOFF).with_timeout(LEADER_TIMEOUT);
     let mut topic = topic.clone();
     loop {
-        let results = try_resolve(cluster, &topic, partitions, spec).await?.into_iter();
+        let results = query_leaders(cluster, &topic, partitions, spec, isolation)
+            .await?
+            .into_iter();
         match results
             .map(|(partition, offsets)| Ok((partition, offsets?)))
             .collect()
@@ -143,6 +159,16 @@ pub async fn try_resolve(
     partitions: &[i32],
     spec: OffsetSpec,
 ) -> Result<OffsetResults<PartitionOffsets>, CliError> {
+    query_leaders(cluster, topic, partitions, spec, IsolationLevel::ReadUncommitted).await
+}
+
+async fn query_leaders(
+    cluster: &mut Cluster,
+    topic: &TopicLeaders,
+    partitions: &[i32],
+    spec: OffsetSpec,
+    isolation: IsolationLevel,
+) -> Result<OffsetResults<PartitionOffsets>, CliError> {
     let mut results = OffsetResults::new();
     let mut by_leader: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
     for partition in partitions {
@@ -155,15 +181,9 @@ pub async fn try_resolve(
         let client = cluster.checkout(*leader);
         async move {
             let mut client = client.await?;
-            query_leader(
-                &mut client,
-                &topic.name,
-                led,
-                spec,
-                IsolationLevel::ReadUncommitted,
-            )
-            .await
-            .map(|ranges| (client, ranges))
+            query_leader(&mut client, &topic.name, led, spec, isolation)
+                .await
+                .map(|ranges| (client, ranges))
         }
     });
     for (outcome, (leader, led)) in join_all(tasks).await.into_iter().zip(&by_leader) {

@@ -18,6 +18,7 @@ pub mod keys;
 pub mod kubernetes;
 pub mod log_dump;
 pub mod metadata;
+pub mod mirror;
 pub mod node_control;
 pub mod options;
 pub mod partition;

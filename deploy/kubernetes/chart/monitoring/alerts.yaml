@@ -110,6 +110,12 @@ alerts:
     severity: critical
     summary: A remote log on POD cannot be read or extended.
     command: exec POD -- millrace status --check
+  - name: MirrorNotFollowing
+    when: sum by (pod) (millrace_broker_mirror_problems{OURS}) > 0
+    for: 5m
+    severity: warning
+    summary: A mirror on POD does not follow its source.
+    command: exec POD -- millrace mirror status
   - name: TransactionLate
     when: sum by (pod) (kafka_server_replicamanager_partitionswithlatetransactionscount{OURS}) > 0
     for: 1m

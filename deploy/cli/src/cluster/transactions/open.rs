@@ -210,7 +210,8 @@ fn open_transaction(
     end: i64,
 ) -> Option<OpenTransaction> {
     let start_offset = producer.current_txn_start_offset;
-    (0 <= start_offset).then(|| OpenTransaction {
+    // The source of a mirror ends its own transactions, and a promotion aborts the rest.
+    (0 <= start_offset && !ids::ProducerId(producer.producer_id).is_mirrored()).then(|| OpenTransaction {
         at: tp.clone(),
         leader,
         producer_id: producer.producer_id,

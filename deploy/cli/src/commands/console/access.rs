@@ -99,7 +99,10 @@ impl Access {
             ["brokers", _, "config"] | ["client-metrics" | "quotas", ..] => {
                 self.allows_on_cluster(Operation::DescribeConfigs)
             }
-            ["brokers" | "features" | "restarts" | "acls" | "users", ..] => self.sees_cluster(),
+            [
+                "brokers" | "features" | "restarts" | "acls" | "users" | "mirrors",
+                ..,
+            ] => self.sees_cluster(),
             _ => self.0.is_none(),
         }
     }

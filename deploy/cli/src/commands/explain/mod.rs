@@ -2,6 +2,7 @@
 
 pub mod controllers;
 pub mod group;
+pub mod mirrors;
 pub mod tiering;
 
 use clap::{Args, ValueEnum};
@@ -144,6 +145,7 @@ pub async fn explain_cluster(
     let mut explanation = explain::cluster(&image, &trail);
     let probed = probe_brokers(bootstrap, &view).await;
     tiering::add_problems(&mut explanation, &probed, &image, &Subject::Cluster);
+    mirrors::add_findings(&mut explanation, &probed, &image, &Subject::Cluster);
     controllers::add_broker_problems(&mut explanation, &view, &probed, &image, None);
     controllers::add_missing_leader(&mut explanation, &view);
     controllers::add_controller_problems(&mut explanation, &view);
@@ -272,6 +274,7 @@ async fn explain_kind(
     let probed = probe_brokers(bootstrap, &view).await;
     if let Some(subject) = tiering_subject(kind, name) {
         tiering::add_problems(&mut explanation, &probed, &image, &subject);
+        mirrors::add_findings(&mut explanation, &probed, &image, &subject);
     }
     controllers::add_broker_problems(&mut explanation, &view, &probed, &image, broker);
     controllers::add_missing_leader(&mut explanation, &view);

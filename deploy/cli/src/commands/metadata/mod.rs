@@ -26,12 +26,13 @@ use point::{HistoryPoint, HistorySeek};
 const RECONNECT_BACKOFF: std::time::Duration = std::time::Duration::from_millis(500);
 
 /// The top-level directories of the metadata tree.
-const ROOT_DIRS: [&str; 10] = [
+const ROOT_DIRS: [&str; 11] = [
     "acls",
     "brokers",
     "client-metrics",
     "features",
     "groups",
+    "mirrors",
     "producer-ids",
     "quotas",
     "restarts",

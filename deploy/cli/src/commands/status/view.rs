@@ -144,6 +144,22 @@ impl StatusView {
             .chain(not_following)
             .chain(security)
             .chain(tiering)
+            .chain(self.mirror_problems())
+            .collect()
+    }
+
+    /// A lost source affects every partition, so each mirror gets one line.
+    fn mirror_problems(&self) -> Vec<String> {
+        let mut all: Vec<_> = self
+            .brokers
+            .iter()
+            .flatten()
+            .flat_map(|it| &it.mirror_problems)
+            .collect();
+        all.sort_by_key(|it| (&it.mirror, it.partition.is_none(), &it.partition));
+        all.dedup_by_key(|it| it.mirror.clone());
+        all.iter()
+            .map(|it| format!("{}; {}", it.describe(), it.next))
             .collect()
     }
 

@@ -12,7 +12,7 @@ use tokio::task::spawn_local;
 
 use super::{authentication, guard, response};
 use crate::commands::console::pages::{
-    changes, cluster, config, group, groups, history, records, security, topic, topics, transactions,
+    changes, cluster, config, group, groups, history, mirrors, records, security, topic, topics, transactions,
 };
 use crate::commands::console::request::{Console, PageRequest};
 use crate::commands::console::ui::page::{LIVE_INTERVAL, Page, PageError};
@@ -54,6 +54,7 @@ pub fn router(console: Arc<Console>) -> Router {
         .route("/groups", from_state(groups::show))
         .route("/group", from_state(group::show))
         .route("/transactions", from_state(transactions::show))
+        .route("/mirrors", from_state(mirrors::show))
         .route("/security", from_state(security::show))
         .route("/history", from_state(history::show))
         .route("/history/diff", page(&console, read, history::diff::show))

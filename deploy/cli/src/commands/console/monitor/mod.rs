@@ -23,6 +23,7 @@ pub async fn run(monitor: &Monitor) {
         status::collect_status(monitor),
         status::collect_sizes(monitor),
         status::collect_security(monitor),
+        status::collect_mirrors(monitor),
         sampler::run(monitor),
     );
 }

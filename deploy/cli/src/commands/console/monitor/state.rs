@@ -19,6 +19,7 @@ use super::traffic::TrafficHistory;
 use crate::address::Address;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::describe::TopicView;
+use crate::cluster::mirrors::MirrorView;
 use crate::cluster::quotas::Limits;
 use crate::cluster::sizes::TopicSizes;
 use crate::cluster::users::Credentials;
@@ -100,6 +101,7 @@ pub struct ClusterState {
     pub topics: Sampled<BTreeMap<String, Arc<TopicView>>>,
     pub status: Sampled<StatusView>,
     pub security: SecurityState,
+    pub mirrors: Sampled<Vec<MirrorView>>,
     pub sizes: TopicSizes,
     pub traffic: TrafficHistory,
     pub offsets: OffsetHistory,

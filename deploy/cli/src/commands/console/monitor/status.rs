@@ -1,4 +1,4 @@
-//! Repeats the queries of `millrace status`, and those for the sizes of the topics and for the security settings.
+//! Repeats the queries of `millrace status`, and those for the sizes of the topics, the mirrors and the security settings.
 
 use std::time::Duration;
 
@@ -7,7 +7,8 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::state::{Authorization, Monitor};
-use crate::cluster::{Cluster, acls, quotas, sizes, users};
+use crate::cluster::fan_out::BrokerFanOut;
+use crate::cluster::{Cluster, acls, mirrors, quotas, sizes, users};
 use crate::commands::acl::authorizer_config;
 use crate::commands::status::gather::collect_unexplained;
 use crate::error::CliError;
@@ -61,6 +62,29 @@ pub async fn collect_sizes(monitor: &Monitor) {
         if let Ok(Some(sizes)) = timeout(2 * QUERY_TIMEOUT, query()).await {
             monitor.state.lock().sizes = sizes;
         }
+        sleep(monitor.interval.saturating_sub(PAUSE_MIN)).await;
+    }
+}
+
+/// Collects the state of the mirrors forever. No request is sent while the metadata shows none.
+pub async fn collect_mirrors(monitor: &Monitor) {
+    let query = async || {
+        mirrors::describe(
+            &mut BrokerFanOut::connect(&monitor.brokers(), QUERY_TIMEOUT).await?,
+            None,
+        )
+        .await
+    };
+    loop {
+        sleep(PAUSE_MIN).await;
+        let has_none = monitor
+            .state
+            .lock()
+            .metadata
+            .current()
+            .is_some_and(|it| it.image.mirrors.by_name.is_empty());
+        let found = if has_none { Ok(Vec::new()) } else { query().await };
+        monitor.state.lock().mirrors.update(found);
         sleep(monitor.interval.saturating_sub(PAUSE_MIN)).await;
     }
 }

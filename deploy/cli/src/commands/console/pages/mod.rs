@@ -11,6 +11,7 @@ mod group_state;
 pub mod groups;
 pub mod history;
 mod lag;
+pub mod mirrors;
 pub mod records;
 pub mod security;
 pub mod topic;

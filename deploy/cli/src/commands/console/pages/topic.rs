@@ -18,6 +18,7 @@ use crate::commands::console::ui::markup::{Link, Markup, Tone, badge, link, or_d
 use crate::commands::console::ui::page::{LIVE_INTERVAL, Page, PageError};
 use crate::commands::console::ui::panels::{Card, stats};
 use crate::commands::console::ui::table::Table;
+use crate::commands::explain::mirrors;
 use crate::commands::explain::tiering::{self, Subject};
 use crate::terminal::table::{format_bytes, format_ids};
 
@@ -128,12 +129,9 @@ fn problem(view: &ClusterView<'_>, name: &str) -> Option<Markup> {
         .and_then(|it| it.brokers.as_ref())
         .filter(|_| view.access.sees_cluster())
     {
-        tiering::add_problems(
-            &mut explanation,
-            brokers,
-            &metadata.image,
-            &Subject::Topic(name.to_owned(), None),
-        );
+        let subject = Subject::Topic(name.to_owned(), None);
+        tiering::add_problems(&mut explanation, brokers, &metadata.image, &subject);
+        mirrors::add_findings(&mut explanation, brokers, &metadata.image, &subject);
     }
     (explanation.health != Health::Healthy)
         .then(|| Card::new("problems", "Why").around([diagnosis(&explanation, &view.access)]))

@@ -135,11 +135,12 @@ pub struct Layout<'a> {
 
 impl Layout<'_> {
     /// The entries of the main navigation, with their paths.
-    const SECTIONS: [(&'static str, &'static str); 6] = [
+    const SECTIONS: [(&'static str, &'static str); 7] = [
         ("Overview", "/"),
         ("Topics", "/topics"),
         ("Groups", "/groups"),
         ("Transactions", "/transactions"),
+        ("Mirrors", "/mirrors"),
         ("Security", "/security"),
         ("History", "/history"),
     ];

@@ -69,6 +69,7 @@ impl Scope<'_> {
             features: delta.features.clone(),
             security: delta.security.clone(),
             restarts: delta.restarts.clone(),
+            mirrors: delta.mirrors.clone(),
             // The timeline omits remote logs and producer IDs.
             next_producer_id: None,
             ..Delta::between(&Image::default(), &Image::default())
@@ -188,6 +189,13 @@ fn describe(change: &Change) -> Option<String> {
         ["brokers", id, "cordoned"] => format!("broker {id} cordoned"),
         ["features", name] => format!("{name} {verb}"),
         ["restarts", node, what] => format!("{what} of {node} {verb}"),
+        ["mirrors", name, "state"] => {
+            format!("mirror {name} {}", change.after.as_deref().unwrap_or("deleted"))
+        }
+        ["mirrors", name, ..] if change.before.is_some() && change.after.is_some() => {
+            format!("mirror {name} updated")
+        }
+        ["mirrors", ..] | ["topics", _, "mirror"] => return None,
         ["users", name, _] => format!("password of {name} {verb}"),
         ["acls", ..] => format!(
             "ACL {}",
