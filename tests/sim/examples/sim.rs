@@ -55,6 +55,9 @@ struct Arguments {
     /// Give every run diskless topics.
     #[arg(long)]
     diskless: bool,
+    /// Give every run a mirror.
+    #[arg(long)]
+    mirror: bool,
     /// Enable this mutant. Needs a build with the feature `mutants`.
     #[arg(long)]
     mutant: Option<String>,
@@ -105,6 +108,7 @@ fn parse_limits(arguments: &Arguments) -> Result<Constraints, String> {
     }
     limits.tiered = arguments.tiered;
     limits.diskless = arguments.diskless;
+    limits.mirror = arguments.mirror;
     limits.benign_faults = arguments.trouble;
     limits.safety_max = arguments.safety_ms.map(Duration::from_millis);
     let extras = arguments.without.iter().map(|name| {

@@ -87,6 +87,15 @@ pub const DISKLESS_MARKS: &[Mark] = &[
     Mark::ClusterRestored,
 ];
 
+/// Marks for mirrors, which dedicated runs must reach.
+pub const MIRROR_MARKS: &[Mark] = &[
+    Mark::MirrorFoundTruncation,
+    Mark::MirrorFoundNewTopic,
+    Mark::MirrorMissedMarker,
+    Mark::MirrorLogStartMoved,
+    Mark::MirroredTransactionAborted,
+];
+
 /// Marks too rare for the corpus, listed so that they are not mistaken for covered.
 pub const NOT_REQUIRED: &[Mark] = &[
     Mark::TwoQuorumLeaders,
@@ -110,6 +119,7 @@ pub fn missing(coverage: &Coverage) -> Vec<&'static str> {
             SHARE_GROUP_MARKS,
             TIERING_MARKS,
             DISKLESS_MARKS,
+            MIRROR_MARKS,
         ]
         .concat()
         .contains(mark)

@@ -238,6 +238,16 @@ marks! {
     ClusterRestored = "cluster_restored",
     /// A run ended early, because a rollback lost both the creation and the configuration of a diskless topic.
     DisklessTopicLost = "diskless_topic_lost",
+    /// A mirror stopped a partition that its source had truncated.
+    MirrorFoundTruncation = "mirror_found_truncation",
+    /// A mirror stopped a partition whose topic its source had created again.
+    MirrorFoundNewTopic = "mirror_found_new_topic",
+    /// A mirror stopped a partition, because its source had deleted a marker too early.
+    MirrorMissedMarker = "mirror_missed_marker",
+    /// A log start offset followed the source's.
+    MirrorLogStartMoved = "mirror_log_start_moved",
+    /// A leader aborted a transaction that was open at a promotion.
+    MirroredTransactionAborted = "mirrored_transaction_aborted",
 }
 
 /// Hit counts per mark.

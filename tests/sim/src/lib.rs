@@ -15,6 +15,7 @@ pub mod digest;
 pub mod event_queue;
 pub mod invariants;
 pub mod message;
+pub mod mirror_source;
 pub mod mutants;
 pub mod network;
 pub mod node;

@@ -30,6 +30,10 @@ use crate::store::StoreError;
 
 /// The topic that transactions write to.
 pub const LEDGER: &str = "ledger";
+/// The name of a run's mirror.
+pub const MIRROR: &str = "standby";
+/// The topic of a run's mirror.
+pub const MIRRORED: &str = "mirrored";
 /// The group whose members use the consumer rebalance protocol, at least some of the time.
 pub const CONSUMER_GROUP: &str = "consumer-group";
 

@@ -10,6 +10,7 @@ pub fn select(name: &str) -> bool {
         broker_core::mutants::select(name),
         partition_log::mutants::select(name),
         remote_log::mutants::select(name),
+        mirror::mutants::select(name),
     ]
     .contains(&true);
     #[cfg(not(feature = "mutants"))]

@@ -16,6 +16,7 @@ use ids::{
 use metadata::image::{Image, LogEndPosition};
 
 use crate::digest::Digest;
+use crate::mirror_source::SourceEvent;
 use crate::share_event::ShareEvent;
 use crate::store::TieringEvent;
 
@@ -456,6 +457,7 @@ pub enum Observation {
     },
     Share(ShareEvent),
     Tiering(TieringEvent),
+    MirrorSource(SourceEvent),
     /// A process raised an alarm.
     Alarm {
         by: String,
@@ -538,6 +540,8 @@ impl Observation {
                 format!("{} owns [{}]", member.as_str(), names.join(", "))
             }
             Self::Tiering(event) => event.trace_line()?,
+            Self::MirrorSource(SourceEvent::Written { .. }) => return None,
+            Self::MirrorSource(event) => format!("at the source: {event:?}"),
             Self::Share(event) => format!("{event:?}"),
             Self::UncleanElection(election) => election.to_string(),
             Self::Alarm { by, message: what } => format!("{by} calls for help: {what}"),

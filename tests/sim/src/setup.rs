@@ -17,7 +17,7 @@ use partition_log::{CleanupPolicy, LogConfig, RemoteTier};
 
 use crate::broker::{CLUSTER, Config, CoordinatorConfig, LineageFile};
 use crate::client::HEARTBEAT_INTERVAL;
-use crate::message::LEDGER;
+use crate::message::{LEDGER, MIRRORED};
 use crate::plan::{DisklessPlan, FaultKind, Plan, TieringMode, TopicKind};
 use crate::quorum::{ELECTION_TIMEOUT_MAX, ELECTION_TIMEOUT_MIN};
 
@@ -64,7 +64,7 @@ pub fn log_config(config: &Config, image: &Image, partition: PartitionId, topic:
     }
     if let Some((plan, settings)) = config.tiering.zip(tiered_topic_settings(config, image, topic)) {
         let millis = |limit: Duration| limit.as_millis() as u64;
-        if is_plain(topic) || topic == LEDGER {
+        if is_plain(topic) || [LEDGER, MIRRORED].contains(&topic) {
             log.segment_bytes = plan.segment_bytes;
         }
         if settings.cleanup.compact && settings.cleanup.delete {
@@ -135,15 +135,16 @@ pub fn is_plain(topic: &str) -> bool {
         TRANSACTION_STATE_TOPIC,
         SHARE_STATE_TOPIC,
         LEDGER,
+        MIRRORED,
     ]
     .contains(&topic)
 }
 
-/// Returns true for topics that are compacted when the run enables compaction: the first one, and the non-plain
-/// ones except the share state topic.
+/// Returns true for topics that are compacted when the run enables compaction: the first plain one, the topics of the
+/// group and transaction coordinators, and the ledger.
 #[must_use]
 pub fn may_be_compacted(topic: &str) -> bool {
-    topic == "topic-0" || !(is_plain(topic) || topic == SHARE_STATE_TOPIC)
+    ["topic-0", GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, LEDGER].contains(&topic)
 }
 
 /// Returns true if `min.insync.replicas` changed for an existing topic.
@@ -290,6 +291,7 @@ pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures, lineage: L
         cleaner: plan.compaction.map(|compaction| compaction.limits),
         retention: plan.retention,
         tiering: plan.tiering,
+        mirror: None,
         node: Arc::new(NodeConfig::with_defaults(Role::Broker, NodeId(id))),
         moves_logs: plan.faults.iter().any(|fault| fault.kind == FaultKind::MoveLogs),
         log,
@@ -347,6 +349,24 @@ pub fn topic_name(plan: &Plan, index: usize) -> String {
 pub fn create_topic_request(plan: &Plan, index: usize, entropy: u128) -> CreateTopics {
     let number = |count: usize| Some(i32::try_from(count).expect("few"));
     let (name, partitions) = topics(plan).swap_remove(index);
+    CreateTopics {
+        topics: vec![NewTopic {
+            configs: topic_configs(plan, index, &name),
+            name,
+            partitions: number(partitions),
+            replication_factor: number(plan.replication),
+            ..NewTopic::default()
+        }],
+        validate_only: false,
+        timeout_ms: 5000,
+        strict_quota: false,
+        entropy,
+    }
+}
+
+/// Returns the configs with which a topic is created.
+#[must_use]
+pub fn topic_configs(plan: &Plan, index: usize, name: &str) -> Vec<(String, Option<String>)> {
     let minimum = [(MIN_ISR.to_owned(), Some(plan.min_isr.to_string()))];
     let unclean = plan.unclean.then(|| {
         (
@@ -356,24 +376,9 @@ pub fn create_topic_request(plan: &Plan, index: usize, entropy: u128) -> CreateT
     });
     let tiering = plan
         .tiering
-        .map(|plan| plan.topic_configs(index, &name, TieringMode::Enabled))
+        .map(|plan| plan.topic_configs(index, name, TieringMode::Enabled))
         .into_iter()
         .flatten();
-    CreateTopics {
-        topics: vec![NewTopic {
-            name,
-            partitions: number(partitions),
-            replication_factor: number(plan.replication),
-            configs: minimum
-                .into_iter()
-                .chain(unclean)
-                .chain(tiering.map(|(key, value)| (key, Some(value))))
-                .collect(),
-            ..NewTopic::default()
-        }],
-        validate_only: false,
-        timeout_ms: 5000,
-        strict_quota: false,
-        entropy,
-    }
+    let tiering = tiering.map(|(key, value)| (key, Some(value)));
+    minimum.into_iter().chain(unclean).chain(tiering).collect()
 }

@@ -51,6 +51,8 @@ impl Broker {
             Task::LogCommand(ticket, leadership, command) => {
                 self.on_log_command(at, ticket, leadership, command, out)
             }
+            Task::PollMirror => self.poll_mirror(at, out),
+            Task::Mirror(partition, number, task) => self.run_mirror_task(at, (partition, number), task, out),
             Task::Share(task) => self.run_share_task(at, task, out),
             Task::WriteTimeout(waiter) => self.on_write_timeout(at, waiter, out),
         }

@@ -16,6 +16,8 @@ mod lifecycle;
 mod lineage_file;
 mod log_mover;
 mod metadata_loader;
+mod mirror_fetcher;
+mod mirror_state;
 mod mounts;
 mod outbound;
 mod overdue_requests;
@@ -35,6 +37,7 @@ mod transactions;
 mod witness_probe;
 
 pub use self::lineage_file::LineageFile;
+pub use self::mirror_state::MirrorLinks;
 pub use self::partition::{keyed_batch, log_end_position};
 pub use self::share_state::{list_batches, list_remote_batches};
 
@@ -67,6 +70,7 @@ use remote_log::{EncodeJob, LogCommand, WalTicket};
 pub use self::coordinator_state::CoordinatorConfig;
 use self::coordinator_state::{Coordinators, WriteBatch};
 use self::dirs::LogDirs;
+use self::mirror_state::{MirrorTask, MirroredLeader};
 use self::partition::LocalPartition;
 use self::pending::{Connection, DelayedFetch, FollowerWrite, HeldProduce, InFlight, LogMoves, RequestKey};
 use self::share_state::{ShareState, ShareTask};
@@ -106,6 +110,7 @@ pub struct Config {
     pub cleaner: Option<CleanerLimits>,
     pub retention: Option<RetentionPlan>,
     pub tiering: Option<TieringPlan>,
+    pub mirror: Option<MirrorLinks>,
     /// The static configuration, which has the defaults of tiered topics.
     pub node: Arc<metadata::config::NodeConfig>,
     /// If set, logs move between log directories during the run.
@@ -156,6 +161,10 @@ enum Task {
     /// Notifies a coordinator of markers that were not sent to any broker.
     MarkerResult((PartitionId, LeaderEpoch), MarkerResult),
     Share(ShareTask),
+    /// The mirrored partitions start their next steps.
+    PollMirror,
+    /// A step of the mirrored partition with this number ends.
+    Mirror(PartitionId, u64, MirrorTask),
     /// The next object of the write-ahead log is read from the logs.
     EncodeWal(WalTicket, EncodeJob),
     /// A command reaches the log of a diskless partition.
@@ -216,6 +225,7 @@ pub struct Broker {
     coordinators: Option<Coordinators>,
     share: ShareState,
     tiering: Tiering,
+    mirrored: BTreeMap<PartitionId, MirroredLeader>,
     moves: LogMoves,
     cleaner_run: Option<CleanerRun>,
     /// If set, the cleaner starts no new pass.
@@ -298,6 +308,7 @@ impl Broker {
             delayed_fetches: VecDeque::new(),
             share: ShareState::default(),
             tiering: Tiering::new(config.me, config.tiering, &mut rng),
+            mirrored: BTreeMap::new(),
             moves: LogMoves::default(),
             cleaner_run: None,
             cleaner_paused: false,
@@ -411,6 +422,9 @@ fn periodic_tasks(config: &Config, now: Duration) -> EventQueue<Task> {
     }
     if config.retention.is_some() || config.tiering.is_some() {
         tasks.schedule(now, Task::Retention);
+    }
+    if config.mirror.is_some() {
+        tasks.schedule(now, Task::PollMirror);
     }
     if config.moves_logs {
         tasks.schedule(now, Task::MoveLogs);

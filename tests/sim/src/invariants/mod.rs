@@ -28,6 +28,7 @@ mod leader_after_healing;
 mod leader_completeness;
 mod local_deletion_is_copied;
 mod min_isr_enforced;
+mod mirror_is_source_history;
 mod newest_image;
 mod no_aborted_read;
 mod no_alarm;
@@ -112,5 +113,6 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<diskless_records_are_stored::DisklessRecordsAreStored>::default(),
         Box::<wal_end_is_final::WalEndIsFinal>::default(),
         Box::<wal_within_limits::WalWithinLimits>::default(),
+        Box::<mirror_is_source_history::MirrorIsSourceHistory>::default(),
     ]
 }

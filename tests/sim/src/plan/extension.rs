@@ -47,6 +47,8 @@ pub enum Extension {
     Tiering,
     /// Diskless topics. They need [`Self::Tiering`].
     Diskless,
+    /// A mirror and its source.
+    Mirror,
 }
 
 impl Extension {
@@ -74,6 +76,7 @@ impl Extension {
         Self::ShareGroups,
         Self::Tiering,
         Self::Diskless,
+        Self::Mirror,
     ];
 
     /// The name on the command line.
@@ -102,6 +105,7 @@ impl Extension {
             Self::ShareGroups => "share-groups",
             Self::Tiering => "tiering",
             Self::Diskless => "diskless",
+            Self::Mirror => "mirror",
         }
     }
 

@@ -6,6 +6,7 @@ mod consumer_group;
 mod diskless;
 mod extension;
 mod fault_kind;
+mod mirror;
 mod retention;
 mod share_group;
 mod tiering;
@@ -14,6 +15,7 @@ pub use self::consumer_group::ConsumerGroupPlan;
 pub use self::diskless::{DisklessPlan, TopicKind};
 pub use self::extension::Extension;
 pub use self::fault_kind::FaultKind;
+pub use self::mirror::MirrorPlan;
 pub use self::retention::RetentionPlan;
 pub use self::share_group::ShareGroupPlan;
 pub use self::tiering::{TieringMode, TieringPlan};
@@ -33,6 +35,8 @@ use crate::rng::Rng;
 const FIRST_TIERED_SEED: u64 = 1000;
 /// The same for diskless topics.
 const FIRST_DISKLESS_SEED: u64 = 15_900_000;
+/// The same for mirrors.
+const FIRST_MIRROR_SEED: u64 = 20_108_000;
 
 /// A scheduled fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,6 +111,8 @@ pub struct Constraints {
     pub tiered: bool,
     /// Give every run diskless topics.
     pub diskless: bool,
+    /// Give every run a mirror.
+    pub mirror: bool,
 }
 
 /// The plan of a whole run.
@@ -153,6 +159,8 @@ pub struct Plan {
     pub retention: Option<RetentionPlan>,
     /// Tiered topics; some runs have them.
     pub tiering: Option<TieringPlan>,
+    /// A mirror; some runs have one.
+    pub mirror: Option<MirrorPlan>,
     /// If set, brokers start on an older release.
     pub upgrades: bool,
     /// If set, unclean elections are allowed. Few runs set it.
@@ -221,6 +229,7 @@ impl Plan {
             upgrades: is_enabled(seed, limits, FaultKind::Upgrade, 150),
             unclean: false,
             tiering: None,
+            mirror: None,
             witnesses: !limits.without.contains(&Extension::Witnesses),
             leases: !limits.without.contains(&Extension::Leases) && Rng::new(seed, "leases").per_mille(600),
             has_benign_faults: false,
@@ -234,6 +243,7 @@ impl Plan {
             plan.allow_unclean();
         }
         plan.add_object_store(limits);
+        plan.add_mirror(limits);
         match limits.benign_faults {
             true => plan.generate_benign_faults(limits),
             false => plan.generate_faults(seed, limits),
@@ -264,6 +274,14 @@ impl Plan {
             self.add_diskless();
         } else if is_tiered(self.seed, limits) {
             self.add_tiering();
+        }
+    }
+
+    fn add_mirror(&mut self, limits: &Constraints) {
+        let is_selected =
+            FIRST_MIRROR_SEED <= self.seed && Rng::new(self.seed, "with a mirror").per_mille(250);
+        if (limits.mirror || is_selected) && !self.unclean && !limits.without.contains(&Extension::Mirror) {
+            self.mirror = Some(MirrorPlan::generate(self.seed, self.safety));
         }
     }
 
@@ -410,7 +428,7 @@ impl Plan {
             .map(|fault| format!("{}@{:.1}s", fault.kind.name(), fault.at.as_secs_f32()))
             .collect();
         format!(
-            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}{}{}{}, {}+{} producers, {} readers, groups of {:?}{}, {:.1}s\n  faults: {}",
+            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}{}{}{}{}, {}+{} producers, {} readers, groups of {:?}{}, {:.1}s\n  faults: {}",
             self.seed,
             self.topology.controllers,
             self.topology.brokers,
@@ -431,6 +449,7 @@ impl Plan {
                 Some(_) => ", partly diskless",
                 None => self.tiering.map_or("", |_| ", tiered"),
             },
+            self.mirror.map_or("", |_| ", a mirror"),
             self.idempotent,
             self.non_idempotent,
             self.consumers,

@@ -7,7 +7,7 @@ use metadata::tiering::INTERNAL_TOPICS;
 use remote_log::{PackSettings, RemoteSettings};
 
 use super::diskless::{DisklessPlan, TopicKind};
-use crate::message::LEDGER;
+use crate::message::{LEDGER, MIRRORED};
 use crate::rng::Rng;
 
 /// Two plain topics at most, and the topic of the transactions.
@@ -99,7 +99,8 @@ impl TieringPlan {
     /// Returns true if the log start offset of a topic may move.
     #[must_use]
     pub fn may_delete_records(&self, topic: &str) -> bool {
-        (self.deletes_plain_records && !INTERNAL_TOPICS.contains(&topic)) || topic == LEDGER
+        (self.deletes_plain_records && !INTERNAL_TOPICS.contains(&topic))
+            || [LEDGER, MIRRORED].contains(&topic)
     }
 
     /// Returns the overrides that put the topic with this index and name into a mode.

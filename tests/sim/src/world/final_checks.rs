@@ -171,7 +171,9 @@ impl World {
                 }
             }
         }
-        self.lagging_client(image).or_else(|| self.lagging_remote_log())
+        self.lagging_client(image)
+            .or_else(|| self.lagging_mirror(image))
+            .or_else(|| self.lagging_remote_log())
     }
 
     fn lagging_client(&self, image: &Image) -> Option<String> {

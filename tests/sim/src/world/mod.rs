@@ -14,6 +14,8 @@ mod final_checks;
 mod group_members;
 mod isr_loss;
 mod log_moves;
+mod mirror;
+mod node_slot;
 mod object_store;
 mod outputs;
 mod reassignment;
@@ -28,7 +30,7 @@ mod txn_clients;
 mod upgrade;
 mod whole_logs;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,8 +39,9 @@ use host::{SimDisk, WallMs};
 use ids::{BrokerId, ControllerId, MetadataOffset, PartitionId, Term};
 use metadata::image::Image;
 
+use self::node_slot::{Admission, NodeSlot, admit, step, take_stalled};
 use self::tiering_state::{StoreArrival, TieringState};
-use crate::broker::{Broker, LineageFile};
+use crate::broker::{Broker, LineageFile, MirrorLinks};
 use crate::client::{Consumer, GroupClient, Producer, ProducerKind, TxnClient};
 use crate::controller::Controller;
 use crate::coverage::{Coverage, Mark};
@@ -47,7 +50,7 @@ use crate::event_queue::EventQueue;
 use crate::invariants::{self, Invariant};
 use crate::message::{CallKey, NodeId, NodeResponse, StreamKey};
 use crate::network::Network;
-use crate::node::{Input, Process, QuorumEvent, SimTime};
+use crate::node::{Input, QuorumEvent, SimTime};
 use crate::plan::{Fault, Plan};
 use crate::quorum::{self, Quorum};
 use crate::rng::Rng;
@@ -87,22 +90,10 @@ enum WorldEvent {
     IsrLoss(steps::IsrLossStep),
     /// An operator tries to accept a metadata rollback.
     AcceptRollback,
+    /// The source of the mirror and its operator take a step.
+    Mirror,
     Heal,
     CheckConvergence,
-}
-
-/// The state of one node in the world.
-struct NodeSlot<P> {
-    boot: u32,
-    process: Option<P>,
-    paused_until: Duration,
-    /// The end of a stall that affects only a controller's driver.
-    busy_until: Duration,
-    /// Inputs that arrived during a pause, in order.
-    stalled: VecDeque<Input>,
-    /// The earliest scheduled tick.
-    tick_at: Option<Duration>,
-    wall_offset_ms: i64,
 }
 
 /// The failure of a run.
@@ -183,6 +174,7 @@ pub struct World {
     /// The newest committed image.
     latest_image: Arc<Image>,
     tiering: TieringState,
+    mirror: Option<MirrorLinks>,
     healed: bool,
     done: bool,
     verdict: Option<crate::oracle::Verdict>,
@@ -239,6 +231,7 @@ impl World {
             unclean_elections: BTreeMap::new(),
             latest_image: Arc::default(),
             tiering: TieringState::new(seed),
+            mirror: plan.mirror.map(|it| MirrorLinks::new(it, seed)),
             healed: false,
             done: false,
             verdict: None,
@@ -317,6 +310,9 @@ impl World {
         }
         for (index, fault) in self.plan.faults.clone().into_iter().enumerate() {
             self.queue.schedule(fault.at, WorldEvent::Fault(index));
+        }
+        if self.mirror.is_some() {
+            self.queue.schedule(Duration::from_secs(1), WorldEvent::Mirror);
         }
         self.queue.schedule(self.plan.safety, WorldEvent::Heal);
     }
@@ -442,6 +438,7 @@ impl World {
             WorldEvent::Upgrade(step) => self.step_upgrade(step),
             WorldEvent::IsrLoss(step) => self.step_isr_loss(step),
             WorldEvent::AcceptRollback => self.accept_rollback(),
+            WorldEvent::Mirror => self.step_mirror(),
             WorldEvent::Heal => self.heal(),
             WorldEvent::CheckConvergence => self.check_convergence(),
         }
@@ -573,12 +570,13 @@ impl World {
     }
 
     fn start_broker(&mut self, id: i32) {
-        let config = setup::broker_config(
+        let mut config = setup::broker_config(
             &self.plan,
             id,
             self.supported_features(id),
             self.lineages[&id].clone(),
         );
+        config.mirror.clone_from(&self.mirror);
         let disks = self.disks[&id].clone();
         let now = self.now;
         let Some(slot) = self.brokers.get_mut(&id) else {
@@ -705,86 +703,4 @@ impl World {
             self.queue.schedule(at, WorldEvent::CallTimeout(call));
         }
     }
-}
-
-impl<P> NodeSlot<P> {
-    fn empty() -> Self {
-        Self {
-            boot: 0,
-            process: None,
-            paused_until: Duration::ZERO,
-            busy_until: Duration::ZERO,
-            stalled: VecDeque::new(),
-            tick_at: None,
-            wall_offset_ms: 0,
-        }
-    }
-
-    fn running(process: P) -> Self {
-        Self {
-            process: Some(process),
-            ..Self::empty()
-        }
-    }
-}
-
-enum Admission {
-    Gone(Input),
-    /// The input was queued. For the first queued input, holds the time to resume.
-    Stalled(Option<Duration>),
-    Ready(i64, Input),
-}
-
-fn admit<P>(slot: Option<&mut NodeSlot<P>>, boot: u32, now: Duration, input: Input) -> Admission {
-    match slot {
-        Some(slot) if slot.boot == boot && slot.process.is_some() => {
-            if slot.paused_until <= now && slot.stalled.is_empty() {
-                return Admission::Ready(slot.wall_offset_ms, input);
-            }
-            let is_first = slot.stalled.is_empty();
-            slot.stalled.push_back(input);
-            Admission::Stalled(is_first.then_some(slot.paused_until))
-        }
-        _ => Admission::Gone(input),
-    }
-}
-
-/// Returns the end of a process's pause and, if the pause is over, its queued inputs.
-fn take_stalled<P>(slot: Option<&mut NodeSlot<P>>, boot: u32, now: Duration) -> (Duration, VecDeque<Input>) {
-    match slot {
-        Some(slot) if slot.boot == boot && slot.paused_until <= now => {
-            if slot.busy_until == slot.paused_until {
-                slot.stalled
-                    .make_contiguous()
-                    .sort_by_key(Input::busy_driver_priority);
-            }
-            (slot.paused_until, std::mem::take(&mut slot.stalled))
-        }
-        Some(slot) if slot.boot == boot => (slot.paused_until, VecDeque::new()),
-        _ => (Duration::ZERO, VecDeque::new()),
-    }
-}
-
-/// Passes an input to a process. Returns its outputs and any tick to schedule.
-fn step<P: Process>(
-    slot: Option<&mut NodeSlot<P>>,
-    at: SimTime,
-    input: Input,
-) -> (Vec<crate::node::Output>, Option<Duration>) {
-    let Some(slot) = slot else {
-        return (Vec::new(), None);
-    };
-    let Some(process) = &mut slot.process else {
-        return (Vec::new(), None);
-    };
-    let outputs = process.handle_input(at, input);
-    // An overdue tick must not keep time from advancing.
-    let next_tick = process
-        .next_tick()
-        .map(|next| next.max(at.elapsed + Duration::from_micros(100)));
-    let tick = next_tick.filter(|next_tick| slot.tick_at.is_none_or(|scheduled| *next_tick < scheduled));
-    if tick.is_some() {
-        slot.tick_at = tick;
-    }
-    (outputs, tick)
 }

@@ -105,6 +105,7 @@ impl World {
     pub(super) fn track_tiering(&mut self, event: &TieringEvent) {
         match event {
             TieringEvent::Committed(partition, batches) => {
+                self.track_remote_batches(*partition, batches);
                 let records = batches.iter().flat_map(|batch| {
                     client::decode_records(*partition, Offset::ZERO, batch.bytes.clone()).0
                 });

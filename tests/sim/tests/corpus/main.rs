@@ -6,6 +6,7 @@
 )]
 
 mod diskless;
+mod mirrors;
 mod share_groups;
 mod tiering;
 

@@ -60,6 +60,10 @@ const fn by_share_group_sim(name: &'static str, property: &'static str) -> Mutan
     by_sim_with(name, "--only worker-crash,crash,isolate", property)
 }
 
+const fn by_mirror_sim(name: &'static str, property: &'static str) -> Mutant {
+    by_sim_with(name, "--mirror --only crash,hand-over --without groups", property)
+}
+
 /// A mutant that a test catches. `package` and `program` are as in `cargo test -p PACKAGE --test PROGRAM`.
 const fn by_test(
     name: &'static str,
@@ -82,6 +86,8 @@ const fn by_test(
 const FEW: u64 = 20;
 /// Seeds for a mutant that needs some luck.
 const MANY: u64 = 100;
+
+const MIRROR_HISTORY: &str = "a mirror is one history of its source";
 
 const DRIVER: (&str, &str) = ("controller-core", "it");
 const FOLLOWER: (&str, &str) = ("broker-core", "properties");
@@ -357,6 +363,11 @@ pub const ALL: &[Mutant] = &[
         "--diskless --only cut-controllers,flaky-store,store-outage --topology 1+3 --without groups",
         "every pointer leads to objects that exist",
     ),
+    by_mirror_sim("mirror_skips_comparison", MIRROR_HISTORY),
+    by_mirror_sim("mirror_sends_no_epoch", MIRROR_HISTORY),
+    by_mirror_sim("mirror_trusts_stale_leader", MIRROR_HISTORY),
+    by_mirror_sim("mirror_ignores_topic_id", "convergence after healing"),
+    by_mirror_sim("mirrored_transactions_stay_open", "convergence after healing"),
     by_sim_with(
         "fenced_offsets_accepted",
         "--only isolate",

@@ -25,22 +25,30 @@ impl Broker {
         appended: AppendInfo,
         out: &mut Vec<Output>,
     ) {
-        let local = &self.partitions[&partition];
-        if let Some(wal) = &mut self.tiering.wal
-            && local.replica.assignment().is_diskless()
-            && appended.outcome == AppendOutcome::Written
-        {
-            out.push(Output::Observe(Observation::Tiering(
-                TieringEvent::AppendAdmitted(wal.status()),
-            )));
-            wal.on_appended(&Appended {
+        if appended.outcome == AppendOutcome::Written {
+            let written = Appended {
                 partition,
                 leader_epoch,
                 offsets: appended.first_offset..appended.last_offset.next(),
                 size_bytes: appended.size_bytes,
                 is_urgent: batch.header.attributes.is_control()
-                    || local.name.topic == TRANSACTION_STATE_TOPIC,
-            });
+                    || self.partitions[&partition].name.topic == TRANSACTION_STATE_TOPIC,
+            };
+            self.push_to_wal(&written, out);
+        }
+    }
+
+    pub(in crate::broker) fn push_to_wal(&mut self, written: &Appended, out: &mut Vec<Output>) {
+        if let Some(wal) = &mut self.tiering.wal
+            && self.partitions[&written.partition]
+                .replica
+                .assignment()
+                .is_diskless()
+        {
+            out.push(Output::Observe(Observation::Tiering(
+                TieringEvent::AppendAdmitted(wal.status()),
+            )));
+            wal.on_appended(written);
             self.tiering.wal_polled_with = None;
         }
     }

@@ -3,6 +3,7 @@
 mod consumer_groups;
 mod coordinators;
 mod diskless;
+mod mirrors;
 mod restarts;
 mod share_groups;
 mod tiering;

@@ -1,0 +1,151 @@
+//! Runs the source of a mirror and its operator, and checks that the mirror has caught up.
+
+use std::time::Duration;
+
+use controller_core::command::Command;
+use ids::{Offset, PartitionId};
+use metadata::config::Secret;
+use metadata::feature::RequiredLevel;
+use metadata::image::Image;
+use metadata::mirror::{
+    MirrorAction, MirrorCommand, MirrorSettings, MirrorState, SourceChanges, SourceTopic, StopCause,
+};
+use partition_log::{Log, mirrored_header};
+use wire::batch::Batch;
+
+use super::{World, WorldEvent};
+use crate::coverage::Mark;
+use crate::message::{MIRROR, MIRRORED};
+use crate::mirror_source::Source;
+use crate::observation::Observation;
+use crate::plan::MirrorPlan;
+use crate::setup;
+
+const STEP_INTERVAL: Duration = Duration::from_millis(150);
+const PAUSE: Duration = Duration::from_secs(2);
+
+impl World {
+    pub(super) fn step_mirror(&mut self) {
+        let (Some(links), Some(plan)) = (self.mirror.clone(), self.plan.mirror) else {
+            return;
+        };
+        self.queue.schedule(self.now + STEP_INTERVAL, WorldEvent::Mirror);
+        let wall_ms = self.sim_time(0).wall_ms;
+        let events = links.source.borrow_mut().step(self.now, wall_ms, self.healed);
+        for event in events {
+            self.observe(&Observation::MirrorSource(event));
+        }
+        for cause in self.latest_image.mirrors.stopped.values() {
+            self.coverage.hit(match cause {
+                StopCause::Truncated(_) => Mark::MirrorFoundTruncation,
+                StopCause::Recreated => Mark::MirrorFoundNewTopic,
+                StopCause::MissedMarker(_) => Mark::MirrorMissedMarker,
+            });
+        }
+        let action = self.next_mirror_action(&plan, &links.source.borrow());
+        if let Some((active, action)) = self.active().zip(action) {
+            let command = Box::new(MirrorCommand {
+                mirror: MIRROR.to_owned(),
+                source_cluster_id: "source".to_owned(),
+                action,
+            });
+            let entropy = self.rng.next_u128();
+            self.send_command(active, Command::AlterMirror { command, entropy });
+        }
+    }
+
+    /// Returns the command that the operator, or the broker that follows the source's topics, still has to send.
+    fn next_mirror_action(&self, plan: &MirrorPlan, source: &Source) -> Option<MirrorAction> {
+        let image = &self.latest_image;
+        let Some(mirror) = image.mirrors.by_name.get(MIRROR) else {
+            let mut settings = MirrorSettings::default();
+            (settings.client).insert(
+                "bootstrap.servers".to_owned(),
+                Secret::new("source:9092".to_owned()),
+            );
+            settings.topics.insert(MIRRORED.to_owned());
+            settings.replication_factor = i32::try_from(self.plan.replication).ok();
+            return (RequiredLevel::FOR_MIRRORS.is_met(image)).then_some(MirrorAction::Create(settings));
+        };
+        let state = match (plan.promoted_at, plan.paused_at) {
+            (Some(at), _) if at <= self.now => MirrorState::Promoted,
+            (_, Some(at)) if (at..at + PAUSE).contains(&self.now) => MirrorState::Paused,
+            _ => MirrorState::Running,
+        };
+        if mirror.state != state {
+            return Some(MirrorAction::SetState(state));
+        }
+        let is_outdated = image.topic_by_name(MIRRORED).is_none_or(|topic| {
+            let origin = image.mirrors.topics.get(&topic.id);
+            origin.is_some_and(|it| it.source_id == Some(source.topic_id))
+                && topic.partitions.len() < source.partition_count() as usize
+        });
+        let topics = vec![SourceTopic {
+            name: MIRRORED.to_owned(),
+            id: Some(source.topic_id),
+            partitions: source.partition_count(),
+            replication_factor: 3,
+            configs: setup::topic_configs(&self.plan, 1, MIRRORED),
+        }];
+        let changes = SourceChanges {
+            topics,
+            ..SourceChanges::default()
+        };
+        (is_outdated && state == MirrorState::Running).then_some(MirrorAction::Follow(changes))
+    }
+
+    pub(super) fn track_remote_batches(&mut self, id: PartitionId, batches: &[Batch]) {
+        if let Some(links) = &self.mirror {
+            let headers = batches.iter().map(|it| it.header);
+            (links.remote_batches.borrow_mut())
+                .extend(headers.map(|it| ((id, Offset(it.last_offset()).next()), it)));
+        }
+    }
+
+    /// Describes a partition that has neither caught up nor stopped, or that has an open transaction after its promotion.
+    pub(super) fn lagging_mirror(&self, image: &Image) -> Option<String> {
+        let source = self.mirror.as_ref()?.source.borrow();
+        if let Some(action) = self.next_mirror_action(&self.plan.mirror?, &source) {
+            return Some(format!("the mirror still needs {action:?}"));
+        }
+        let topic = image.topic_by_name(MIRRORED)?;
+        topic.partitions.iter().find_map(|(&index, state)| {
+            let id = PartitionId {
+                topic: topic.id,
+                index,
+            };
+            let process = self.brokers.get(&state.leader?.0)?.process.as_ref()?;
+            let (_, _, log) = process.partitions().find(|(hosted, ..)| *hosted == id)?;
+            let problem = match image.mirrors.is_read_only(topic.id) {
+                true if image.mirrors.stopped.contains_key(&id) => None,
+                true => self.difference_from_source(id, log, &source),
+                false => log
+                    .open_transactions()
+                    .next()
+                    .map(|it| format!("{it:?} is still open")),
+            };
+            Some(format!("{MIRRORED}-{index}: {}", problem?))
+        })
+    }
+
+    fn difference_from_source(&self, id: PartitionId, log: &Log, source: &Source) -> Option<String> {
+        let expected = source.current_log(id.index)?;
+        if self.latest_image.mirrors.topics.get(&id.topic)?.source_id != Some(source.topic_id) {
+            return Some("it has not noticed the source's new topic".to_owned());
+        }
+        // The topic's own retention may have deleted more than the source's.
+        let (start, end) = (log.log_start(), log.log_end());
+        if start < expected.offsets.start || end != expected.offsets.end {
+            return Some(format!(
+                "it has {start}..{end}, and the source {:?}",
+                expected.offsets
+            ));
+        }
+        let last = expected.batches.last().filter(|_| start < end)?;
+        let served = self.served_batches(id, log);
+        let is_same = served
+            .last()
+            .is_some_and(|it| it.header.crc == mirrored_header(last).crc);
+        (!is_same).then(|| "its last batch is not the source's".to_owned())
+    }
+}

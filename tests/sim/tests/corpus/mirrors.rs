@@ -1,0 +1,25 @@
+//! Seeds with a mirror.
+
+use sim::corpus;
+use sim::coverage::Coverage;
+use sim::plan::{Constraints, Extension};
+
+use super::assert_passes_as_given;
+
+#[test]
+fn mirrors_survive_faults_on_both_sides_and_reach_every_mark() {
+    let mut coverage = Coverage::default();
+    for seed in 1..=18 {
+        let limits = Constraints {
+            without: vec![Extension::Groups],
+            mirror: true,
+            tiered: seed % 6 == 0,
+            diskless: seed % 6 == 1,
+            ..Constraints::default()
+        };
+        coverage.merge(&assert_passes_as_given(seed, &limits).coverage);
+    }
+    for mark in corpus::MIRROR_MARKS {
+        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
+    }
+}
