@@ -30,6 +30,7 @@ mod import;
 mod kills;
 mod membership;
 mod metrics;
+mod mirrors;
 mod offsets;
 mod pods;
 mod racks;

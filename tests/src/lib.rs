@@ -22,6 +22,7 @@ pub mod http_probe;
 pub mod kafka;
 pub mod librdkafka_metadata;
 pub mod load;
+pub mod mirror;
 pub mod namespace;
 pub mod oauth_server;
 pub mod process;

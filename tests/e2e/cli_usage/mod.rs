@@ -5,7 +5,7 @@ mod files;
 mod managing;
 mod reading;
 mod reassignments;
-mod session;
+pub mod session;
 mod tool_output;
 mod transactions;
 mod unresponsive;

@@ -2,7 +2,7 @@
 
 mod access;
 mod changes;
-mod fixture;
+pub mod fixture;
 mod groups;
 mod guard;
 mod outages;
