@@ -132,12 +132,24 @@ pub fn tiered_storage_jars() -> Result<PathBuf> {
     profile_jars("tiered", "-DincludeClassifiers=test-fixtures")
 }
 
+/// Returns the directory of the jars of an older release.
+pub fn jars_of(release: &str) -> Result<PathBuf> {
+    cached_jars(&format!("kafka-{release}"), &[&format!("-Dkafka={release}")])
+}
+
 fn profile_jars(profile: &str, filter: &str) -> Result<PathBuf> {
-    let dir = cache()?.join(format!("kafka-{profile}-{RELEASE}"));
+    cached_jars(
+        &format!("kafka-{profile}-{RELEASE}"),
+        &[&format!("-P{profile}"), filter],
+    )
+}
+
+fn cached_jars(name: &str, choice: &[&str]) -> Result<PathBuf> {
+    let dir = cache()?.join(name);
     if !dir.exists() {
         fs::create_dir_all(cache()?)?;
         let unfinished = tempfile::tempdir_in(cache()?)?;
-        fetch(unfinished.path(), &[&format!("-P{profile}"), filter])?;
+        fetch(unfinished.path(), choice)?;
         fs::rename(unfinished.path(), &dir)?;
     }
     Ok(dir)

@@ -17,6 +17,7 @@ mod group_clusters;
 pub mod host_faults;
 pub mod kubernetes;
 pub mod membership;
+pub mod mirrors;
 pub mod mutants;
 pub mod partitions;
 pub mod roll;

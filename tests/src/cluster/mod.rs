@@ -87,7 +87,7 @@ impl ClusterBuilder {
         self
     }
 
-    /// Takes the binaries from `dir`.
+    /// Takes the binaries, or Apache Kafka's jars, from `dir`.
     pub fn binaries(mut self, dir: PathBuf) -> ClusterBuilder {
         self.binaries = Some(dir);
         self
@@ -201,7 +201,9 @@ impl ClusterBuilder {
 
     fn program(&self, id: NodeId) -> Result<Program> {
         if self.apache_kafka {
-            return Ok(Program::ApacheKafka(kafka::jars()?));
+            return Ok(Program::ApacheKafka(
+                self.binaries.clone().map_or_else(kafka::jars, Ok)?,
+            ));
         }
         let name = if id.0 > 100 {
             "millrace-controller"
