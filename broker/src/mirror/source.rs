@@ -106,6 +106,14 @@ impl Source {
         self.brokers.lock().keys().copied().collect()
     }
 
+    /// Returns true if the newest metadata has a broker with this address.
+    pub fn has_broker_at(&self, host: &str, port: u16) -> bool {
+        self.brokers
+            .lock()
+            .values()
+            .any(|it| it.host == host && it.port == port)
+    }
+
     /// Fetches the metadata of these topics, or of all, from the first broker that responds.
     ///
     /// # Errors

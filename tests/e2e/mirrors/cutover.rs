@@ -139,6 +139,8 @@ fn topics_partitions_configs_log_starts_and_offsets_follow() {
 fn a_paused_or_throttled_mirror_shows_its_lag_and_is_not_promoted() {
     let (source, standby) = (start_source(builder(1)), builder(1).start().unwrap());
     create_mirror(&source, &standby, "");
+    let of_itself = format!("mirror create loop --include .* --source {}", standby.bootstrap());
+    run(&standby, &of_itself).expect_exit(1, "the source is this cluster");
     let console = Console::start(&standby.bootstrap(), &[]).unwrap();
     wait_for_output(&standby, "explain topic orders", "mirror m copies it from");
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use metadata::mirror::{MirrorAction, MirrorCommand};
+use metadata::mirror::{MirrorAction, MirrorCommand, MirrorSettings};
 use metadata::security::Operation;
 use millrace_proto::v1;
 use server::configs::incremental_alter_configs;
@@ -15,6 +15,7 @@ use wire::messages::incremental_alter_configs::{
 
 use crate::handlers::context::RequestContext;
 use crate::mirror::source::Source;
+use crate::node::Node;
 
 const TIMEOUT_MS: i32 = 20_000;
 
@@ -56,16 +57,9 @@ async fn alter(ctx: &RequestContext, encoded: &[u8]) -> Result<(), (ErrorCode, S
         settings
             .validate()
             .map_err(|reason| (ErrorCode::INVALID_CONFIG, reason))?;
-        let metadata = Source::new(settings, None, Arc::clone(&ctx.node.clock))
-            .metadata(Some(Vec::new()))
-            .await;
-        let unreachable = |reason| {
-            (
-                ErrorCode::INVALID_CONFIG,
-                format!("broker {} cannot use the source: {reason}", ctx.node.id),
-            )
-        };
-        command.source_cluster_id = metadata.map_err(unreachable)?.cluster_id;
+        command.source_cluster_id = identify_source(&ctx.node, settings)
+            .await
+            .map_err(|reason| (ErrorCode::INVALID_REQUEST, reason))?;
     }
     let request = v1::AlterMirrorRequest {
         caller: Some(ctx.caller()),
@@ -78,4 +72,28 @@ async fn alter(ctx: &RequestContext, encoded: &[u8]) -> Result<(), (ErrorCode, S
     }
     ctx.wait_until_visible(reply.visible_at, TIMEOUT_MS).await;
     Ok(())
+}
+
+/// Returns the source's cluster ID.
+async fn identify_source(node: &Node, settings: &MirrorSettings) -> Result<String, String> {
+    let source = Source::new(settings, None, Arc::clone(&node.clock));
+    let metadata = source.metadata(Some(Vec::new())).await;
+    let cluster_id = metadata
+        .map_err(|reason| format!("broker {} cannot use the source: {reason}", node.id))?
+        .cluster_id;
+    // A cluster that was restored from the source's backup has its ID, but other addresses.
+    let image = Arc::clone(&node.published.load().image);
+    let mut endpoints = image
+        .brokers
+        .get(&node.id)
+        .into_iter()
+        .flat_map(|it| &it.endpoints);
+    match *cluster_id == *node.published.load().cluster_id
+        && endpoints.any(|it| source.has_broker_at(&it.host, it.port))
+    {
+        true => Err(
+            "the source is this cluster; --bootstrap must name the cluster that gets the copies".to_owned(),
+        ),
+        false => Ok(cluster_id),
+    }
 }
