@@ -7,7 +7,7 @@ use tests::wait;
 
 use super::fixture::{append, commit, millrace, millrace_with_input, small_cluster};
 
-const PAGES: [&str; 16] = [
+const PAGES: [&str; 17] = [
     "/",
     "/topics",
     "/topic?name=orders",
@@ -17,6 +17,7 @@ const PAGES: [&str; 16] = [
     "/groups",
     "/group?name=billing",
     "/transactions",
+    "/mirrors",
     "/security",
     "/security/explain",
     "/history",

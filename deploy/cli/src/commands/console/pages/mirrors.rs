@@ -7,7 +7,9 @@ use crate::cluster::mirrors::{MirrorLag, MirrorView, MirroredPartition};
 use crate::commands::console::request::{ClusterView, PageRequest};
 use crate::commands::console::ui::format;
 use crate::commands::console::ui::href::Href;
-use crate::commands::console::ui::markup::{Markup, Tone, badge, link, meter, muted, or_dash, prose, text};
+use crate::commands::console::ui::markup::{
+    Markup, Tone, badge, link, muted, or_dash, progress, prose, text,
+};
 use crate::commands::console::ui::page::{Page, PageError};
 use crate::commands::console::ui::panels::{Card, notice, paragraph, stats};
 use crate::commands::console::ui::table::Table;
@@ -83,9 +85,6 @@ fn lag_cells(partitions: &[MirroredPartition]) -> [Markup; 3] {
     [
         or_dash(lag.lag_records.map(format::count)),
         or_dash(lag.lag_seconds.map(|seconds| format_duration(millis(seconds)))),
-        lag.percent_copied.map_or_else(
-            || muted("–"),
-            |percent| meter(percent, 100, &format!("{percent}%")),
-        ),
+        lag.percent_copied.map_or_else(|| muted("–"), progress),
     ]
 }

@@ -101,6 +101,8 @@ enum Inline<'a> {
     Prose { parts: Vec<&'a str> },
     #[template(block = "meter")]
     Meter { percent: u64, label: &'a str },
+    #[template(block = "progress")]
+    Progress { percent: u64 },
 }
 
 /// Returns plain text, with its control characters made visible.
@@ -163,6 +165,11 @@ pub fn prose(message: &str) -> Markup {
 pub fn meter(used: u64, total: u64, label: &str) -> Markup {
     let percent = (u128::from(used) * 100 / u128::from(total.max(1))).min(100) as u64;
     Markup::of(&Inline::Meter { percent, label })
+}
+
+/// Returns a progress bar with its percentage.
+pub fn progress(percent: u64) -> Markup {
+    Markup::of(&Inline::Progress { percent })
 }
 
 #[cfg(test)]
