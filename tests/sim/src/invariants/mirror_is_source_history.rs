@@ -11,6 +11,7 @@ use super::newest_image::NewestImage;
 use crate::message::MIRRORED;
 use crate::mirror_source::{BatchId, SourceEvent};
 use crate::observation::{Observation, StoredBatch};
+use crate::store::TieringEvent;
 
 /// Compares each committed batch with the source's events.
 #[derive(Default)]
@@ -37,6 +38,8 @@ struct LocalCopy {
     was_writable: bool,
     has_own_batches: bool,
     has_gap: bool,
+    /// The topic's own retention has deleted every record, so no batch is left that could show a truncation.
+    is_expired: bool,
 }
 
 impl LocalCopy {
@@ -61,7 +64,8 @@ impl LocalCopy {
             previous = source.previous[&skipped];
         }
         let last = self.last.replace(id);
-        match previous == last && !self.has_own_batches {
+        let is_undetectable = std::mem::take(&mut self.is_expired) && source.is_truncated;
+        match (previous == last || is_undetectable) && !self.has_own_batches {
             true => Ok(()),
             false => Err(format!("{id:?} follows {last:?}, but {previous:?} at the source")),
         }
@@ -135,6 +139,13 @@ impl Invariant for MirrorIsSourceHistory {
         }
         match observation {
             Observation::MirrorSource(event) => self.on_source_event(event),
+            Observation::Tiering(TieringEvent::StartMoved {
+                partition, log_start, ..
+            }) => {
+                if let Some(copy) = self.copies.get_mut(partition) {
+                    copy.is_expired |= copy.last.is_some() && copy.end <= *log_start;
+                }
+            }
             Observation::CommittedBatches {
                 partition, batches, ..
             } => {

@@ -3,6 +3,7 @@
 //! `LatestValueRetained` checks which ones.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use bytes::Bytes;
 use ids::{LeaderEpoch, Offset, PartitionId};
@@ -11,6 +12,7 @@ use wire::batch::{Batch, Batches};
 
 use super::Invariant;
 use super::newest_image::NewestImage;
+use crate::message::MIRRORED;
 use crate::observation::Observation;
 use crate::store::{Bucket, ResolvedLog, TieringEvent};
 
@@ -23,6 +25,18 @@ pub struct RemoteLogIsCommitted {
 }
 
 impl RemoteLogIsCommitted {
+    /// Returns true if skipping these offsets leaves out records. Only a mirror commits a log with gaps.
+    fn lacks(&self, id: PartitionId, offsets: Range<Offset>) -> bool {
+        let is_mirrored = self.newest.image.topic_names.get(MIRRORED) == Some(&id.topic);
+        !offsets.is_empty()
+            && (!is_mirrored
+                || self
+                    .committed
+                    .range((id, offsets.start)..(id, offsets.end))
+                    .next()
+                    .is_some())
+    }
+
     fn check_contents(&self, id: PartitionId, log: &RemoteLog) -> Result<(), String> {
         // `PointersResolve` reports missing objects.
         let ResolvedLog {
@@ -39,7 +53,7 @@ impl RemoteLogIsCommitted {
             {
                 // The log start offset can be within the first batch.
                 let base = Offset(batch.header.base_offset);
-                if (next < base && !is_compacted) || (base < next && 0 < size_bytes) {
+                if (!is_compacted && self.lacks(id, next..base)) || (base < next && 0 < size_bytes) {
                     return Err(format!("{id} has a batch at {base} where {next} is expected"));
                 }
                 let mut originals = self.committed.get(&(id, base)).into_iter().flatten();
@@ -50,8 +64,11 @@ impl RemoteLogIsCommitted {
                 size_bytes += batch.bytes.len() as u64;
                 last_epoch = Some(LeaderEpoch(batch.header.partition_leader_epoch));
             }
-            if entry.summary.end < next || (next < entry.summary.end && !is_compacted) {
+            if entry.summary.end < next || (!is_compacted && self.lacks(id, next..entry.summary.end)) {
                 return Err(format!("the batches of {id} end at {next} in {entry:?}"));
+            }
+            if !is_compacted {
+                next = entry.summary.end;
             }
         }
         let start = first.summary.start;

@@ -1,5 +1,6 @@
 //! Runs the source of a mirror and its operator, and checks that the mirror has caught up.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use controller_core::command::Command;
@@ -102,6 +103,17 @@ impl World {
         }
     }
 
+    /// Returns true if the partition is mirrored, and its source had no records at these offsets when they were copied.
+    pub(super) fn is_gap_of_source(&self, id: PartitionId, offsets: Range<i64>) -> bool {
+        let ends = (id, Offset(offsets.start + 1))..=(id, Offset(offsets.end));
+        let is_mirrored = self.latest_image.topic_names.get(MIRRORED) == Some(&id.topic);
+        is_mirrored
+            && self
+                .mirror
+                .as_ref()
+                .is_some_and(|it| it.remote_batches.borrow().range(ends).next().is_none())
+    }
+
     /// Describes a partition that has neither caught up nor stopped, or that has an open transaction after its promotion.
     pub(super) fn lagging_mirror(&self, image: &Image) -> Option<String> {
         let source = self.mirror.as_ref()?.source.borrow();
@@ -141,7 +153,10 @@ impl World {
                 expected.offsets
             ));
         }
-        let last = expected.batches.last().filter(|_| start < end)?;
+        let last = expected
+            .batches
+            .last()
+            .filter(|_| start.max(self.retained_from(id)) < end)?;
         let served = self.served_batches(id, log);
         let is_same = served
             .last()

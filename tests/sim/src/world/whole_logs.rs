@@ -45,6 +45,8 @@ impl World {
         let view = log.view();
         let mut batches = self.remote_batches(id, view.local_start());
         let mut from = view.local_start().max(self.retained_from(id));
+        // A log start offset within a batch makes that batch both remote and local.
+        batches.pop_if(|last| from.0 <= last.header.last_offset());
         while let Ok(Some(slice)) = view.read(from, log.bounds().high_watermark, u32::MAX, FirstBatch::Always)
             && let Ok(bytes) = slice.read()
         {
@@ -138,7 +140,9 @@ impl World {
                     served
                         .iter()
                         .try_fold(self.retained_from(id).min(log.log_end()).0, |next, batch| {
-                            (batch.header.base_offset <= next).then_some(batch.header.last_offset() + 1)
+                            let base = batch.header.base_offset;
+                            (base <= next || self.is_gap_of_source(id, next..base))
+                                .then_some(batch.header.last_offset() + 1)
                         });
                 if end != Some(log.log_end().0) {
                     return Some(format!(
