@@ -86,3 +86,18 @@ fn batches_that_overlap_the_log_or_are_corrupt_change_nothing() {
 
     assert_eq!(log.log_end(), Offset(3));
 }
+
+#[test]
+fn the_write_ahead_log_can_read_across_a_gap_and_a_batch_without_records() {
+    let (_, mut log) = new_log(LogConfig::default());
+    let mut empty = values(1);
+    empty.header.record_count = 0;
+    empty.header.update_length_and_checksum(&[]);
+    empty.bytes.truncate(HEADER_SIZE);
+    let far = 1 << 40;
+    let end = mirror(&mut log, &fetched(&[(far, empty)])).unwrap();
+
+    let (read, next) = log.view().read_verified(Offset::ZERO..end, 1_000).unwrap();
+
+    assert_eq!((read.len(), next), (HEADER_SIZE, Offset(far + 1)));
+}

@@ -14,18 +14,23 @@ use crate::segment::AbortedTxn;
 
 impl ReadView {
     /// Reads the first batches of `offsets` from one segment: up to `max_bytes`, or one larger batch. Returns them with the
-    /// offset after them. They need not be committed.
+    /// offset after them. They need not be committed, and may have no records.
     ///
     /// # Errors
     /// I/O errors; `Corrupt` if a batch is damaged.
     pub fn read_verified(&self, offsets: Range<Offset>, max_bytes: u32) -> Result<(Bytes, Offset), LogFault> {
         self.with_snapshot(|log| {
-            let index = log.segment_index(offsets.start);
-            let end = log
-                .segments
-                .get(index + 1)
-                .map_or(offsets.end, |next| next.base.min(offsets.end));
-            read_checked(&log.segments[index], &(offsets.start..end), max_bytes)
+            let (mut index, mut start) = (log.segment_index(offsets.start), offsets.start);
+            loop {
+                let next = log.segments.get(index + 1);
+                let end = next.map_or(offsets.end, |next| next.base.min(offsets.end));
+                let read = read_checked(&log.segments[index], &(start..end), max_bytes, |_| true)?;
+                // The log of a mirror can have a gap up to the next segment.
+                if !read.0.is_empty() || end == offsets.end {
+                    return Ok(read);
+                }
+                (index, start) = (index + 1, end);
+            }
         })
     }
 

@@ -120,7 +120,9 @@ impl LogSnapshot {
 
     fn excerpt(&self, offsets: Range<Offset>, max_bytes: u32) -> Result<LogExcerpt, ScanError> {
         let index = self.segment_index(offsets.start);
-        let (batches, end) = read_checked(&self.segments[index], &offsets, max_bytes)?;
+        let (batches, end) = read_checked(&self.segments[index], &offsets, max_bytes, |it| {
+            0 < it.record_count
+        })?;
         let mut epochs = (*self.epochs).clone();
         let _ = (
             epochs.truncate_from_end(end),
@@ -173,6 +175,7 @@ pub(super) fn read_checked(
     segment: &Segment,
     offsets: &Range<Offset>,
     max_bytes: u32,
+    is_kept: impl Fn(&BatchHeader) -> bool,
 ) -> Result<(Bytes, Offset), ScanError> {
     let Some(first) = segment.find(offsets.start, segment.size())? else {
         return Ok((Bytes::new(), offsets.end));
@@ -192,7 +195,7 @@ pub(super) fn read_checked(
         && (next.0..offsets.end.0).contains(&header.base_offset)
         && header.last_offset() < offsets.end.0
     {
-        if 0 < header.record_count {
+        if is_kept(&header) {
             if kept < position {
                 bytes.copy_within(position..position + header.size(), kept);
             }

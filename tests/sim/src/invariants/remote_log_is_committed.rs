@@ -67,8 +67,9 @@ impl RemoteLogIsCommitted {
             if entry.summary.end < next || (!is_compacted && self.lacks(id, next..entry.summary.end)) {
                 return Err(format!("the batches of {id} end at {next} in {entry:?}"));
             }
-            if !is_compacted {
-                next = entry.summary.end;
+            // A leader epoch can begin in a gap.
+            if !is_compacted && next < entry.summary.end {
+                (next, last_epoch) = (entry.summary.end, last_epoch.max(log.last_epoch));
             }
         }
         let start = first.summary.start;

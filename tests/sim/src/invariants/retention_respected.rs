@@ -9,6 +9,7 @@ use wire::batch::BatchHeader;
 
 use super::Invariant;
 use super::newest_image::NewestImage;
+use crate::message::MIRRORED;
 use crate::observation::Observation;
 use crate::store::{RetentionCheck, TieringEvent};
 
@@ -26,6 +27,7 @@ struct CommittedLog {
     remote_end_max: Offset,
     /// An unclean election has given offsets to other batches, so an offset no longer has one size and one age.
     has_diverged: bool,
+    is_mirrored: bool,
 }
 
 impl CommittedLog {
@@ -38,9 +40,12 @@ impl CommittedLog {
         if check.limits == RetentionLimits::default() || check.high_watermark <= self.deletable_below {
             return;
         }
+        // The log start offset of a mirror can be within a batch.
+        let previous = self.batches.range(..self.deletable_below).next_back();
+        let first = previous.filter(|(_, it)| self.deletable_below.0 <= it.last_offset());
         let batches = self
             .batches
-            .range(self.deletable_below..check.high_watermark)
+            .range(first.map_or(self.deletable_below, |(base, _)| *base)..check.high_watermark)
             .map(|(_, header)| header);
         let mut newer_bytes =
             check.uncommitted_bytes + batches.clone().map(|it| it.size() as u64).sum::<u64>();
@@ -60,7 +65,11 @@ impl CommittedLog {
     }
 
     fn check(&self, start: Offset) -> Result<(), String> {
-        match start <= self.deletable_below {
+        // The log start offset of a mirror may skip a gap of its source.
+        let previous = self.batches.range(..start).next_back();
+        let skips_only_a_gap =
+            self.is_mirrored && previous.is_none_or(|(_, it)| it.last_offset() < self.deletable_below.0);
+        match start <= self.deletable_below || skips_only_a_gap {
             true => Ok(()),
             false => Err(format!(
                 "starts at {start}, and must keep the records from {}",
@@ -98,6 +107,7 @@ impl Invariant for RetentionRespected {
         match event {
             TieringEvent::Committed(id, batches) => {
                 let log = self.logs.entry(*id).or_default();
+                log.is_mirrored = self.newest.image.topic_names.get(MIRRORED) == Some(&id.topic);
                 batches.iter().for_each(|batch| log.add(batch.header));
             }
             TieringEvent::RecordsDeleted(id, below) => {

@@ -44,7 +44,8 @@ impl World {
             });
         }
         let action = self.next_mirror_action(&plan, &links.source.borrow());
-        if let Some((active, action)) = self.active().zip(action) {
+        let active = self.active().filter(|_| self.unaccepted_rollback.is_none());
+        if let Some((active, action)) = active.zip(action) {
             let command = Box::new(MirrorCommand {
                 mirror: MIRROR.to_owned(),
                 source_cluster_id: "source".to_owned(),

@@ -7,6 +7,13 @@ use sim::plan::{Constraints, Extension};
 use super::assert_passes_as_given;
 
 #[test]
+fn a_diskless_mirror_writes_gaps_and_empty_batches_to_its_wal() {
+    for seed in [20_108_644, 20_109_621] {
+        assert_passes_as_given(seed, &Constraints::default());
+    }
+}
+
+#[test]
 fn mirrors_survive_faults_on_both_sides_and_reach_every_mark() {
     let mut coverage = Coverage::default();
     for seed in 1..=18 {
