@@ -134,7 +134,12 @@ impl LogSnapshot {
             largest_timestamp: self.segments[index]
                 .largest_timestamp()
                 .map_err(ScanError::Fault)?,
-            aborted: self.committed_aborts(offsets.start, end)?,
+            // Nothing adds aborts to a tiered segment later. After a restart, the last stable offset can have passed a
+            // transaction whose marker is still above the high watermark.
+            aborted: match self.is_diskless {
+                true => self.committed_aborts(offsets.start, end)?,
+                false => self.aborted_entries(offsets.start, end)?,
+            },
             epochs,
             producer_snapshot: match end == offsets.end {
                 true => snapshot::encode(&self.producers_before(index + 1).map_err(ScanError::Fault)?).into(),

@@ -100,3 +100,9 @@ fn dropped_segments_do_not_stop_the_recovery_from_a_rollback() {
 fn remote_records_expire_before_a_restarted_leader_has_its_high_watermark() {
     assert_passes_with_all_faults(15_881_573);
 }
+
+/// A leader that had restarted copied a segment without the abort whose marker was above its high watermark.
+#[test]
+fn a_remote_segment_has_the_aborts_that_were_not_committed_at_a_restart() {
+    assert_passes_as_given(20_109_527, &Constraints::default());
+}
