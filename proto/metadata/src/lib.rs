@@ -34,6 +34,7 @@ pub mod remote;
 pub mod replay;
 pub mod restart;
 pub mod rollback;
+mod secret;
 pub mod security;
 mod security_protocol;
 pub mod snapshot;

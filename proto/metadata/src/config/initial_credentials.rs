@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use super::error::{ConfigError, ConfigErrorKind};
 use super::node::NodeConfig;
-use super::tls::Secret;
+use crate::secret::Secret;
 use crate::security::ScramMechanism;
 use crate::security::scram::{ITERATIONS_MAX, ITERATIONS_MIN};
 

@@ -8,7 +8,7 @@ use std::fmt;
 use std::iter::Peekable;
 use std::str::Chars;
 
-use super::tls::Secret;
+use crate::secret::Secret;
 
 /// One login module with its options.
 #[derive(Clone, PartialEq, Eq)]

@@ -30,6 +30,7 @@ mod listener_keys;
 mod listeners;
 mod load;
 mod metrics_listener;
+mod mirror;
 mod node;
 mod oauthbearer;
 mod object_store;
@@ -53,6 +54,7 @@ mod value;
 mod variables;
 mod voters;
 
+pub use crate::secret::Secret;
 pub use broker::{BrokerSettings, ConnectionLimits, ReplicaFetchSettings, ReplicaSelector, TopicDefaults};
 pub use catalogue::{
     Catalogue, IGNORED_KEY_DOC, Key, KeyState, NodeRoles, Scope, UpdateMode, catalogue, env_var_name,
@@ -89,7 +91,7 @@ pub use sasl::{
     JwtSettings, SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, TokenEndpoint,
 };
 pub use tiering::{CopyLag, TieringSettings, validate_tiering_defaults};
-pub use tls::{ClientAuth, Secret, Store, StoreType, TlsSettings, TlsVersion};
+pub use tls::{ClientAuth, Store, StoreType, TlsSettings, TlsVersion};
 pub use topic::{TopicConfigRefusal, validate_topic};
 pub use topic_settings::{CleanupPolicy, Compression, TimestampType, TopicSettings};
 pub use typo_hints::is_env_var_set;

@@ -7,8 +7,9 @@ use super::error::{ConfigError, ConfigErrorKind};
 use super::jaas::JaasConfig;
 use super::sasl::{JAAS, JwtSettings, REQUIRED_SCOPES, TokenEndpoint};
 use super::sasl_scope::{SaslScope, push_once};
-use super::tls::{Secret, TlsConfigReader, TlsSettings};
+use super::tls::{TlsConfigReader, TlsSettings};
 use super::value::Value;
+use crate::secret::Secret;
 
 const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";

@@ -10,7 +10,7 @@ use super::error::{ConfigError, ConfigErrorKind};
 use super::node::{NodeConfig, Role};
 use super::store_url::{StoreUrl, is_plain_name, parse_endpoint, parse_store_url};
 use super::tiering::check_local_retention_defaults;
-use super::tls::Secret;
+use crate::secret::Secret;
 
 pub(super) const SYSTEM_ENABLE: &str = "remote.log.storage.system.enable";
 pub(super) const URL: &str = "object.store.url";

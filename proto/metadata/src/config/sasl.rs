@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::tls::{Secret, TlsSettings};
+use super::tls::TlsSettings;
+use crate::secret::Secret;
 use crate::security::ScramMechanism;
 
 /// The key that lists a listener's mechanisms.

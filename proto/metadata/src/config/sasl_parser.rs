@@ -14,8 +14,8 @@ use super::sasl::{
     SaslServerSettings,
 };
 use super::sasl_scope::{SaslScope, push_once};
-use super::tls::Secret;
 use super::value::Value;
+use crate::secret::Secret;
 
 const MAX_RECEIVE_SIZE: &str = "sasl.server.max.receive.size";
 const FAILURE_DELAY: &str = "connection.failed.authentication.delay.ms";

@@ -2,35 +2,12 @@
 //!
 //! It checks only the text. Missing or invalid files are detected when the stores are opened.
 
-use std::fmt;
 use std::path::PathBuf;
 
 use super::catalogue::{Scope, catalogue};
 use super::error::{ConfigError, ConfigErrorKind};
 use super::value::Value;
-
-/// A string that is hidden in debug output.
-#[derive(Clone, PartialEq, Eq)]
-#[doc(alias = "Password")]
-pub struct Secret(String);
-
-impl Secret {
-    /// Wraps a secret string.
-    pub fn new(text: impl Into<String>) -> Secret {
-        Secret(text.into())
-    }
-
-    /// Returns the secret. The caller must not log or display it.
-    pub fn reveal(&self) -> &str {
-        &self.0
-    }
-}
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("[hidden]")
-    }
-}
+use crate::secret::Secret;
 
 /// The format of a key store or trust store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -162,7 +139,7 @@ impl TlsConfigReader<'_> {
     }
 
     fn secret(&self, key: &str) -> Option<Secret> {
-        self.text(key).map(Secret)
+        self.text(key).map(Secret::new)
     }
 
     fn push_error(&self, errors: &mut Vec<ConfigError>, key: &str, value: Option<&str>, allowed: &str) {
@@ -173,7 +150,7 @@ impl TlsConfigReader<'_> {
     fn key_store(&self, errors: &mut Vec<ConfigError>) -> Option<Store> {
         let file = self.file(KEY_LOCATION, KEY_TYPE, "ssl.keystore.password", errors);
         let inline = match (self.text(KEY_TEXT), self.text(CHAIN_TEXT)) {
-            (Some(key), Some(chain)) => Some(Store::Inline(Secret(format!("{key}\n{chain}")))),
+            (Some(key), Some(chain)) => Some(Store::Inline(Secret::new(format!("{key}\n{chain}")))),
             (None, None) => None,
             (Some(_), None) => {
                 self.push_error(

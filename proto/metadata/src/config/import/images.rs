@@ -9,9 +9,9 @@ use crate::config::listener_keys::LISTENER_PREFIX;
 use crate::config::properties::{Properties, ValueOrigin};
 use crate::config::sasl::SaslMechanism;
 use crate::config::sasl_scope::login_module;
-use crate::config::tls::Secret;
 use crate::config::typo_hints::is_env_var_set;
 use crate::config::variables::{KAFKA_PREFIXES, variable_key};
+use crate::secret::Secret;
 
 /// The directory in which the Apache Kafka image expects stores and their password files.
 const SECRETS_DIR: &str = "/etc/kafka/secrets";
