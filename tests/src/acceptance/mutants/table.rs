@@ -356,7 +356,7 @@ pub const ALL: &[Mutant] = &[
     by_sim_with(
         "packed_manifests_ignored",
         "--diskless --only rollback --topology 1+2 --without groups",
-        "no log start passes retained records",
+        "the store has every committed diskless record",
     ),
     by_sim_with(
         "pack_floor_ignored",
@@ -364,7 +364,7 @@ pub const ALL: &[Mutant] = &[
         "every pointer leads to objects that exist",
     ),
     by_mirror_sim("mirror_skips_comparison", MIRROR_HISTORY),
-    by_mirror_sim("mirror_sends_no_epoch", MIRROR_HISTORY),
+    by_mirror_sim("mirror_sends_no_epoch", "convergence after healing"),
     by_mirror_sim("mirror_trusts_stale_leader", MIRROR_HISTORY),
     by_mirror_sim("mirror_ignores_topic_id", "convergence after healing"),
     by_mirror_sim("mirrored_transactions_stay_open", "convergence after healing"),
