@@ -8,7 +8,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use ids::{LeaderEpoch, Offset, PartitionId};
 use metadata::remote::RemoteLog;
-use wire::batch::{Batch, Batches};
+use wire::batch::{Batch, Batches, HEADER_SIZE};
 
 use super::Invariant;
 use super::newest_image::NewestImage;
@@ -25,7 +25,7 @@ pub struct RemoteLogIsCommitted {
 }
 
 impl RemoteLogIsCommitted {
-    /// Returns true if skipping these offsets leaves out records. Only a mirror commits a log with gaps.
+    /// Returns true if skipping these offsets leaves out records. Only a mirror commits gaps and empty batches.
     fn lacks(&self, id: PartitionId, offsets: Range<Offset>) -> bool {
         let is_mirrored = self.newest.image.topic_names.get(MIRRORED) == Some(&id.topic);
         !offsets.is_empty()
@@ -33,8 +33,8 @@ impl RemoteLogIsCommitted {
                 || self
                     .committed
                     .range((id, offsets.start)..(id, offsets.end))
-                    .next()
-                    .is_some())
+                    .flat_map(|(_, batches)| batches)
+                    .any(|batch| HEADER_SIZE < batch.len()))
     }
 
     fn check_contents(&self, id: PartitionId, log: &RemoteLog) -> Result<(), String> {

@@ -109,10 +109,12 @@ impl World {
         let ends = (id, Offset(offsets.start + 1))..=(id, Offset(offsets.end));
         let is_mirrored = self.latest_image.topic_names.get(MIRRORED) == Some(&id.topic);
         is_mirrored
-            && self
-                .mirror
-                .as_ref()
-                .is_some_and(|it| it.remote_batches.borrow().range(ends).next().is_none())
+            && self.mirror.as_ref().is_some_and(|it| {
+                it.remote_batches
+                    .borrow()
+                    .range(ends)
+                    .all(|(_, header)| header.record_count == 0)
+            })
     }
 
     /// Describes a partition that has neither caught up nor stopped, or that has an open transaction after its promotion.
