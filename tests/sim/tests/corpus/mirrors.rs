@@ -16,7 +16,7 @@ fn a_diskless_mirror_writes_gaps_and_empty_batches_to_its_wal() {
 #[test]
 fn mirrors_survive_faults_on_both_sides_and_reach_every_mark() {
     let mut coverage = Coverage::default();
-    for seed in 1..=18 {
+    for seed in 1..=22 {
         let tiered = seed % 6 == 0;
         // After a rollback, a tiered leader that has lost its log start offset waits for an operator. See the README.
         let rollback = tiered.then_some(Extension::Rollback);
