@@ -58,7 +58,10 @@ fn transactions_survive_a_failover_and_the_promotion_aborts_open_ones() {
         leader.produce("orders", 0, -1, &same_id.bytes()).unwrap().error,
         0
     );
+    // The first ID that this cluster allocates may be that ID too, and its first batch would then be a duplicate.
+    TxnProducer::start(&standby.bootstrap(), "first", TxnVersion::Second).unwrap();
     let mut ours = TxnProducer::start(&standby.bootstrap(), "app", TxnVersion::Second).unwrap();
+    assert_ne!(ours.identity.producer_id, theirs.identity.producer_id);
     ours.write(ORDERS, &["ours"]).unwrap();
     ours.complete(TxnResult::Commit).unwrap();
     assert_eq!(
