@@ -58,9 +58,15 @@ fn every_version_of_a_record_is_read_and_written_back_to_the_same_bytes() {
     compare::<internal_topics::ShareGroupTargetAssignmentMemberKey>(&kinds);
     compare::<internal_topics::ShareGroupCurrentMemberAssignmentKey>(&kinds);
     compare::<internal_topics::ShareGroupStatePartitionMetadataKey>(&kinds);
+    compare::<internal_topics::StreamsGroupMetadataKey>(&kinds);
+    compare::<internal_topics::StreamsGroupMemberMetadataKey>(&kinds);
+    compare::<internal_topics::StreamsGroupTargetAssignmentMetadataKey>(&kinds);
+    compare::<internal_topics::StreamsGroupTargetAssignmentMemberKey>(&kinds);
+    compare::<internal_topics::StreamsGroupCurrentMemberAssignmentKey>(&kinds);
+    compare::<internal_topics::StreamsGroupTopologyKey>(&kinds);
     compare::<internal_topics::ShareSnapshotKey>(&kinds);
     compare::<internal_topics::ShareUpdateKey>(&kinds);
-    assert_eq!(kinds.len(), 17, "every kind is compared");
+    assert_eq!(kinds.len(), 23, "every kind is compared");
 }
 
 #[test]
