@@ -39,6 +39,8 @@ mod share;
 mod share_messages;
 mod share_record;
 mod share_requests;
+pub mod task_assignor;
+pub mod tasks;
 #[cfg(test)]
 pub(crate) mod tests;
 mod tombstones;
