@@ -44,6 +44,7 @@ pub mod tasks;
 #[cfg(test)]
 pub(crate) mod tests;
 mod tombstones;
+pub mod topology;
 mod txn_offsets;
 mod types;
 mod write_queue;
