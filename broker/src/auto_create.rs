@@ -2,6 +2,7 @@
 //!
 //! This module must not make a client wait for the creation.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,6 +32,16 @@ pub fn create_configured_topic(node: &Arc<Node>, name: &str, configs: &[(&str, &
     send_create(node, None, [name], configs);
 }
 
+/// Creates the topics that are not already being created, as they are defined and with the client's identity.
+pub fn create_defined_topics(node: &Arc<Node>, caller: v1::Caller, mut topics: Vec<v1::NewTopic>) {
+    let requested = BTreeSet::from_iter(
+        node.auto_creations
+            .begin(topics.iter().map(|topic| topic.name.as_str())),
+    );
+    topics.retain(|topic| requested.contains(&topic.name));
+    send_command(node, Some(caller), topics);
+}
+
 fn send_create<'a>(
     node: &Arc<Node>,
     caller: Option<v1::Caller>,
@@ -38,23 +49,36 @@ fn send_create<'a>(
     configs: &[(&str, &str)],
 ) {
     let requested = node.auto_creations.begin(names);
-    if requested.is_empty() {
-        return;
-    }
-    let command = v1::CreateTopicsRequest {
-        strict_quota: false,
+    send_command(
+        node,
         caller,
-        topics: requested
+        requested
             .iter()
             .map(|name| new_topic(node, name, configs))
             .collect(),
+    );
+}
+
+/// Sends the creation of topics that are marked as in flight.
+fn send_command(node: &Arc<Node>, caller: Option<v1::Caller>, topics: Vec<v1::NewTopic>) {
+    if topics.is_empty() {
+        return;
+    }
+    let requested: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
+    let command = v1::CreateTopicsRequest {
+        strict_quota: false,
+        caller,
+        topics,
         validate_only: false,
         timeout_ms: i32::try_from(TIMEOUT.as_millis()).unwrap_or(i32::MAX),
     };
     let node = Arc::clone(node);
     tokio::spawn(async move {
         match forwarding::forward(&node.controllers, command, TIMEOUT).await {
-            Ok(reply) => log_result(&node, &requested, &reply),
+            Ok(reply) => {
+                record_results(&node, &requested, &reply);
+                log_result(&node, &requested, &reply);
+            }
             Err(error) => {
                 warn!(topics = %summarize_names(&requested), %error, "cannot auto-create topics")
             }
@@ -86,6 +110,30 @@ fn new_topic(node: &Node, name: &str, configs: &[(&str, &str)]) -> v1::NewTopic 
             ),
             ..Default::default()
         },
+    }
+}
+
+fn record_results(node: &Node, requested: &[String], reply: &v1::CreateTopicsReply) {
+    if let Some(refusal) = &reply.refusal {
+        return requested
+            .iter()
+            .for_each(|name| node.auto_creations.record_failure(name, &refusal.message));
+    }
+    for topic in &reply.topics {
+        match failure(topic) {
+            Some(reason) => node.auto_creations.record_failure(&topic.name, reason),
+            None => node.auto_creations.record_success(&topic.name),
+        }
+    }
+}
+
+/// Returns why a topic was not created, unless another broker created it concurrently.
+fn failure(topic: &v1::NewTopicResult) -> Option<&str> {
+    match topic.result.as_ref()? {
+        v1::new_topic_result::Result::Refused(refusal) if refusal.kind() != v1::RefusalKind::TopicExists => {
+            Some(&refusal.message)
+        }
+        _ => None,
     }
 }
 
@@ -121,16 +169,10 @@ fn log_result(node: &Node, requested: &[String], reply: &v1::CreateTopicsReply) 
 
 /// Returns the rejected names and the first reason, or `None` if none was rejected.
 fn rejected_topics(requested: &[String], reply: &v1::CreateTopicsReply) -> Option<(Vec<String>, String)> {
-    use v1::new_topic_result::Result as Outcome;
     if let Some(refusal) = &reply.refusal {
         return Some((requested.to_vec(), refusal.message.clone()));
     }
-    let rejected = |topic: &v1::NewTopicResult| match &topic.result {
-        // Another broker created it concurrently.
-        Some(Outcome::Refused(refusal)) if refusal.kind() == v1::RefusalKind::TopicExists => None,
-        Some(Outcome::Refused(refusal)) => Some((topic.name.clone(), refusal.message.clone())),
-        Some(Outcome::Made(_)) | None => None,
-    };
+    let rejected = |topic: &v1::NewTopicResult| Some((topic.name.clone(), failure(topic)?.to_owned()));
     let (names, reasons): (Vec<String>, Vec<String>) = reply.topics.iter().filter_map(rejected).unzip();
     Some((names, reasons.into_iter().next()?))
 }

@@ -245,15 +245,21 @@ pub fn code_for_group(refusal: group::Refusal) -> ErrorCode {
         R::IllegalGeneration => ErrorCode::ILLEGAL_GENERATION,
         R::RebalanceInProgress => ErrorCode::REBALANCE_IN_PROGRESS,
         R::InconsistentProtocol => ErrorCode::INCONSISTENT_GROUP_PROTOCOL,
-        R::GroupMaxSizeReached | R::ConsumerGroupFull | R::ShareGroupFull => {
+        R::GroupMaxSizeReached | R::ConsumerGroupFull | R::ShareGroupFull | R::StreamsGroupFull => {
             ErrorCode::GROUP_MAX_SIZE_REACHED
         }
         R::MemberIdRequired => ErrorCode::MEMBER_ID_REQUIRED,
-        R::GroupNotFound | R::NoShareGroup | R::UpgradeNotPossible(_) => ErrorCode::GROUP_ID_NOT_FOUND,
+        R::GroupNotFound
+        | R::NoShareGroup
+        | R::NoStreamsGroup
+        | R::OtherGroupType
+        | R::UpgradeNotPossible(_) => ErrorCode::GROUP_ID_NOT_FOUND,
         R::NonEmptyGroup => ErrorCode::NON_EMPTY_GROUP,
         R::SubscribedToTopic => ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC,
         R::MetadataTooLarge => ErrorCode::OFFSET_METADATA_TOO_LARGE,
         R::InvalidRequest(_) => ErrorCode::INVALID_REQUEST,
+        R::InvalidTopology(_) => ErrorCode::STREAMS_INVALID_TOPOLOGY,
+        R::DescriptionTooLarge => ErrorCode::STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED,
         R::UnsupportedAssignor => ErrorCode::UNSUPPORTED_ASSIGNOR,
         R::InvalidRegex => ErrorCode::INVALID_REGULAR_EXPRESSION,
         R::FencedMemberEpoch => ErrorCode::FENCED_MEMBER_EPOCH,

@@ -14,6 +14,7 @@ mod convert;
 mod coordinator;
 mod critical_task;
 mod errors;
+mod full_match;
 mod handlers;
 mod high_watermarks;
 mod log_mover;

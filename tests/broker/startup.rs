@@ -155,7 +155,7 @@ fn graceful_shutdown_writes_the_clean_shutdown_marker() {
 
     assert_eq!(exited.status.code(), Some(0));
     let mark = std::fs::read_to_string(&mark).unwrap();
-    assert!(mark.contains("\"brokerEpoch\":7"), "{mark}");
+    assert!(mark.contains("\"brokerEpoch\":8"), "{mark}");
 }
 
 /// Returns a numeric field of the broker's final `stopped` log line.
@@ -187,7 +187,7 @@ fn second_sigterm_stops_waiting_and_still_shuts_down_cleanly() {
         "{log_text}"
     );
     let mark = std::fs::read_to_string(broker.data_dir().join(".kafka_cleanshutdown")).unwrap();
-    assert!(mark.contains("\"brokerEpoch\":7"), "{mark}");
+    assert!(mark.contains("\"brokerEpoch\":8"), "{mark}");
 }
 
 /// R1.27, R1.16. Regression: brokers waited five minutes for controllers that were down.
@@ -207,7 +207,7 @@ fn shutdown_with_unresponsive_controllers_completes_after_a_session_timeout() {
     assert!(log_text.contains("cause=NoControllerAnswers"), "{log_text}");
     assert!(1500 <= stop_line_value(&log_text, "took_ms"), "{log_text}");
     let mark = std::fs::read_to_string(broker.data_dir().join(".kafka_cleanshutdown")).unwrap();
-    assert!(mark.contains("\"brokerEpoch\":7"), "{mark}");
+    assert!(mark.contains("\"brokerEpoch\":8"), "{mark}");
 }
 
 /// All nodes stop at once, as in a host shutdown. Regression: brokers waited a session timeout for stopped controllers
@@ -233,11 +233,11 @@ fn shutdown_before_registration_keeps_the_marker_and_records_the_incarnation() {
 
     let (first, status) = exited.restart_without_controller_response();
     assert_eq!(status.code(), Some(0));
-    assert_eq!((first.previous_epoch, first.unserved.len()), (Some(7), 0));
+    assert_eq!((first.previous_epoch, first.unserved.len()), (Some(8), 0));
 
     let (second, status) = exited.restart_without_controller_response();
     assert_eq!(status.code(), Some(0));
-    assert_eq!(second.previous_epoch, Some(7));
+    assert_eq!(second.previous_epoch, Some(8));
     assert_eq!(second.unserved, std::slice::from_ref(&first.incarnation));
 
     let (third, _) = exited.restart_without_controller_response();

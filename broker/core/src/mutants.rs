@@ -62,6 +62,10 @@ metadata::define_mutants! {
     IdleShareStatePruned = "idle_share_state_pruned",
     /// The timeout of one acquisition lock ends all locks of its share partition (breaks H-4).
     ShareLocksExpireTogether = "share_locks_expire_together",
+    /// A member of a streams group gets an active task that another member still runs (breaks Z-6).
+    TaskAssignedBeforeRelease = "task_assigned_before_release",
+    /// A task counts as released as soon as its member is told to revoke it (breaks Z-6).
+    TaskRevocationNotAwaited = "task_revocation_not_awaited",
     /// The leader of a promoted mirror topic does not abort the source's open transactions.
     MirroredTransactionsStayOpen = "mirrored_transactions_stay_open",
 }

@@ -9,7 +9,7 @@ pub enum RecordDecodeError {
     /// The record has an unknown transaction state.
     #[error("unknown transaction state {0}")]
     UnknownState(i8),
-    /// The record has an unknown state for a member of a consumer group.
+    /// The record has an unknown state for a member of a consumer group or a streams group.
     #[error("unknown member state {0}")]
     UnknownMemberState(i8),
     /// The record has an unknown state for the records of a share partition.

@@ -9,7 +9,7 @@ use wire::internal_topics::{
 };
 
 use crate::error::RecordDecodeError;
-use crate::{consumer_groups, share_groups};
+use crate::{consumer_groups, share_groups, streams_groups};
 
 /// The version for offset values. Only the older version below has a field for an explicit expiry time.
 const OFFSET_VERSION: i16 = 4;
@@ -28,6 +28,7 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
     match record {
         Record::Consumer { group, record } => consumer_groups::encode(group, record),
         Record::Share { group, record } => share_groups::encode(group, record),
+        Record::Streams { group, record } => streams_groups::encode(group, record),
         Record::Group { group, value } => {
             let key = GroupMetadataKey {
                 group: group.as_str().to_owned(),
@@ -88,6 +89,7 @@ pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Record>, Recor
             }))
         }
         Some(kind) if share_groups::KINDS.contains(&kind) => share_groups::decode(key, value),
+        Some(kind) if streams_groups::KINDS.contains(&kind) => streams_groups::decode(key, value),
         _ => consumer_groups::decode(key, value),
     }
 }

@@ -10,6 +10,7 @@ mod groups;
 mod partitions;
 mod share_groups;
 mod share_state;
+mod streams_groups;
 mod transactions;
 
 use broker_core::coordinator::{CoordinatorType, Record};

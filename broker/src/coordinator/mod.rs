@@ -44,8 +44,8 @@ const LANES_MAX: usize = 4;
 /// The handles to the coordinator lanes.
 pub struct Coordinators {
     lanes: Vec<Sender<Event>>,
-    /// True if `group.coordinator.rebalance.protocols` lists `consumer`.
-    pub allows_consumer_protocol: bool,
+    /// `group.coordinator.rebalance.protocols`
+    pub rebalance_protocols: Vec<String>,
 }
 
 impl Coordinators {
@@ -56,11 +56,10 @@ impl Coordinators {
     pub fn start(config: &Arc<NodeConfig>, metrics: &Arc<BrokerMetrics>) -> std::io::Result<Coordinators> {
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZeroUsize::get);
         let started = (0..cores.min(LANES_MAX)).map(|index| lane::start(index, config, metrics));
-        let protocols = config.list("group.coordinator.rebalance.protocols");
         settings::warn_of_unknown_assignors(config);
         Ok(Coordinators {
             lanes: started.collect::<std::io::Result<_>>()?,
-            allows_consumer_protocol: protocols.iter().any(|protocol| protocol == "consumer"),
+            rebalance_protocols: config.list("group.coordinator.rebalance.protocols"),
         })
     }
 

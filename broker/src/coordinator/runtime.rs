@@ -170,6 +170,7 @@ impl CoordinatorRuntime {
             GroupNotice::Rebalanced(GroupType::Classic) => metrics.classic_rebalances.inc(),
             GroupNotice::Rebalanced(GroupType::Consumer) => metrics.consumer_rebalances.inc(),
             GroupNotice::Rebalanced(GroupType::Share) => metrics.share_rebalances.inc(),
+            GroupNotice::Rebalanced(GroupType::Streams) => metrics.streams_rebalances.inc(),
             GroupNotice::OffsetsCommitted(count) => metrics.offset_commits.inc_by(count as u64),
             GroupNotice::Migrated(to) => info!(group, "the group now has the type {}", to.name()),
             GroupNotice::MemberFenced(member, reason) => {

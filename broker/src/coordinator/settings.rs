@@ -5,7 +5,9 @@
 use std::time::Duration;
 
 use broker_core::coordinator::{CoordinatorType, Settings};
-use broker_core::group::{Assignor, ConsumerSettings, GroupConfig, ShareSettings};
+use broker_core::group::{
+    Assignor, ConsumerSettings, GroupConfig, ShareSettings, StreamsConfig, StreamsSettings,
+};
 use broker_core::{group, share, transaction};
 use ids::BrokerId;
 use metadata::config::NodeConfig;
@@ -64,6 +66,7 @@ pub fn shard_settings(config: &NodeConfig) -> Settings {
             },
             members_max: size("group.share.max.size"),
         },
+        streams: streams_settings(config),
     };
     let transactions = transaction::Settings {
         timeout_ms_max: config_i32(config, "transaction.max.timeout.ms"),
@@ -114,6 +117,27 @@ fn consumer_settings(config: &NodeConfig) -> ConsumerSettings {
     }
 }
 
+fn streams_settings(config: &NodeConfig) -> StreamsSettings {
+    let size = |key: &str| usize::try_from(config.integer(key)).unwrap_or(0);
+    StreamsSettings {
+        defaults: StreamsConfig {
+            timing: GroupConfig {
+                session_timeout: config.millis("group.streams.session.timeout.ms"),
+                heartbeat_interval: config.millis("group.streams.heartbeat.interval.ms"),
+                assignment_interval: config.millis("group.streams.assignment.interval.ms"),
+                offloads_assignor: false,
+            },
+            initial_rebalance_delay: config.millis("group.streams.initial.rebalance.delay.ms"),
+            standby_replicas: size("group.streams.num.standby.replicas"),
+            warmup_replicas: size("group.streams.num.warmup.replicas"),
+            acceptable_recovery_lag: config.integer("group.streams.acceptable.recovery.lag"),
+            task_offset_interval: config.millis("group.streams.task.offset.interval.ms"),
+            rack_aware_tags: config.list("group.streams.rack.aware.assignment.tags"),
+        },
+        members_max: size("group.streams.max.size"),
+    }
+}
+
 /// Finds an assignor by its name or by the name of Kafka's class.
 fn find_assignor(name: &str) -> Option<Assignor> {
     match name {
@@ -133,16 +157,27 @@ pub fn warn_of_unknown_assignors(config: &NodeConfig) {
             );
         }
     }
-    for name in config.list("group.share.assignors") {
-        if ![
+    let only_assignors = [
+        (
+            "group.share.assignors",
             "simple",
             "org.apache.kafka.coordinator.group.assignor.SimpleAssignor",
-        ]
-        .contains(&name.as_str())
+        ),
+        (
+            "group.streams.assignors",
+            "sticky",
+            "org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor",
+        ),
+    ];
+    for (key, supported, class) in only_assignors {
+        for name in config
+            .list(key)
+            .into_iter()
+            .filter(|name| name != supported && name != class)
         {
             warn!(
                 name,
-                "ignoring an entry of group.share.assignors; the supported assignor is simple"
+                "ignoring an entry of {key}; the supported assignor is {supported}"
             );
         }
     }

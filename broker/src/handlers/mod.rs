@@ -8,6 +8,7 @@
 //! | `topics` | topics, partitions and leaders |
 //! | `groups` | classic and consumer groups, and what all group types have in common |
 //! | `share` | share groups: members, delivery, offsets and the share coordinator |
+//! | `streams` | streams groups |
 //! | `transactions` | producer IDs and transactions |
 //! | `configs` | config resources, quotas and mirrors |
 //! | `cluster` | brokers and log directories |
@@ -32,6 +33,7 @@ mod records;
 pub mod response;
 pub mod session;
 mod share;
+mod streams;
 mod topics;
 mod transactions;
 
@@ -44,6 +46,7 @@ use server::security::{
     alter_client_quotas, alter_user_scram_credentials, create_acls, delegation_tokens, delete_acls,
     describe_acls, describe_user_scram_credentials,
 };
+use self::streams::{streams_group_describe, streams_group_heartbeat, topology_description};
 use server::topics::{
     alter_partition_reassignments, create_partitions, create_topics, delete_topics, elect_leaders,
     list_partition_reassignments,
@@ -154,9 +157,12 @@ const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::WriteShareGroupState, |asked| asked.run_async(share_state::handle::<WriteShareGroupStateRequest>)),
     (ApiKey::DeleteShareGroupState, |asked| asked.run_async(share_state::handle::<DeleteShareGroupStateRequest>)),
     (ApiKey::ReadShareGroupStateSummary, |asked| asked.run_async(share_state::handle::<ReadShareGroupStateSummaryRequest>)),
+    (ApiKey::StreamsGroupHeartbeat, |asked| asked.run_async(streams_group_heartbeat::handle)),
+    (ApiKey::StreamsGroupDescribe, |asked| asked.run_async(streams_group_describe::handle)),
     (ApiKey::DescribeShareGroupOffsets, |asked| asked.run_async(describe_share_group_offsets::handle)),
     (ApiKey::AlterShareGroupOffsets, |asked| asked.run_async(alter_share_group_offsets::handle)),
     (ApiKey::DeleteShareGroupOffsets, |asked| asked.run_async(delete_share_group_offsets::handle)),
+    (ApiKey::StreamsGroupTopologyDescriptionUpdate, |asked| asked.run_async(topology_description::handle)),
     (ApiKey::UnregisterController, |asked| asked.run_async(voters::unregister)),
 ];
 
@@ -191,6 +197,7 @@ pub fn has_large_response(api: ApiKey) -> bool {
             | ApiKey::DescribeGroups
             | ApiKey::ConsumerGroupDescribe
             | ApiKey::ShareGroupDescribe
+            | ApiKey::StreamsGroupDescribe
             | ApiKey::DescribeShareGroupOffsets
             | ApiKey::ListGroups
             | ApiKey::DescribeProducers

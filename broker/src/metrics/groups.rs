@@ -11,12 +11,14 @@ use parking_lot::Mutex;
 const CONSUMER_GROUP_STATES: &[&str] = &["Empty", "Assigning", "Reconciling", "Stable"];
 const CLASSIC_GROUP_STATES: &[&str] = &["Empty", "PreparingRebalance", "CompletingRebalance", "Stable"];
 const SHARE_GROUP_STATES: &[&str] = &["Empty", "Stable"];
+const STREAMS_GROUP_STATES: &[&str] = &["Empty", "NotReady", "Assigning", "Reconciling", "Stable"];
 
 /// Counters of this broker as group coordinator.
 pub struct GroupMetrics {
     pub classic_rebalances: Counter,
     pub consumer_rebalances: Counter,
     pub share_rebalances: Counter,
+    pub streams_rebalances: Counter,
     pub offset_commits: Counter,
     pub offset_expirations: Counter,
     /// Limits the log line about clients of a disabled rebalance protocol.
@@ -37,6 +39,10 @@ impl GroupMetrics {
             share_rebalances: metrics.counter(
                 "kafka_server_group_coordinator_metrics_share_group_rebalance_count_total",
                 "New group epochs of share groups.",
+            ),
+            streams_rebalances: metrics.counter(
+                "kafka_server_group_coordinator_metrics_streams_group_rebalance_count_total",
+                "New group epochs of streams groups.",
             ),
             offset_commits: metrics.counter(
                 "kafka_server_group_coordinator_metrics_offset_commit_count_total",
@@ -80,6 +86,11 @@ impl GroupCounts {
                 GroupType::Share,
                 SHARE_GROUP_STATES,
                 "kafka_server_group_coordinator_metrics_share_group_count",
+            ),
+            (
+                GroupType::Streams,
+                STREAMS_GROUP_STATES,
+                "kafka_server_group_coordinator_metrics_streams_group_count",
             ),
         ];
         for (group_type, states, name) in types {

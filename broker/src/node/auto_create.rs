@@ -2,11 +2,12 @@
 //!
 //! This module must not send the creation request. The handler sends that request.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ids::Moment;
 use observe::log_limiter::KeyedLogLimiter;
 use parking_lot::Mutex;
+
 
 /// The maximum number of auto-creations in flight, which is also the partition limit of one command (R2.2).
 const IN_FLIGHT_MAX: usize = 10_000;
@@ -16,6 +17,8 @@ const IN_FLIGHT_MAX: usize = 10_000;
 #[doc(alias = "AutoTopicCreationManager")]
 pub struct AutoTopicCreations {
     in_flight: Mutex<BTreeSet<String>>,
+    /// Why the last creation of each topic failed. A streams group reports this to its members.
+    failures: Mutex<BTreeMap<String, String>>,
     /// Rate-limits the warnings by failure reason.
     log_failure: Mutex<KeyedLogLimiter<String>>,
 }
@@ -47,8 +50,32 @@ impl AutoTopicCreations {
         }
     }
 
-    /// Records a failure. If it should be logged now, returns its count since it was last logged.
+    /// Remembers why a topic was not created. All reasons are forgotten when there are too many.
+    pub fn record_failure(&self, name: &str, reason: &str) {
+        let mut failures = self.failures.lock();
+        if IN_FLIGHT_MAX <= failures.len() {
+            failures.clear();
+        }
+        failures.insert(name.to_owned(), truncated(reason).to_owned());
+    }
+
+    /// Forgets the failure of a topic that has been created.
+    pub fn record_success(&self, name: &str) {
+        self.failures.lock().remove(name);
+    }
+
+    /// Returns why the last creation of a topic failed.
+    pub fn last_failure(&self, name: &str) -> Option<String> {
+        self.failures.lock().get(name).cloned()
+    }
+
+    /// Counts a failure. If it should be logged now, returns its count since it was last logged.
     pub fn log_failure(&self, reason: &str, now: Moment) -> Option<u64> {
         self.log_failure.lock().record(reason.to_owned(), now)
     }
+}
+
+/// Cuts a text that a client has chosen to the length that the broker keeps.
+fn truncated(text: &str) -> &str {
+    &text[..text.floor_char_boundary(255)]
 }

@@ -51,6 +51,9 @@ pub const SHARE_GROUP_MARKS: &[Mark] = &[
     Mark::ShareStatePruned,
 ];
 
+/// Marks for streams groups, which dedicated runs must reach.
+pub const STREAMS_GROUP_MARKS: &[Mark] = &[Mark::TasksRevoked, Mark::WarmupPromoted];
+
 /// Marks for tiered topics, which dedicated runs must reach.
 pub const TIERING_MARKS: &[Mark] = &[
     Mark::RemoteRead,
@@ -117,6 +120,7 @@ pub fn missing(coverage: &Coverage) -> Vec<&'static str> {
             ROLLBACK_MARKS,
             CONSUMER_GROUP_MARKS,
             SHARE_GROUP_MARKS,
+            STREAMS_GROUP_MARKS,
             TIERING_MARKS,
             DISKLESS_MARKS,
             MIRROR_MARKS,

@@ -164,6 +164,10 @@ marks! {
     PartitionsRevoked = "partitions_revoked",
     /// A fenced member with the consumer protocol gave up its partitions.
     PartitionsLost = "partitions_lost",
+    /// A stream thread revoked active tasks.
+    TasksRevoked = "tasks_revoked",
+    /// A warm-up task became an active task.
+    WarmupPromoted = "warmup_promoted",
     /// A static member left with epoch -2.
     StaticMemberLeft = "static_member_left",
     /// A target assignment was computed in a task of its own.

@@ -30,4 +30,5 @@ pub mod setup;
 pub mod share_event;
 pub mod store;
 pub mod streams;
+pub mod streams_event;
 pub mod world;

@@ -40,6 +40,9 @@ pub const CONSUMER_GROUP: &str = "consumer-group";
 /// The share group.
 pub const SHARE_GROUP: &str = "share-group";
 
+/// The group whose members use the streams rebalance protocol.
+pub const STREAMS_GROUP: &str = "streams-group";
+
 /// A participant in the simulation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeId {

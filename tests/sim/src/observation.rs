@@ -19,6 +19,7 @@ use crate::digest::Digest;
 use crate::mirror_source::SourceEvent;
 use crate::share_event::ShareEvent;
 use crate::store::TieringEvent;
+use crate::streams_event::StreamsEvent;
 
 /// One run of a broker process.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -434,6 +435,7 @@ pub enum Observation {
         /// The coordinator's time minus the retention.
         cutoff_ms: i64,
     },
+    Streams(StreamsEvent),
     /// The consumer group's coordinator starts to serve, with these members from its log.
     MembersLoaded {
         epoch: LeaderEpoch,
@@ -539,6 +541,7 @@ impl Observation {
                 let names: Vec<String> = partitions.iter().map(ToString::to_string).collect();
                 format!("{} owns [{}]", member.as_str(), names.join(", "))
             }
+            Self::Streams(event) => format!("{event:?}"),
             Self::Tiering(event) => event.trace_line()?,
             Self::MirrorSource(SourceEvent::Written { .. }) => return None,
             Self::MirrorSource(event) => format!("at the source: {event:?}"),

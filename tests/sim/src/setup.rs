@@ -175,6 +175,7 @@ const COORDINATORS: Settings = Settings {
         expiry_interval: Duration::from_secs(600),
         consumer: group::ConsumerSettings::DEFAULT,
         share: group::ShareSettings::DEFAULT,
+        streams: group::StreamsSettings::DEFAULT,
     },
     share: share::Settings::DEFAULT,
     transactions: transaction::Settings {
@@ -213,6 +214,18 @@ fn coordinator_settings(plan: &Plan) -> Settings {
             assignment_interval: Duration::from_millis(100),
             offloads_assignor: false,
         };
+    }
+    if let Some(group) = plan.streams_group() {
+        let defaults = &mut settings.groups.streams.defaults;
+        defaults.timing = group::GroupConfig {
+            session_timeout: Duration::from_secs(3),
+            heartbeat_interval: HEARTBEAT_INTERVAL,
+            assignment_interval: group.assignment_interval,
+            offloads_assignor: false,
+        };
+        defaults.initial_rebalance_delay = group.assignment_interval;
+        (defaults.standby_replicas, defaults.warmup_replicas) =
+            (group.standby_replicas, group.warmup_replicas);
     }
     settings
 }
@@ -302,6 +315,7 @@ pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures, lineage: L
             write_timeout: groups.commit_timeout,
             skips_verification: plan.transactions.as_ref().is_some_and(|it| it.skips_verification),
             consumer_group: groups.consumer_group,
+            has_streams_group: groups.streams_group.is_some(),
             share_config: groups.share_group.map(|group| group.config()),
             seed: plan.seed,
         }),

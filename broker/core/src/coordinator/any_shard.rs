@@ -9,7 +9,7 @@ use crate::share;
 use crate::transaction::{self, MarkerRequest, TxnMarker, TxnNotice, TxnResult};
 
 /// The configuration of all coordinator types.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
     pub groups: group::Settings,
     pub transactions: transaction::Settings,

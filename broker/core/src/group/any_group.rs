@@ -14,7 +14,8 @@ use super::refusal::Refusal;
 use super::reply::{GroupListing, GroupType};
 use super::request::{OffsetCommit, TxnCommit};
 use super::share::ShareGroup;
-use super::types::{GroupId, TopicName};
+use super::streams::StreamsGroup;
+use super::types::{Epoch, GroupId, MemberId, TopicName};
 
 /// The members of a group. A group that only stores offsets is an empty classic group.
 #[derive(Clone, Debug)]
@@ -22,6 +23,7 @@ pub(super) enum Membership {
     Classic(Box<ClassicGroup>),
     Consumer(Box<ConsumerGroup>),
     Share(Box<ShareGroup>),
+    Streams(Box<StreamsGroup>),
 }
 
 /// A group in a shard.
@@ -56,23 +58,31 @@ impl Group {
     pub fn classic(&mut self) -> Option<&mut ClassicGroup> {
         match &mut self.membership {
             Membership::Classic(classic) => Some(classic),
-            Membership::Consumer(_) | Membership::Share(_) => None,
+            _ => None,
         }
     }
 
     /// Returns the members if the group is a consumer group.
     pub fn consumer(&mut self) -> Option<&mut ConsumerGroup> {
         match &mut self.membership {
-            Membership::Classic(_) | Membership::Share(_) => None,
             Membership::Consumer(consumer) => Some(consumer),
+            _ => None,
         }
     }
 
     /// Returns the members if the group is a share group.
     pub fn share(&mut self) -> Option<&mut ShareGroup> {
         match &mut self.membership {
-            Membership::Classic(_) | Membership::Consumer(_) => None,
             Membership::Share(share) => Some(share),
+            _ => None,
+        }
+    }
+
+    /// Returns the members if the group is a streams group.
+    pub fn streams(&mut self) -> Option<&mut StreamsGroup> {
+        match &mut self.membership {
+            Membership::Streams(streams) => Some(streams),
+            _ => None,
         }
     }
 
@@ -82,6 +92,7 @@ impl Group {
             Membership::Classic(classic) => classic.state == GroupState::Empty,
             Membership::Consumer(consumer) => consumer.is_empty(),
             Membership::Share(share) => share.is_empty(),
+            Membership::Streams(streams) => streams.is_empty(),
         }
     }
 
@@ -91,22 +102,27 @@ impl Group {
             Membership::Classic(classic) => {
                 classic.members.is_empty() && classic.pending_join_members.is_empty()
             }
-            Membership::Consumer(_) | Membership::Share(_) => false,
+            Membership::Consumer(_) | Membership::Share(_) | Membership::Streams(_) => false,
         };
         is_unused && self.offsets.is_empty() && !self.is_persisted
     }
 
-    /// Turns an empty consumer group into an empty classic group, and queues tombstones for its former records.
+    /// Turns an empty consumer group or streams group into an empty classic group, and queues tombstones for its former
+    /// records.
     pub fn reset_to_classic(&mut self, ctx: &mut GroupContext<'_>) {
-        if let Some(consumer) = self.consumer().filter(|consumer| consumer.is_empty()) {
-            consumer.dissolve(ctx);
-            let (changes, since) = (
-                consumer.take_changes(),
-                consumer.empty_since_ms().unwrap_or_default(),
-            );
-            ctx.enqueue(&self.id, changes);
-            self.membership = Self::new(self.id.clone(), since).membership;
-        }
+        let (tombstones, since) = match &mut self.membership {
+            Membership::Consumer(consumer) if consumer.is_empty() => {
+                consumer.dissolve(ctx);
+                (consumer.take_changes(), consumer.empty_since_ms())
+            }
+            Membership::Streams(streams) if streams.is_empty() => {
+                streams.dissolve();
+                (streams.take_changes(), streams.empty_since_ms())
+            }
+            _ => return,
+        };
+        ctx.enqueue(&self.id, tombstones);
+        self.membership = Self::new(self.id.clone(), since.unwrap_or_default()).membership;
     }
 
     /// Returns the group's entry for ListGroups.
@@ -121,6 +137,11 @@ impl Group {
                 consumer.state().name(),
             ),
             Membership::Share(share) => (GroupType::Share, GroupType::Share.name(), share.state_name()),
+            Membership::Streams(streams) => (
+                GroupType::Streams,
+                GroupType::Streams.name(),
+                streams.state_name(),
+            ),
         };
         GroupListing {
             group: self.id.clone(),
@@ -144,7 +165,17 @@ impl Group {
                 Ok(())
             }
             Membership::Consumer(consumer) => consumer.validate_offset_commit(commit, txn_commit),
+            Membership::Streams(streams) => streams.validate_offset_commit(commit, txn_commit),
             Membership::Share(_) => Err(Refusal::GroupNotFound),
+        }
+    }
+
+    /// Checks the member epoch of a member's OffsetFetch (G-52).
+    pub fn validate_offset_fetch(&self, member: &MemberId, epoch: Epoch) -> Result<(), Refusal> {
+        match &self.membership {
+            Membership::Consumer(consumer) => consumer.validate_offset_fetch(member, epoch),
+            Membership::Streams(streams) => streams.validate_offset_fetch(member, epoch),
+            Membership::Classic(_) | Membership::Share(_) => Ok(()),
         }
     }
 
@@ -158,6 +189,7 @@ impl Group {
             }
             Membership::Classic(classic) => Ok(classic.subscribed_topics()),
             Membership::Consumer(consumer) => Ok(consumer.topics_in_use()),
+            Membership::Streams(streams) => Ok(Some(streams.topics_in_use())),
             Membership::Share(_) => Err(Refusal::GroupNotFound),
         }
     }
@@ -172,6 +204,7 @@ impl Group {
             }
             Membership::Classic(_) | Membership::Share(_) => return None,
             Membership::Consumer(consumer) => consumer.empty_since_ms(),
+            Membership::Streams(streams) => streams.empty_since_ms(),
         };
         let subscribed = self.subscribed_topics().ok()??;
         Some(OffsetUsage {

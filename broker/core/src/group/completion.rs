@@ -25,9 +25,8 @@ enum EarlierWrites {
 impl Shard {
     /// Handles an OffsetFetch. One that requires stable offsets waits for the writes in flight.
     pub(super) fn fetch(&mut self, out: &mut Vec<Effect>, to: ReplyId, fetch: OffsetFetch) {
-        let consumer = self.groups.get_mut(&fetch.group).and_then(Group::consumer);
-        if let (Some(consumer), Some((member, epoch))) = (consumer, &fetch.member)
-            && let Err(reason) = consumer.validate_offset_fetch(member, *epoch)
+        if let (Some(group), Some((member, epoch))) = (self.groups.get(&fetch.group), &fetch.member)
+            && let Err(reason) = group.validate_offset_fetch(member, *epoch)
         {
             let reply = Reply::Fetch(Err(reason));
             return out.push(Effect::Reply { to, reply });

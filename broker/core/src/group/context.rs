@@ -69,7 +69,7 @@ pub enum GroupNotice {
     OffsetsCommitted(usize),
     /// A group with members has changed to this type.
     Migrated(GroupType),
-    /// A member of a consumer group or a share group was removed for this reason.
+    /// The coordinator removed a member of a group that is not classic for this reason.
     MemberFenced(MemberId, &'static str),
     /// The list of a share group's partitions does not fit into a batch, so the group assigns nothing new.
     StatePartitionsTooLarge,
@@ -103,7 +103,7 @@ pub(super) enum Timer {
     Join(GroupId),
     /// The deadline for SyncGroup requests.
     Sync(GroupId),
-    /// The deadline for a member of a consumer group to revoke partitions, or to rejoin or sync if it is classic.
+    /// The deadline for a member to revoke partitions or tasks, or for a classic member of a consumer group to rejoin.
     Rebalance(GroupId, MemberId),
     /// The end of a group's assignment interval.
     Assignment(GroupId),

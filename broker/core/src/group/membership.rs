@@ -8,14 +8,16 @@ use super::context::{AfterWrite, Effect, GroupContext};
 use super::queued_writes::rejection;
 use super::refusal::Refusal;
 use super::reply::Reply;
-use super::request::{ConsumerHeartbeat, GroupHeartbeat, JoinGroup, LeaveGroup, Request, SyncGroup};
+use super::request::{
+    ConsumerHeartbeat, GroupHeartbeat, JoinGroup, LeaveGroup, RegexMatches, Request, SyncGroup,
+};
 use super::settings::Settings;
 use super::shard::Shard;
 use super::types::{Epoch, GroupId, MemberId, Now, ReplyId};
 
 impl Shard {
     /// Returns the request if it can be handled now. A classic group writes without a queue, so its requests wait until
-    /// the records of its time as a consumer group are committed.
+    /// the records of its time as a consumer group or a streams group are committed.
     pub(super) fn admit(
         &mut self,
         out: &mut Vec<Effect>,
@@ -51,7 +53,12 @@ impl Shard {
         if let Some(group) = group.as_mut().filter(|_| replaces_empty_group) {
             group.reset_to_classic(&mut ctx);
         }
-        match (group.and_then(Group::consumer), ctx.write_queues.get_mut(id)) {
+        let has_queue =
+            |group: &Group| matches!(group.membership, Membership::Consumer(_) | Membership::Streams(_));
+        match (
+            group.filter(|group| has_queue(group)),
+            ctx.write_queues.get_mut(id),
+        ) {
             (None, Some(queue)) => {
                 queue
                     .deferred
@@ -101,7 +108,7 @@ impl Shard {
         self.services.context(out, at).reply_when_committed(id, to, reply);
     }
 
-    /// Removes a member of a consumer group or a share group.
+    /// Removes a member of a group that is not classic.
     pub(super) fn fence(
         &mut self,
         out: &mut Vec<Effect>,
@@ -112,6 +119,7 @@ impl Shard {
     ) {
         self.update_consumer_group(out, at, id, |consumer, ctx| consumer.fence(ctx, member, reason));
         self.update_share_group(out, at, id, |share, ctx| share.fence(ctx, member, reason));
+        self.update_streams_group(out, at, id, |streams, ctx| streams.fence(ctx, member, reason));
     }
 
     /// Handles ConsumerGroupHeartbeat.
@@ -133,6 +141,21 @@ impl Shard {
         });
     }
 
+    /// Passes the matches of regular expressions to their consumer group.
+    pub(super) fn on_regexes_resolved(
+        &mut self,
+        out: &mut Vec<Effect>,
+        at: Now,
+        to: ReplyId,
+        result: RegexMatches,
+    ) {
+        let (group, reply) = (result.group.clone(), Reply::RegexesResolved);
+        out.push(Effect::Reply { to, reply });
+        self.update_consumer_group(out, at, &group, |consumer, ctx| {
+            consumer.on_regexes_resolved(ctx, result)
+        });
+    }
+
     /// Validates a heartbeat, and creates or upgrades the group for a joining member.
     fn ensure_consumer_group(
         &mut self,
@@ -146,7 +169,7 @@ impl Shard {
         let classic = match self.groups.get_mut(id).map(|group| &mut group.membership) {
             Some(Membership::Consumer(_)) => return Ok(()),
             Some(Membership::Classic(classic)) => Some(classic),
-            Some(Membership::Share(_)) => return Err(Refusal::GroupNotFound),
+            Some(Membership::Share(_) | Membership::Streams(_)) => return Err(Refusal::GroupNotFound),
             None => None,
         };
         if request.epoch != Epoch::JOIN {
@@ -205,7 +228,12 @@ impl Shard {
                 }
                 self.remove_if_unused(&id);
             }
-            Membership::Share(_) => ctx.reject_join(to, Refusal::InconsistentProtocol, MemberId::default()),
+            Membership::Streams(streams) if streams.is_empty() => {
+                ctx.reject_join(to, Refusal::UnknownMember, join.member)
+            }
+            Membership::Share(_) | Membership::Streams(_) => {
+                ctx.reject_join(to, Refusal::InconsistentProtocol, MemberId::default())
+            }
             // The member rejoins without its ID, and then gets a classic group.
             Membership::Consumer(consumer) if consumer.is_empty() => {
                 ctx.reject_join(to, Refusal::UnknownMember, join.member)
@@ -228,7 +256,9 @@ impl Shard {
                     Reply::Sync(consumer.classic_sync(ctx, &sync))
                 });
             }
-            Ok(Membership::Share(_)) => ctx.reply(to, Reply::Sync(Err(Refusal::UnknownMember))),
+            Ok(Membership::Share(_) | Membership::Streams(_)) => {
+                ctx.reply(to, Reply::Sync(Err(Refusal::UnknownMember)))
+            }
             Err(reason) => ctx.reply(to, Reply::Sync(Err(reason))),
         }
     }
@@ -248,7 +278,7 @@ impl Shard {
         let result = find_members(self.groups.get_mut(id), id).and_then(|members| match members {
             Membership::Classic(classic) => classic.heartbeat(&mut ctx, heartbeat),
             Membership::Consumer(consumer) => consumer.classic_heartbeat(&mut ctx, heartbeat),
-            Membership::Share(_) => Err(Refusal::UnknownMember),
+            Membership::Share(_) | Membership::Streams(_) => Err(Refusal::UnknownMember),
         });
         ctx.reply(to, Reply::Heartbeat(result));
     }
@@ -263,7 +293,7 @@ impl Shard {
                     Reply::Leave(Ok(consumer.classic_leave(ctx, leave)))
                 })
             }
-            Ok(Membership::Share(_)) | Err(Refusal::UnknownMember) => {
+            Ok(Membership::Share(_) | Membership::Streams(_)) | Err(Refusal::UnknownMember) => {
                 let unknown = leave.members.iter().map(|_| Err(Refusal::UnknownMember));
                 ctx.reply(to, Reply::Leave(Ok(unknown.collect())));
             }

@@ -1,4 +1,4 @@
-//! The group coordinator: classic groups, consumer groups, share groups and committed offsets of one partition of
+//! The group coordinator: the groups of all types and the committed offsets of one partition of
 //! `__consumer_offsets`.
 //!
 //! A [`Shard`] takes a [`Request`] or a write outcome, updates group membership, and returns what to append and what to
@@ -39,12 +39,16 @@ mod share;
 mod share_messages;
 mod share_record;
 mod share_requests;
-pub mod task_assignor;
-pub mod tasks;
+mod streams;
+mod streams_record;
+mod streams_reply;
+mod streams_requests;
+mod task_assignor;
+mod tasks;
 #[cfg(test)]
 pub(crate) mod tests;
 mod tombstones;
-pub mod topology;
+mod topology;
 mod txn_offsets;
 mod types;
 mod write_queue;
@@ -68,12 +72,25 @@ pub use reply::{
 pub use request::{
     ClientInfo, CommittedOffset, ConsumerHeartbeat, GroupHeartbeat, JoinCapabilities, JoinGroup, LeaveGroup,
     OffsetCommit, OffsetFetch, OffsetFetchTopic, OffsetStability, Protocol, RegexMatches, Request,
-    ShareHeartbeat, SyncGroup, TxnCommit,
+    ShareHeartbeat, StreamsHeartbeat, SyncGroup, TopologyDescriptionUpdate, TxnCommit,
 };
-pub use settings::{ConsumerSettings, GroupConfig, Settings, ShareSettings};
+pub use settings::{ConsumerSettings, GroupConfig, Settings, ShareSettings, StreamsConfig, StreamsSettings};
 pub use shard::Shard;
 pub use share_messages::{
     ShareGroupDescription, ShareMemberDescription, ShareStateChange, ShareStateJob, ShareStateResult,
 };
 pub use share_record::{NamedPartitions, ShareAssignment, ShareMemberMetadata, ShareRecord, StatePartitions};
+pub use streams_record::{
+    OwnedTask, OwnedTasks, StreamsAssignment, StreamsGroupEpoch, StreamsMemberMetadata, StreamsRecord,
+    task_roles,
+};
+pub use streams_reply::{
+    EndpointPartitions, StreamsGroupDescription, StreamsHeartbeatResult, StreamsMemberDescription,
+    StreamsStatus,
+};
+pub use tasks::{
+    SubtopologyId, TaskId, TaskOffsets, TaskRole, Tasks, UserEndpoint, group_by_subtopology, task_ids,
+    tasks_in_role,
+};
+pub use topology::{CopartitionGroup, InternalTopic, Subtopology, Topology, TopologyProblem};
 pub use types::{Epoch, Generation, GroupId, InstanceId, MemberId, Partitions, TopicName};

@@ -8,6 +8,7 @@ use super::refusal::Refusal;
 use super::reply::{JoinGroupError, Reply};
 use super::request::Request;
 use super::shard::Shard;
+use super::streams::StreamsGroup;
 use super::types::{GroupId, Now, ReplyId};
 use super::write_queue::WriteQueue;
 use crate::mutants::{self, Mutant};
@@ -134,6 +135,17 @@ impl Shard {
                 ctx.notify(group, GroupNotice::StatePartitionsTooLarge);
             }
             return self.retry_write(out, at, group, WriteError::NotEnoughReplicas);
+        }
+        if queue.is_writing_topology() {
+            let reason =
+                Refusal::InvalidTopology("its record exceeds max.message.bytes of __consumer_offsets");
+            let replies = queue.take_replies();
+            out.extend(replies.map(|(to, reply)| Effect::Reply {
+                to,
+                reply: reply.with_write_error(reason),
+            }));
+            self.update_streams_group(out, at, group, StreamsGroup::discard_topology);
+            return self.continue_queue(out, at, group);
         }
         let member = queue.discard_first_record();
         if let Some(member) = &member {

@@ -7,6 +7,7 @@ use ids::TopicId;
 
 use super::consumer_record::ConsumerRecord;
 use super::share_record::ShareRecord;
+use super::streams_record::StreamsRecord;
 use super::types::{Generation, GroupId, InstanceId, MemberId, TopicName};
 
 /// One record of a partition of `__consumer_offsets`. A value of `None` is a tombstone.
@@ -21,6 +22,8 @@ pub enum Record {
     Consumer { group: GroupId, record: ConsumerRecord },
     /// A part of a share group.
     Share { group: GroupId, record: ShareRecord },
+    /// A part of a streams group.
+    Streams { group: GroupId, record: StreamsRecord },
     /// A committed offset.
     Offset {
         group: GroupId,
@@ -37,6 +40,7 @@ impl Record {
         let (Self::Group { group, .. }
         | Self::Consumer { group, .. }
         | Self::Share { group, .. }
+        | Self::Streams { group, .. }
         | Self::Offset { group, .. }) = self;
         group
     }
@@ -46,11 +50,12 @@ impl Record {
         match self {
             Self::Consumer { record, .. } => record.member(),
             Self::Share { record, .. } => record.member(),
+            Self::Streams { record, .. } => record.member(),
             Self::Group { .. } | Self::Offset { .. } => None,
         }
     }
 
-    /// Returns true if the record stores the epoch of a consumer group or a share group.
+    /// Returns true if the record stores the epoch of a group that is not classic.
     pub(super) fn is_group_epoch(&self) -> bool {
         matches!(
             self,
@@ -59,6 +64,9 @@ impl Record {
                 ..
             } | Self::Share {
                 record: ShareRecord::Metadata(Some(_)),
+                ..
+            } | Self::Streams {
+                record: StreamsRecord::Metadata(Some(_)),
                 ..
             }
         )
@@ -86,6 +94,7 @@ impl Record {
             }
             Self::Consumer { record, .. } => record.size_bytes(),
             Self::Share { record, .. } => record.size_bytes(),
+            Self::Streams { record, .. } => record.size_bytes(),
             Self::Offset { topic, value, .. } => {
                 FIXED_BYTES + topic.as_str().len() + value.as_ref().map_or(0, |value| value.metadata.len())
             }

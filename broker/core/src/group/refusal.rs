@@ -43,7 +43,7 @@ pub enum Refusal {
     /// `offset.metadata.max.bytes` (G-47).
     #[error("the offset metadata exceeds offset.metadata.max.bytes")]
     MetadataTooLarge,
-    /// A field of a ConsumerGroupHeartbeat or ShareGroupHeartbeat request is invalid (G-28).
+    /// A field of a heartbeat request is invalid (G-28, Z-1).
     #[error("{0}")]
     InvalidRequest(&'static str),
     #[error("the assignor is not listed in group.consumer.assignors")]
@@ -66,7 +66,7 @@ pub enum Refusal {
     #[error("another member with this group.instance.id has not left the group")]
     UnreleasedInstance,
     /// G-46.
-    #[error("a member of a consumer group must use OffsetCommit version 9 or later")]
+    #[error("a member with a member epoch must use OffsetCommit version 9 or later")]
     MemberEpochUnsupported,
     #[error("the group does not exist, or is not a share group")]
     NoShareGroup,
@@ -76,6 +76,16 @@ pub enum Refusal {
     ShareGroupBusy,
     #[error("the share coordinator is unavailable, and the change may be incomplete; retry")]
     ShareStateUnavailable,
+    #[error("the group does not exist, or is not a streams group")]
+    NoStreamsGroup,
+    #[error("the group is not a streams group; stop its members if it is a classic group, or else delete it")]
+    OtherGroupType,
+    #[error("the group has reached group.streams.max.size")]
+    StreamsGroupFull,
+    #[error("the topology is invalid: {0}")]
+    InvalidTopology(&'static str),
+    #[error("the topology description is larger than 1 MiB")]
+    DescriptionTooLarge,
     /// The request's records were not written (G-2).
     #[error(transparent)]
     WriteFailed(WriteError),

@@ -1,5 +1,7 @@
 //! Applies records to groups: when a new leader loads the log, and when a write is committed.
 
+use std::collections::BTreeSet;
+
 use ids::{ProducerId, TopicId, Uuid};
 use metadata::image::Image;
 
@@ -12,6 +14,7 @@ use super::record::{GroupValue, MemberValue, OffsetValue, Record};
 use super::request::{ClientInfo, Protocol};
 use super::shard::Shard;
 use super::share::LoadedShareGroup;
+use super::streams::LoadedStreamsGroup;
 use super::types::{GroupId, MemberId, Now, OffsetKey};
 use crate::mutants::{Mutant, is_selected};
 use crate::transaction::TxnResult;
@@ -50,6 +53,13 @@ impl Shard {
                 loaded.replay(record);
                 if *loaded == LoadedShareGroup::default() {
                     self.loading.share.remove(&group);
+                }
+            }
+            Record::Streams { group, record } => {
+                let loaded = self.loading.streams.entry(group.clone()).or_default();
+                loaded.replay(record);
+                if *loaded == LoadedStreamsGroup::default() {
+                    self.loading.streams.remove(&group);
                 }
             }
         }
@@ -105,10 +115,8 @@ impl Shard {
         }
         expiry::schedule_expiration(&mut ctx);
         for (id, mut loaded) in loading.share {
+            let is_taken = self.is_taken(&loading.classic, &id);
             let mut ctx = self.services.context(&mut out, at);
-            // A release without share groups may have given the ID to a group of another type.
-            let is_taken =
-                loading.classic.contains(&id) || self.groups.get_mut(&id).and_then(Group::consumer).is_some();
             let share = (!is_taken).then(|| loaded.take_group(&mut ctx, &id)).flatten();
             ctx.enqueue(&id, loaded.into_tombstones(&id));
             if let Some(share) = share {
@@ -117,7 +125,25 @@ impl Shard {
                 self.update_share_group(&mut out, at, &id, |_, _| ());
             }
         }
+        for (id, mut loaded) in loading.streams {
+            let is_taken = self.is_taken(&loading.classic, &id);
+            let mut ctx = self.services.context(&mut out, at);
+            let streams = (!is_taken).then(|| loaded.take_group(&mut ctx, &id)).flatten();
+            ctx.enqueue(&id, loaded.into_tombstones(&id));
+            if let Some(streams) = streams {
+                self.get_or_create_persisted_group(id.clone(), at.wall_ms)
+                    .membership = Membership::Streams(Box::new(streams));
+                self.update_streams_group(&mut out, at, &id, |_, _| ());
+            }
+        }
         out
+    }
+
+    /// Returns true if a group of another type was loaded under this ID. A migration may have been interrupted, or an
+    /// older release, which skips the records of newer types, may have reused the ID.
+    fn is_taken(&self, classic: &BTreeSet<GroupId>, id: &GroupId) -> bool {
+        let is_modern = |group: &Group| !matches!(group.membership, Membership::Classic(_));
+        classic.contains(id) || self.groups.get(id).is_some_and(is_modern)
     }
 
     /// Fills in missing topic IDs. An offset with an explicit expiry time is stored without one (G-48). It gets the ID
@@ -169,7 +195,7 @@ impl Shard {
                 }
             }
             Record::Group { group, value: None } => self.on_group_deleted(&group),
-            Record::Consumer { .. } | Record::Share { .. } => {}
+            Record::Consumer { .. } | Record::Share { .. } | Record::Streams { .. } => {}
         }
     }
 
@@ -232,7 +258,9 @@ fn into_offset_entry(record: Record) -> Option<(OffsetKey, Option<OffsetValue>)>
             partition,
             value,
         } => Some(((group, topic, partition), value)),
-        Record::Group { .. } | Record::Consumer { .. } | Record::Share { .. } => None,
+        Record::Group { .. } | Record::Consumer { .. } | Record::Share { .. } | Record::Streams { .. } => {
+            None
+        }
     }
 }
 

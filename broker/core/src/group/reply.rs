@@ -12,6 +12,7 @@ use super::record::OffsetValue;
 use super::refusal::Refusal;
 use super::request::ClientInfo;
 use super::share_messages::ShareGroupDescription;
+use super::streams_reply::{StreamsGroupDescription, StreamsHeartbeatResult};
 use super::types::{Generation, GroupId, InstanceId, MemberId, TopicName};
 
 /// A topic's committed offsets.
@@ -108,6 +109,7 @@ pub enum GroupType {
     Classic,
     Consumer,
     Share,
+    Streams,
 }
 
 impl GroupType {
@@ -118,6 +120,7 @@ impl GroupType {
             Self::Classic => "classic",
             Self::Consumer => "consumer",
             Self::Share => "share",
+            Self::Streams => "streams",
         }
     }
 }
@@ -145,6 +148,10 @@ pub enum Reply {
     AlterShareOffsets(Result<(), Refusal>),
     /// The requested topics that had offsets.
     DeleteShareOffsets(Result<BTreeSet<TopicId>, Refusal>),
+    StreamsHeartbeat(Result<Box<StreamsHeartbeatResult>, Refusal>),
+    /// `None` if there is no streams group with this ID.
+    StreamsDescribe(Option<StreamsGroupDescription>),
+    UpdateTopologyDescription(Result<(), Refusal>),
     /// `None` if there is no classic group with this ID.
     Describe(Option<GroupDescription>),
     List(Vec<GroupListing>),
@@ -170,10 +177,13 @@ impl Reply {
             Self::DeleteOffsets(_) => Self::DeleteOffsets(Err(reason)),
             Self::ConsumerHeartbeat(_) => Self::ConsumerHeartbeat(Err(reason)),
             Self::ShareHeartbeat(_) => Self::ShareHeartbeat(Err(reason)),
+            Self::StreamsHeartbeat(_) => Self::StreamsHeartbeat(Err(reason)),
             Self::AlterShareOffsets(_) => Self::AlterShareOffsets(Err(reason)),
             Self::DeleteShareOffsets(_) => Self::DeleteShareOffsets(Err(reason)),
             kept @ (Self::ShareDescribe(_)
             | Self::ConsumerDescribe(_)
+            | Self::StreamsDescribe(_)
+            | Self::UpdateTopologyDescription(_)
             | Self::RegexesResolved
             | Self::Join(Err(_))
             | Self::Heartbeat(_)

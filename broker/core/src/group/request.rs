@@ -6,6 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use ids::{Offset, PartitionId, TopicId};
 
+use super::tasks::{TaskOffsets, Tasks, UserEndpoint};
+use super::topology::Topology;
 use super::types::{Epoch, Generation, GroupId, InstanceId, MemberId, Partitions, TopicName};
 use crate::transaction::{ProducerIdAndEpoch, TxnMarker, VerificationToken};
 
@@ -34,6 +36,9 @@ pub enum Request {
     AlterShareOffsets(GroupId, BTreeMap<PartitionId, Offset>),
     /// Deletes the state of an empty share group for these topics.
     DeleteShareOffsets(GroupId, BTreeSet<TopicId>),
+    StreamsHeartbeat(Box<StreamsHeartbeat>),
+    StreamsDescribe(GroupId),
+    UpdateTopologyDescription(TopologyDescriptionUpdate),
     List,
     /// Deletes an empty group.
     Delete(GroupId),
@@ -116,6 +121,41 @@ pub struct ShareHeartbeat {
     pub rack: Option<String>,
     pub client: ClientInfo,
     pub topic_names: Option<BTreeSet<TopicName>>,
+}
+
+/// A StreamsGroupHeartbeat request. A field that is `None` has not changed since the last heartbeat.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StreamsHeartbeat {
+    pub group: GroupId,
+    pub member: MemberId,
+    pub epoch: Epoch,
+    pub instance: Option<InstanceId>,
+    pub rack: Option<String>,
+    pub client: ClientInfo,
+    pub rebalance_timeout_ms: Option<i32>,
+    pub topology: Option<Topology>,
+    /// The tasks that the member owns.
+    pub owned: Option<Tasks>,
+    pub process: Option<String>,
+    pub endpoint: Option<UserEndpoint>,
+    /// The epoch of the endpoints that the member knows.
+    pub endpoints_epoch: i32,
+    pub tags: Option<BTreeMap<String, String>>,
+    pub task_offsets: Option<TaskOffsets>,
+    pub task_end_offsets: Option<TaskOffsets>,
+    pub requests_shutdown: bool,
+    /// True for request version 0, whose clients know neither task offsets, rack-aware tags nor topology descriptions.
+    pub is_old_client: bool,
+}
+
+/// A StreamsGroupTopologyDescriptionUpdate request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TopologyDescriptionUpdate {
+    pub group: GroupId,
+    pub member: MemberId,
+    pub topology_epoch: i32,
+    /// Bytes that only the shell reads.
+    pub description: Bytes,
 }
 
 /// The topics that match a group's regular expressions, and that the requesting member may describe (G-38).

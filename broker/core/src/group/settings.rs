@@ -1,5 +1,6 @@
 //! The configuration of the group coordinator, and the values that a group or a running broker may override.
 
+use std::str::FromStr;
 use std::time::Duration;
 
 use ids::BrokerId;
@@ -10,7 +11,7 @@ use super::assignor::Assignor;
 use super::types::GroupId;
 
 /// The configuration of the group coordinator.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "GroupCoordinatorConfig")]
 pub struct Settings {
     /// `group.initial.rebalance.delay.ms`
@@ -29,17 +30,36 @@ pub struct Settings {
     pub expiry_interval: Duration,
     pub consumer: ConsumerSettings,
     pub share: ShareSettings,
+    pub streams: StreamsSettings,
 }
 
 impl Settings {
     /// Returns the configuration of a consumer group.
     pub(super) fn consumer_group_config(&self, image: &Image, group: &GroupId) -> GroupConfig {
-        (self.consumer.defaults).resolve(image, self.consumer.broker, "consumer", group)
+        self.consumer
+            .defaults
+            .with(&self.overrides(image, "consumer", group))
     }
 
     /// Returns the configuration of a share group.
     pub(super) fn share_group_config(&self, image: &Image, group: &GroupId) -> GroupConfig {
-        (self.share.defaults).resolve(image, self.consumer.broker, "share", group)
+        self.share.defaults.with(&self.overrides(image, "share", group))
+    }
+
+    /// Returns the configuration of a streams group.
+    pub(super) fn streams_group_config(&self, image: &Image, group: &GroupId) -> StreamsConfig {
+        self.streams
+            .defaults
+            .with(&self.overrides(image, "streams", group))
+    }
+
+    fn overrides<'a>(&self, image: &'a Image, protocol: &'a str, group: &GroupId) -> Overrides<'a> {
+        Overrides {
+            image,
+            broker: self.consumer.broker,
+            protocol,
+            group: ConfigResource::Group(group.as_str().to_owned()),
+        }
     }
 }
 
@@ -125,28 +145,116 @@ pub struct GroupConfig {
 }
 
 impl GroupConfig {
-    /// Takes each value from the group, the broker's dynamic configuration, the cluster default or these defaults.
-    fn resolve(self, image: &Image, broker: BrokerId, protocol: &str, group: &GroupId) -> Self {
-        let resource = ConfigResource::Group(group.as_str().to_owned());
-        let value = |key: &str| {
-            let broker_key = format!("group.{protocol}.{key}");
-            image
-                .config(&resource, broker_key.trim_start_matches("group."))
-                .or_else(|| image.config(&ConfigResource::Broker(broker), &broker_key))
-                .or_else(|| image.config(&ConfigResource::ClusterDefault, &broker_key))
-                .map(str::trim)
-        };
-        let millis = |key, default| {
-            value(key)
-                .and_then(|text| text.parse().ok())
-                .map_or(default, Duration::from_millis)
-        };
+    fn with(self, overrides: &Overrides<'_>) -> Self {
         Self {
-            session_timeout: millis("session.timeout.ms", self.session_timeout),
-            heartbeat_interval: millis("heartbeat.interval.ms", self.heartbeat_interval),
-            assignment_interval: millis("assignment.interval.ms", self.assignment_interval),
-            offloads_assignor: value("assignor.offload.enable")
+            session_timeout: overrides.millis("session.timeout.ms", self.session_timeout),
+            heartbeat_interval: overrides.millis("heartbeat.interval.ms", self.heartbeat_interval),
+            assignment_interval: overrides.millis("assignment.interval.ms", self.assignment_interval),
+            offloads_assignor: (overrides.text("assignor.offload.enable"))
                 .map_or(self.offloads_assignor, |text| text.eq_ignore_ascii_case("true")),
         }
+    }
+}
+
+/// The broker's static configuration for streams groups.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StreamsSettings {
+    pub defaults: StreamsConfig,
+    /// `group.streams.max.size`
+    pub members_max: usize,
+}
+
+impl StreamsSettings {
+    /// Kafka's defaults.
+    pub const DEFAULT: Self = Self {
+        defaults: StreamsConfig {
+            timing: ConsumerSettings::DEFAULT.defaults,
+            initial_rebalance_delay: Duration::from_secs(3),
+            standby_replicas: 0,
+            warmup_replicas: 2,
+            acceptable_recovery_lag: 10_000,
+            task_offset_interval: Duration::from_mins(1),
+            rack_aware_tags: Vec::new(),
+        },
+        members_max: i32::MAX as usize,
+    };
+}
+
+/// The configuration of one streams group (Z-3).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StreamsConfig {
+    /// The keys that consumer groups have too, with the prefix `streams`.
+    pub timing: GroupConfig,
+    /// `streams.initial.rebalance.delay.ms`
+    pub initial_rebalance_delay: Duration,
+    /// `streams.num.standby.replicas`
+    pub standby_replicas: usize,
+    /// `streams.num.warmup.replicas`
+    pub warmup_replicas: usize,
+    /// `streams.acceptable.recovery.lag`
+    pub acceptable_recovery_lag: i64,
+    /// `streams.task.offset.interval.ms`
+    pub task_offset_interval: Duration,
+    /// `streams.rack.aware.assignment.tags`
+    pub rack_aware_tags: Vec<String>,
+}
+
+impl StreamsConfig {
+    fn with(&self, overrides: &Overrides<'_>) -> Self {
+        let split = |text: &str| {
+            text.split(',')
+                .map(str::trim)
+                .filter(|tag| !tag.is_empty())
+                .map(str::to_owned)
+                .collect()
+        };
+        Self {
+            timing: self.timing.with(overrides),
+            initial_rebalance_delay: overrides
+                .millis("initial.rebalance.delay.ms", self.initial_rebalance_delay),
+            standby_replicas: overrides
+                .number("num.standby.replicas")
+                .unwrap_or(self.standby_replicas),
+            warmup_replicas: overrides
+                .number("num.warmup.replicas")
+                .unwrap_or(self.warmup_replicas),
+            acceptable_recovery_lag: overrides
+                .number("acceptable.recovery.lag")
+                .unwrap_or(self.acceptable_recovery_lag),
+            task_offset_interval: overrides.millis("task.offset.interval.ms", self.task_offset_interval),
+            rack_aware_tags: (overrides.text("rack.aware.assignment.tags"))
+                .map_or_else(|| self.rack_aware_tags.clone(), split),
+        }
+    }
+}
+
+/// The dynamic configuration of a group: its own, then the broker's, then the cluster default.
+struct Overrides<'a> {
+    image: &'a Image,
+    broker: BrokerId,
+    protocol: &'a str,
+    group: ConfigResource,
+}
+
+impl Overrides<'_> {
+    fn text(&self, key: &str) -> Option<&str> {
+        let broker_key = format!("group.{}.{key}", self.protocol);
+        (self
+            .image
+            .config(&self.group, broker_key.trim_start_matches("group.")))
+        .or_else(|| {
+            self.image
+                .config(&ConfigResource::Broker(self.broker), &broker_key)
+        })
+        .or_else(|| self.image.config(&ConfigResource::ClusterDefault, &broker_key))
+        .map(str::trim)
+    }
+
+    fn number<T: FromStr>(&self, key: &str) -> Option<T> {
+        self.text(key)?.parse().ok()
+    }
+
+    fn millis(&self, key: &str, default: Duration) -> Duration {
+        self.number(key).map_or(default, Duration::from_millis)
     }
 }

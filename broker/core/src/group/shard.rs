@@ -15,6 +15,7 @@ use super::reply::Reply;
 use super::request::{OffsetCommit, Request, TxnCommit};
 use super::settings::Settings;
 use super::share::LoadedShareGroup;
+use super::streams::LoadedStreamsGroup;
 use super::txn_offsets::PendingTxnOffsets;
 use super::types::{GroupId, Now, ReplyId};
 use super::{expiry, offsets};
@@ -36,6 +37,7 @@ pub struct Shard {
 pub(super) struct Loading {
     pub consumer: BTreeMap<GroupId, LoadedGroup>,
     pub share: BTreeMap<GroupId, LoadedShareGroup>,
+    pub streams: BTreeMap<GroupId, LoadedStreamsGroup>,
     /// The groups that have a classic record.
     pub classic: BTreeSet<GroupId>,
 }
@@ -128,7 +130,12 @@ impl Shard {
     /// Returns the number of groups.
     #[must_use]
     pub fn group_count(&self) -> usize {
-        let loading = self.loading.consumer.keys().chain(self.loading.share.keys());
+        let loading = self
+            .loading
+            .consumer
+            .keys()
+            .chain(self.loading.share.keys())
+            .chain(self.loading.streams.keys());
         self.groups.len() + loading.filter(|id| !self.groups.contains_key(*id)).count()
     }
 
@@ -144,13 +151,7 @@ impl Shard {
             Request::Heartbeat(heartbeat) => self.heartbeat(out, at, to, &heartbeat),
             Request::Leave(leave) => self.leave(out, at, to, &leave),
             Request::ConsumerHeartbeat(heartbeat) => self.consumer_heartbeat(out, at, to, *heartbeat),
-            Request::RegexesResolved(result) => {
-                ctx.reply(to, Reply::RegexesResolved);
-                let group = result.group.clone();
-                self.update_consumer_group(out, at, &group, |consumer, ctx| {
-                    consumer.on_regexes_resolved(ctx, result)
-                });
-            }
+            Request::RegexesResolved(result) => self.on_regexes_resolved(out, at, to, result),
             Request::Commit(commit) => self.commit(out, at, to, commit, None),
             Request::TxnCommit(txn_commit, commit) => self.commit(out, at, to, commit, Some(txn_commit)),
             Request::CompleteTxn(marker) => {
@@ -160,14 +161,16 @@ impl Shard {
             Request::Fetch(fetch) => self.fetch(out, to, fetch),
             Request::ShareHeartbeat(heartbeat) => self.share_heartbeat(out, at, to, *heartbeat),
             Request::AlterShareOffsets(id, offsets) => self.alter_share_offsets(out, at, (to, &id), offsets),
-            Request::DeleteShareOffsets(id, topics) => {
-                if self
-                    .update_share_group(out, at, &id, |share, ctx| share.delete_offsets(ctx, to, topics))
-                    .is_none()
-                {
-                    let reply = Reply::DeleteShareOffsets(Err(Refusal::NoShareGroup));
-                    out.push(Effect::Reply { to, reply });
-                }
+            Request::DeleteShareOffsets(id, topics) => self.delete_share_offsets(out, at, (to, &id), topics),
+            Request::StreamsHeartbeat(heartbeat) => self.streams_heartbeat(out, at, to, *heartbeat),
+            Request::UpdateTopologyDescription(update) => {
+                let streams = self.groups.get_mut(&update.group).and_then(Group::streams);
+                let result = streams.map_or(Err(Refusal::NoStreamsGroup), |it| it.store_description(update));
+                ctx.reply(to, Reply::UpdateTopologyDescription(result));
+            }
+            Request::StreamsDescribe(id) => {
+                let streams = visible(&mut self.groups, &id).and_then(Group::streams);
+                ctx.reply(to, Reply::StreamsDescribe(streams.map(|it| it.describe(&ctx))));
             }
             Request::Describe(id) => {
                 let classic = visible(&mut self.groups, &id).and_then(Group::classic);
@@ -247,9 +250,7 @@ impl Shard {
                 Timer::Session(id, member) => {
                     match self.groups.get_mut(&id).map(|group| &mut group.membership) {
                         Some(Membership::Classic(classic)) => classic.on_session_timeout(&mut ctx, &member),
-                        Some(Membership::Consumer(_) | Membership::Share(_)) => {
-                            self.fence(out, at, &id, &member, "its session timed out")
-                        }
+                        Some(_) => self.fence(out, at, &id, &member, "its session timed out"),
                         None => {}
                     }
                 }
@@ -259,11 +260,12 @@ impl Shard {
                         at,
                         &id,
                         &member,
-                        "it did not revoke partitions or rejoin within its rebalance timeout",
+                        "it did not revoke its assignment or rejoin within its rebalance timeout",
                     );
                 }
                 Timer::Assignment(id) => {
                     self.update_consumer_group(out, at, &id, |_, _| ());
+                    self.update_streams_group(out, at, &id, |_, _| ());
                     self.update_share_group(out, at, &id, |_, _| ());
                 }
                 Timer::ShareStateRetry(id) | Timer::ShareOperation(id) => {

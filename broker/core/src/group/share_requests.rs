@@ -1,8 +1,8 @@
 //! Routes events to share groups. A group ID never changes between a share group and another type (G-4).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use ids::{Offset, PartitionId};
+use ids::{Offset, PartitionId, TopicId};
 
 use super::any_group::{Group, Membership};
 use super::context::{Effect, GroupContext};
@@ -77,6 +77,23 @@ impl Shard {
             .is_none()
         {
             let reply = Reply::AlterShareOffsets(Err(Refusal::NoShareGroup));
+            out.push(Effect::Reply { to, reply });
+        }
+    }
+
+    /// Handles DeleteShareGroupOffsets.
+    pub(super) fn delete_share_offsets(
+        &mut self,
+        out: &mut Vec<Effect>,
+        at: Now,
+        (to, id): (ReplyId, &GroupId),
+        topics: BTreeSet<TopicId>,
+    ) {
+        if self
+            .update_share_group(out, at, id, |share, ctx| share.delete_offsets(ctx, to, topics))
+            .is_none()
+        {
+            let reply = Reply::DeleteShareOffsets(Err(Refusal::NoShareGroup));
             out.push(Effect::Reply { to, reply });
         }
     }

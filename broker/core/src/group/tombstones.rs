@@ -21,7 +21,9 @@ pub(super) fn pending(ctx: &GroupContext<'_>) -> PendingOffsets {
             partition,
             value,
         } => Some(((group.clone(), topic.clone(), *partition), value.clone())),
-        Record::Group { .. } | Record::Consumer { .. } | Record::Share { .. } => None,
+        Record::Group { .. } | Record::Consumer { .. } | Record::Share { .. } | Record::Streams { .. } => {
+            None
+        }
     });
     let pending_offsets = ctx
         .txn_offsets
@@ -59,7 +61,7 @@ pub(super) fn append(ctx: &mut GroupContext<'_>, tombstones: Vec<Record>) {
 fn name_bytes(tombstone: &Record) -> usize {
     let topic = match tombstone {
         Record::Offset { topic, .. } => topic.as_str().len(),
-        Record::Group { .. } | Record::Consumer { .. } | Record::Share { .. } => 0,
+        Record::Group { .. } | Record::Consumer { .. } | Record::Share { .. } | Record::Streams { .. } => 0,
     };
     tombstone.group().as_str().len() + topic
 }

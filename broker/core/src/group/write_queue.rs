@@ -1,4 +1,4 @@
-//! The records of a consumer group or a share group that are applied in memory but not committed yet.
+//! The records of a consumer group, share group or streams group that are applied in memory but not committed yet.
 //!
 //! A consumer group's records depend on each other: a member may get a partition only after the record in which its
 //! last owner released it. So a group has one write in flight at a time, and a failed write is retried before any later
@@ -14,6 +14,7 @@ use super::record::Record;
 use super::reply::Reply;
 use super::request::Request;
 use super::share_record::ShareRecord;
+use super::streams_record::StreamsRecord;
 use super::types::{MemberId, ReplyId};
 use crate::shard::{BatchLimit, WriteError};
 
@@ -117,16 +118,33 @@ impl WriteQueue {
         )
     }
 
+    /// Returns true if the record in flight is the topology of a streams group.
+    pub fn is_writing_topology(&self) -> bool {
+        matches!(
+            self.records.front(),
+            Some(Record::Streams {
+                record: StreamsRecord::Topology(Some(_)),
+                ..
+            })
+        )
+    }
+
     /// Prepares to skip the record in flight, and returns its member. A current assignment becomes a tombstone instead,
     /// because later records may give away the partitions that it released.
     pub fn discard_first_record(&mut self) -> Option<MemberId> {
         let first = self.records.front_mut()?;
-        if let Record::Consumer {
-            record: ConsumerRecord::Current(_, current),
-            ..
-        } = first
-            && current.take().is_some()
-        {
+        let was_assignment = match first {
+            Record::Consumer {
+                record: ConsumerRecord::Current(_, current),
+                ..
+            } => current.take().is_some(),
+            Record::Streams {
+                record: StreamsRecord::Current(_, current),
+                ..
+            } => current.take().is_some(),
+            _ => false,
+        };
+        if was_assignment {
             self.in_flight = 0;
         }
         first.member().cloned()
@@ -138,6 +156,7 @@ impl WriteQueue {
             Reply::ConsumerHeartbeat(Ok(result)) | Reply::ShareHeartbeat(Ok(result)) => {
                 result.member == *member
             }
+            Reply::StreamsHeartbeat(Ok(result)) => result.member == *member,
             Reply::Join(Ok(joined)) => joined.member == *member,
             _ => false,
         });

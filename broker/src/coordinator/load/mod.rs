@@ -55,7 +55,7 @@ impl LoadError {
 const LOAD_RETRY_BACKOFF: Duration = Duration::from_millis(500);
 
 /// The options for loading a coordinator partition.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub struct LoadOptions {
     pub kind: CoordinatorType,
     pub settings: Settings,
@@ -74,6 +74,7 @@ pub async fn run(
     let (leader_epoch, kind_name) = (coordinator_handle.leader_epoch, options.kind.label());
     let mut was_logged = false;
     let read = loop {
+        let options = options.clone();
         let (log, task_handle, services) = (handle.log.clone(), Arc::clone(&handle), Arc::clone(&services));
         match tokio::task::spawn_blocking(move || {
             read(&log, options, |offsets| {

@@ -36,6 +36,7 @@ const GROUPS: group::Settings = group::Settings {
     expiry_interval: Duration::MAX,
     consumer: group::ConsumerSettings::DEFAULT,
     share: broker_core::group::ShareSettings::DEFAULT,
+    streams: broker_core::group::StreamsSettings::DEFAULT,
 };
 
 /// The batch attribute bit that marks a delete horizon.
@@ -187,7 +188,7 @@ fn a_load_is_retried_after_an_io_error() {
         settings: SETTINGS,
         read_bytes: 100,
     };
-    let load = || read(&log.view(), options, |_| Box::new(std::iter::empty()));
+    let load = || read(&log.view(), options.clone(), |_| Box::new(std::iter::empty()));
 
     disk.set_broken(true);
     assert!(load().is_err_and(|error| error.is_retriable()));

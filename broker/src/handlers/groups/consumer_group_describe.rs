@@ -12,7 +12,8 @@ use wire::messages::consumer_group_describe::{
     TopicPartitions,
 };
 
-use super::{consumer_protocol, group};
+use super::group;
+use super::rebalance_protocol::CONSUMER;
 use crate::handlers::context::RequestContext;
 
 const CLASSIC_MEMBER: i8 = 0;
@@ -43,8 +44,8 @@ pub async fn handle(
 
 async fn handle_one(ctx: &RequestContext, group: &str) -> DescribedGroup {
     // Admin clients try this API first and fall back to DescribeGroups, so a rejection is not logged.
-    if let Some(reason) = consumer_protocol::disabled_reason(ctx) {
-        return error_result(group, ErrorCode::UNSUPPORTED_VERSION, Some(reason.to_owned()));
+    if let Some(reason) = CONSUMER.disabled_reason(ctx) {
+        return error_result(group, ErrorCode::UNSUPPORTED_VERSION, Some(reason));
     }
     if !group::authorize(ctx, Operation::Describe, group) {
         return error_result(group, ErrorCode::GROUP_AUTHORIZATION_FAILED, None);

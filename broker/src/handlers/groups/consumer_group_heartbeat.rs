@@ -11,9 +11,10 @@ use wire::messages::consumer_group_heartbeat::{
     Assignment, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, TopicPartitions,
 };
 
-use super::{consumer_protocol, group, topic_regex};
-use crate::errors;
+use super::rebalance_protocol::CONSUMER;
+use super::{group, topic_regex};
 use crate::handlers::context::RequestContext;
+use crate::{errors, full_match};
 
 /// First version in which the client generates its member ID (KIP-1082).
 const CLIENT_MEMBER_ID_MIN_VERSION: i16 = 1;
@@ -23,9 +24,8 @@ pub async fn handle(
     ctx: RequestContext,
     request: ConsumerGroupHeartbeatRequest,
 ) -> ConsumerGroupHeartbeatResponse {
-    if let Some(reason) = consumer_protocol::disabled_reason(&ctx) {
-        consumer_protocol::log_rejected_member(&ctx, &request.group_id, reason);
-        return error_response(ErrorCode::UNSUPPORTED_VERSION, Some(reason.to_owned()));
+    if let Some(reason) = CONSUMER.reject_member(&ctx, &request.group_id) {
+        return error_response(ErrorCode::UNSUPPORTED_VERSION, Some(reason));
     }
     if !group::authorize(&ctx, Operation::Read, &request.group_id) {
         return error_response(ErrorCode::GROUP_AUTHORIZATION_FAILED, None);
@@ -82,7 +82,7 @@ fn to_heartbeat(ctx: &RequestContext, request: ConsumerGroupHeartbeatRequest) ->
         has_invalid_regex: request
             .subscribed_topic_regex
             .as_deref()
-            .is_some_and(|regex| topic_regex::compile(regex).is_none()),
+            .is_some_and(|regex| full_match::compile(regex).is_none()),
         regex: request.subscribed_topic_regex,
         assignor: request.server_assignor,
         owned,

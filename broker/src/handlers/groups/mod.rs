@@ -2,7 +2,6 @@
 
 pub mod consumer_group_describe;
 pub mod consumer_group_heartbeat;
-mod consumer_protocol;
 pub mod delete_groups;
 pub mod describe_groups;
 pub mod find_coordinator;
@@ -14,6 +13,7 @@ pub mod list_groups;
 pub mod offset_commit;
 pub mod offset_delete;
 pub mod offset_fetch;
+pub mod rebalance_protocol;
 pub mod sync_group;
 mod topic_regex;
 pub mod txn_offset_commit;

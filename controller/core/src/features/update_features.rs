@@ -27,9 +27,9 @@ pub fn update(context: &DecisionContext<'_>, command: &UpdateFeatures) -> Result
     let is_release = by_name.contains_key(METADATA_VERSION);
     let mut records = Vec::new();
     for (name, update) in by_name {
-        let validated = match feature::supported_range(name) {
-            Some(_) => update_supported(context, command, update),
-            None => check_unsupported(update, is_release).map(|()| Vec::new()),
+        let validated = match name {
+            KRAFT_VERSION => check_kraft_version(update, is_release).map(|()| Vec::new()),
+            _ => update_supported(context, command, update),
         };
         records.extend(validated.map_err(|reason| {
             let (name, level) = (name.escape_debug(), format_level(name, update.level));
@@ -72,25 +72,13 @@ fn update_supported(
     Ok(records)
 }
 
-/// Validates an update of a Kafka feature that Millrace does not implement. `kafka-features --release-version` lists
-/// every Kafka feature, and reports all of them as upgraded unless the request fails. So a request to enable one that
-/// would stay disabled is rejected. What `kraft.version` enables, voter changes, is always available (R4.84).
-fn check_unsupported(update: &FeatureUpdate, is_release: bool) -> Result<(), String> {
-    let Some(levels) = feature::unsupported_range(&update.name) else {
-        return feature::parse_level(&update.name, "").map(drop);
-    };
-    if !levels.contains(update.level) {
-        return Err(format!("its valid levels are 0 to {}", levels.max));
+/// Validates an update of `kraft.version`, which `kafka-features --release-version` lists too. It changes nothing, because
+/// what it enables, voter changes, is always available (R4.84).
+fn check_kraft_version(update: &FeatureUpdate, is_release: bool) -> Result<(), String> {
+    if !(0..=1).contains(&update.level) {
+        return Err("its valid levels are 0 to 1".to_owned());
     }
-    validate_upgrade_type(update, if is_release { update.level } else { 0 })?;
-    match update.level == 0 || update.name == KRAFT_VERSION {
-        true => Ok(()),
-        false => Err(
-            "Millrace does not implement this feature; name the other features with --feature, or run \
-                      `millrace features upgrade`"
-                .to_owned(),
-        ),
-    }
+    validate_upgrade_type(update, if is_release { update.level } else { 0 }).map(drop)
 }
 
 /// Checks that the upgrade type matches the direction. Any type is valid for the current level (R4.81).

@@ -36,7 +36,7 @@ fn broker_that_does_not_support_a_finalised_level_is_rejected() {
         matches!(refusal, Refusal::UnsupportedVersion { level: 1, .. }),
         "{refusal}"
     );
-    let refusal = refused(with("streams.version", 1, 1));
+    let refusal = refused(with("future.version", 1, 1));
     assert!(
         matches!(refusal, Refusal::UnsupportedVersion { level: 0, .. }),
         "{refusal}"
@@ -57,7 +57,7 @@ fn broker_that_omits_a_required_feature_is_rejected() {
 fn broker_may_advertise_a_disabled_feature() {
     let mut fixture = Fixture::new(settings(&[]));
     let mut command = fixture.registration(BrokerId(1));
-    command.features = with("streams.version", 0, 1);
+    command.features = with("future.version", 0, 1);
     fixture.register(command).unwrap();
 }
 

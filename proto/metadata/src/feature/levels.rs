@@ -17,6 +17,9 @@ pub const GROUP_VERSION: &str = "group.version";
 /// At level 1, brokers serve share groups and write their records. Level 2 adds dead-letter topics (H-1, H-14).
 pub const SHARE_VERSION: &str = "share.version";
 
+/// At level 1, brokers serve streams groups and write their records (Z-1).
+pub const STREAMS_VERSION: &str = "streams.version";
+
 /// The feature that gates records that Kafka or the first Millrace release lacks. [`super::RequiredLevel`] lists them.
 pub const MILLRACE_VERSION: &str = "millrace.version";
 
@@ -35,14 +38,14 @@ pub const METADATA_VERSION_MAX: i16 = 33;
 /// The feature levels that a node supports, sorted by name.
 pub type SupportedFeatures = Vec<(String, LevelRange)>;
 
-/// Kafka features that Millrace does not support, with their highest levels.
-const UNSUPPORTED: &[(&str, i16)] = &[(KRAFT_VERSION, 1), ("streams.version", 1)];
-
 /// 4.1-IV0. A cluster bootstrapped at this level or later has the ELR enabled by default.
 const ELR_DEFAULT_SINCE: i16 = 26;
 
 /// 4.2-IV0 and 4.4-IV0. A cluster bootstrapped at these levels has `share.version` 1 and 2 by default.
 const SHARE_DEFAULTS_SINCE: [i16; 2] = [28, 31];
+
+/// 4.2-IV1. A cluster bootstrapped at this level or later has `streams.version` 1 by default.
+const STREAMS_DEFAULT_SINCE: i16 = 29;
 
 const SUPPORTED: &[(&str, LevelRange)] = &[
     (ELIGIBLE_LEADER_REPLICAS, LevelRange { min: 0, max: 1 }),
@@ -56,6 +59,7 @@ const SUPPORTED: &[(&str, LevelRange)] = &[
     ),
     (MILLRACE_VERSION, LevelRange { min: 0, max: 7 }),
     (SHARE_VERSION, LevelRange { min: 0, max: 2 }),
+    (STREAMS_VERSION, LevelRange { min: 0, max: 1 }),
     (TRANSACTION_VERSION, LevelRange { min: 0, max: 2 }),
 ];
 
@@ -95,13 +99,6 @@ pub fn first_release_features() -> SupportedFeatures {
     levels
         .map(|(name, min, max)| (name.to_owned(), LevelRange { min, max }))
         .into()
-}
-
-/// Returns Kafka's level range for a feature that Millrace does not support.
-#[must_use]
-pub fn unsupported_range(name: &str) -> Option<LevelRange> {
-    let (_, max) = UNSUPPORTED.iter().find(|(unsupported, _)| *unsupported == name)?;
-    Some(LevelRange { min: 0, max: *max })
 }
 
 /// Returns the level range of a feature, if it is supported.
@@ -190,16 +187,18 @@ pub fn bootstrap_records(min_isr: u32, requested: &[(String, i16)]) -> Vec<Recor
     };
     let version = given(METADATA_VERSION).unwrap_or(METADATA_VERSION_MAX);
     let elr = given(ELIGIBLE_LEADER_REPLICAS).unwrap_or((ELR_DEFAULT_SINCE <= version).into());
-    // Users set `millrace.version` so that an older release can join, and those releases lack these two features.
+    // Users set `millrace.version` so that an older release can join, and those releases may lack the group features.
     let is_unpinned = given(MILLRACE_VERSION).is_none();
     let groups = given(GROUP_VERSION).unwrap_or(is_unpinned.into());
     let share_levels = SHARE_DEFAULTS_SINCE.map(|since| i16::from(is_unpinned && since <= version));
     let share = given(SHARE_VERSION).unwrap_or(share_levels.iter().sum());
+    let streams = given(STREAMS_VERSION).unwrap_or((is_unpinned && STREAMS_DEFAULT_SINCE <= version).into());
     let derived = [
         (METADATA_VERSION, version),
         (ELIGIBLE_LEADER_REPLICAS, elr),
         (GROUP_VERSION, groups),
         (SHARE_VERSION, share),
+        (STREAMS_VERSION, streams),
     ];
     let others = SUPPORTED
         .iter()
@@ -262,19 +261,19 @@ mod tests {
     }
 
     #[test]
-    fn share_version_follows_the_metadata_version_unless_the_cluster_is_pinned() {
+    fn share_and_streams_versions_follow_the_metadata_version_unless_the_cluster_is_pinned() {
         let level = |name: &str, level| {
             let mut image = Image::default();
             image
                 .replay_all(&bootstrap_records(1, &[(name.to_owned(), level)]))
                 .unwrap();
-            image.feature_level(SHARE_VERSION)
+            [SHARE_VERSION, STREAMS_VERSION].map(|feature| image.feature_level(feature))
         };
         assert_eq!(
             [27, 28, 30, 31].map(|version| level(METADATA_VERSION, version)),
-            [0, 1, 1, 2]
+            [[0, 0], [1, 0], [1, 1], [2, 1]]
         );
-        assert_eq!(level(MILLRACE_VERSION, 4), 0);
+        assert_eq!(level(MILLRACE_VERSION, 4), [0, 0]);
     }
 
     #[test]
@@ -292,7 +291,7 @@ mod tests {
         }
         assert!(parse_level(TRANSACTION_VERSION, "4.1").is_err());
         assert!(
-            parse_level("streams.version", "1")
+            parse_level("no.such.version", "1")
                 .unwrap_err()
                 .contains(MILLRACE_VERSION)
         );
@@ -315,8 +314,8 @@ mod tests {
         assert!(is_supported(METADATA_VERSION, 25));
         assert!(!is_supported(METADATA_VERSION, 24));
         assert!(!is_supported(METADATA_VERSION, 34));
-        assert!(!is_supported("streams.version", 1));
-        assert!(is_supported("streams.version", 0));
+        assert!(!is_supported("no.such.version", 1));
+        assert!(is_supported("no.such.version", 0));
     }
 
     #[test]

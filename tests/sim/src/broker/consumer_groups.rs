@@ -1,5 +1,5 @@
 //! The shell's work for consumer groups (KIP-848): offloaded assignments and regular expressions. It also reports the
-//! group's assignments and members to the checkers.
+//! assignments and members of the consumer group and the streams group to the checkers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,9 +15,10 @@ use super::coordinator_state::{Caller, ReplyAudit};
 use super::{Broker, Task};
 use crate::consumer_protocol;
 use crate::coverage::Mark;
-use crate::message::CONSUMER_GROUP;
+use crate::message::{CONSUMER_GROUP, STREAMS_GROUP};
 use crate::node::{Output, SimTime};
 use crate::observation::Observation;
+use crate::streams_event::{StreamsEvent, active_tasks};
 
 /// The longest that a blocking task takes. Members can join and leave meanwhile.
 const BLOCKING_TASK_MAX: Duration = Duration::from_millis(300);
@@ -52,6 +53,12 @@ impl Broker {
                         && !result.regexes_to_resolve.is_empty()
                     {
                         spawn(Task::RegexesResolved(resolve(&image, &result.regexes_to_resolve)));
+                    }
+                    if let Reply::StreamsHeartbeat(Ok(result)) = reply
+                        && let Some(tasks) = &result.tasks
+                    {
+                        let event = StreamsEvent::Assigned(epoch, result.member.clone(), active_tasks(tasks));
+                        out.push(Output::Observe(Observation::Streams(event)));
                     }
                     let caller = slot.waiting.get(to).map(|waiting| &waiting.caller);
                     if let Some((member, partitions)) = assignment_in(reply, caller, &image) {
@@ -88,23 +95,39 @@ impl Broker {
     pub(super) fn on_regexes_resolved(&mut self, at: SimTime, matches: RegexMatches, out: &mut Vec<Output>) {
         out.push(Output::Mark(Mark::RegexResolved));
         let request = coordinator::Request::Group(Request::RegexesResolved(matches));
-        self.submit_to_coordinator(at, self.consumer_group_partition(), Caller::Task, request, out);
+        self.submit_to_coordinator(
+            at,
+            self.group_partition(CONSUMER_GROUP),
+            Caller::Task,
+            request,
+            out,
+        );
     }
 
-    /// Reports the members that a coordinator has loaded, if it is that of the consumer group.
+    /// Reports the members that a coordinator has loaded, if it is that of the consumer group or the streams group.
     pub(super) fn report_loaded_members(&self, partition: PartitionId, out: &mut Vec<Output>) {
-        let coordinators = self
-            .coordinators
-            .as_ref()
-            .filter(|it| it.config.consumer_group.is_some());
-        if let Some(slot) = coordinators.and_then(|it| it.runtimes.get(&partition))
-            && let Some(stored) = coordinators.and_then(|it| it.stored_members.get(&partition))
-            && self.consumer_group_partition() == Some(partition)
-        {
+        let Some(coordinators) = &self.coordinators else {
+            return;
+        };
+        let Some((slot, stored)) = coordinators
+            .runtimes
+            .get(&partition)
+            .zip(coordinators.stored_members.get(&partition))
+        else {
+            return;
+        };
+        let (epoch, config) = (slot.context.leader_epoch(), &coordinators.config);
+        if config.consumer_group.is_some() && self.group_partition(CONSUMER_GROUP) == Some(partition) {
             out.push(Output::Observe(Observation::MembersLoaded {
-                epoch: slot.context.leader_epoch(),
+                epoch,
                 members: stored.members(),
             }));
+        }
+        if config.has_streams_group && self.group_partition(STREAMS_GROUP) == Some(partition) {
+            out.push(Output::Observe(Observation::Streams(StreamsEvent::Loaded(
+                epoch,
+                stored.streams.clone(),
+            ))));
         }
     }
 
@@ -120,20 +143,22 @@ impl Broker {
             return;
         };
         for record in records {
-            if stored.replay(record) {
-                let members = stored.members();
-                out.push(Output::Observe(Observation::MembersStored { epoch, members }));
-            }
+            out.extend(stored.replay(record).map(|group_type| {
+                Output::Observe(match group_type {
+                    GroupType::Streams => {
+                        Observation::Streams(StreamsEvent::Stored(epoch, stored.streams.clone()))
+                    }
+                    _ => Observation::MembersStored {
+                        epoch,
+                        members: stored.members(),
+                    },
+                })
+            }));
         }
     }
 
-    fn consumer_group_partition(&self) -> Option<PartitionId> {
-        coordinator::local_coordinator_partition(
-            self.image(),
-            self.config.me,
-            CoordinatorType::Groups,
-            CONSUMER_GROUP,
-        )
+    fn group_partition(&self, group: &str) -> Option<PartitionId> {
+        coordinator::local_coordinator_partition(self.image(), self.config.me, CoordinatorType::Groups, group)
     }
 }
 
@@ -142,7 +167,7 @@ fn mark_for(notice: &GroupNotice) -> Option<Mark> {
         GroupNotice::Migrated(GroupType::Consumer) => Some(Mark::GroupUpgraded),
         GroupNotice::Migrated(GroupType::Classic) => Some(Mark::GroupDowngraded),
         GroupNotice::MemberFenced(..) => Some(Mark::MemberFenced),
-        GroupNotice::Migrated(GroupType::Share)
+        GroupNotice::Migrated(GroupType::Share | GroupType::Streams)
         | GroupNotice::Rebalanced(_)
         | GroupNotice::StatePartitionsTooLarge
         | GroupNotice::OffsetsCommitted(_) => None,

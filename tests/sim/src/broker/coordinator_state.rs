@@ -34,6 +34,7 @@ pub struct CoordinatorConfig {
     /// If set, a fenced producer's offsets are not verified with its transaction coordinator.
     pub skips_verification: bool,
     pub consumer_group: Option<ConsumerGroupPlan>,
+    pub has_streams_group: bool,
     pub share_config: Option<ShareConfig>,
     /// Seed for scheduling delays.
     pub seed: u64,

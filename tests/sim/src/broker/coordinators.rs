@@ -161,7 +161,7 @@ impl Broker {
         else {
             return;
         };
-        let settings = coordinators.config.settings;
+        let settings = coordinators.config.settings.clone();
         let Some(slot) = coordinators.runtime_at(partition, leader_epoch) else {
             return;
         };

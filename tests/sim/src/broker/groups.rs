@@ -7,7 +7,7 @@ use broker_core::group::{
     CommittedOffset, Generation, GroupId, OffsetCommit, OffsetFetch, OffsetFetchTopic, Request,
 };
 use ids::PartitionId;
-use metadata::feature::{GROUP_VERSION, SHARE_VERSION};
+use metadata::feature::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION};
 use metadata::image::Image;
 
 use super::Broker;
@@ -40,9 +40,12 @@ impl Broker {
             out.push(Output::Mark(Mark::ConsumerProtocolDisabled));
             return self.respond(at, handle, ResponseBody::UnsupportedVersion, out);
         }
-        if matches!(group_request, GroupRequest::Member(Request::ShareHeartbeat(_)))
-            && image.feature_level(SHARE_VERSION) == 0
-        {
+        let feature = match group_request {
+            GroupRequest::Member(Request::ShareHeartbeat(_)) => Some(SHARE_VERSION),
+            GroupRequest::Member(Request::StreamsHeartbeat(_)) => Some(STREAMS_VERSION),
+            _ => None,
+        };
+        if feature.is_some_and(|name| image.feature_level(name) == 0) {
             return self.respond(at, handle, ResponseBody::UnsupportedVersion, out);
         }
         let coordinator_partition =

@@ -1,9 +1,9 @@
-//! The members of the consumer group according to the log, from which the checkers learn of their removal.
+//! The members of the consumer group and the streams group according to the log, from which the checkers learn of their removal.
 
 use std::collections::BTreeSet;
 
 use broker_core::coordinator;
-use broker_core::group::{ConsumerRecord, MemberId, Record};
+use broker_core::group::{ConsumerRecord, GroupType, MemberId, Record, StreamsRecord};
 
 use crate::message::CONSUMER_GROUP;
 
@@ -12,11 +12,12 @@ use crate::message::CONSUMER_GROUP;
 pub(super) struct StoredMembers {
     classic: Option<BTreeSet<MemberId>>,
     consumer: BTreeSet<MemberId>,
+    pub streams: BTreeSet<MemberId>,
 }
 
 impl StoredMembers {
-    /// Applies the next record of the log. Returns true if it is a record that lists members of the group.
-    pub fn replay(&mut self, record: &coordinator::Record) -> bool {
+    /// Applies the next record of the log. Returns the type of the group whose members it may have changed.
+    pub fn replay(&mut self, record: &coordinator::Record) -> Option<GroupType> {
         match record {
             coordinator::Record::Group(Record::Group { group, value })
                 if group.as_str() == CONSUMER_GROUP =>
@@ -35,12 +36,22 @@ impl StoredMembers {
                     None => self.consumer.remove(member),
                 };
             }
-            _ => return false,
+            coordinator::Record::Group(Record::Streams {
+                record: StreamsRecord::Current(member, value),
+                ..
+            }) => {
+                let has_changed = match value {
+                    Some(_) => self.streams.insert(member.clone()),
+                    None => self.streams.remove(member),
+                };
+                return has_changed.then_some(GroupType::Streams);
+            }
+            _ => return None,
         }
-        true
+        Some(GroupType::Consumer)
     }
 
-    /// Returns the members. During a migration, the group is classic as long as its classic record exists.
+    /// Returns the members of the consumer group. During a migration, the group is classic as long as its classic record exists.
     pub fn members(&self) -> BTreeSet<MemberId> {
         self.classic.as_ref().unwrap_or(&self.consumer).clone()
     }

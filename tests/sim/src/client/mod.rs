@@ -13,6 +13,7 @@ mod pending_requests;
 mod producer;
 mod share_session;
 mod share_worker;
+mod stream_thread;
 mod txn_producer;
 
 use std::time::Duration;
@@ -23,6 +24,7 @@ pub use self::consumer_member::{ConsumerMember, ProtocolMix};
 pub use self::member::{HEARTBEAT_INTERVAL, Member, MemberConfig};
 pub use self::producer::{Producer, ProducerKind, SentRecord};
 pub use self::share_worker::ShareWorker;
+pub use self::stream_thread::StreamThread;
 pub use self::txn_producer::{TxnProducer, TxnProducerConfig};
 use crate::node::{Input, Output, Process, SimTime};
 
@@ -34,6 +36,8 @@ pub enum GroupClient {
     Consumer(Box<ConsumerMember>),
     /// A member of the share group.
     Share(Box<ShareWorker>),
+    /// A member of the streams group.
+    Streams(Box<StreamThread>),
 }
 
 impl Process for GroupClient {
@@ -42,6 +46,7 @@ impl Process for GroupClient {
             Self::Classic(member) => member.handle_input(at, input),
             Self::Consumer(member) => member.handle_input(at, input),
             Self::Share(worker) => worker.handle_input(at, input),
+            Self::Streams(thread) => thread.handle_input(at, input),
         }
     }
 
@@ -50,6 +55,7 @@ impl Process for GroupClient {
             Self::Classic(member) => member.next_tick(),
             Self::Consumer(member) => member.next_tick(),
             Self::Share(worker) => worker.next_tick(),
+            Self::Streams(thread) => thread.next_tick(),
         }
     }
 }

@@ -37,9 +37,11 @@ mod no_reuse_after_rollback;
 mod no_sequence_gap;
 mod offline_not_in_isr;
 mod offsets_monotonic;
+mod one_active_owner_per_task;
 mod one_holder_per_record;
 mod one_leader_per_epoch;
 mod one_owner_per_partition;
+mod owners;
 mod pointers_resolve;
 mod published_between_batches;
 mod published_monotonic;
@@ -100,6 +102,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<graceful_restarts_keep_min_isr::GracefulRestartsKeepMinIsr>::default(),
         Box::<fenced_writes_nothing::FencedWritesNothing>::default(),
         Box::<one_owner_per_partition::OneOwnerPerPartition>::default(),
+        Box::<one_active_owner_per_task::OneActiveOwnerPerTask>::default(),
         Box::<accepted_not_redelivered::AcceptedNotRedelivered>::default(),
         Box::<one_holder_per_record::OneHolderPerRecord>::default(),
         Box::<every_record_handled::EveryRecordHandled>::default(),

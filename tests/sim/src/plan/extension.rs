@@ -49,6 +49,8 @@ pub enum Extension {
     Diskless,
     /// A mirror and its source.
     Mirror,
+    /// A streams group.
+    StreamsGroups,
 }
 
 impl Extension {
@@ -77,6 +79,7 @@ impl Extension {
         Self::Tiering,
         Self::Diskless,
         Self::Mirror,
+        Self::StreamsGroups,
     ];
 
     /// The name on the command line.
@@ -106,6 +109,7 @@ impl Extension {
             Self::Tiering => "tiering",
             Self::Diskless => "diskless",
             Self::Mirror => "mirror",
+            Self::StreamsGroups => "streams-groups",
         }
     }
 

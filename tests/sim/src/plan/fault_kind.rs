@@ -77,6 +77,8 @@ pub enum FaultKind {
     MemberCrash,
     /// A worker of the share group restarts without acknowledging its records or leaving.
     WorkerCrash,
+    /// A member of the streams group restarts without revoking its tasks or leaving.
+    ThreadCrash,
     /// The object store serves no request of one broker or of all.
     StoreOutage,
     /// Half of the requests to the object store are throttled, lost, late or repeated.
@@ -139,6 +141,7 @@ impl FaultKind {
         Self::WipeAll,
         Self::PauseLeader,
         Self::Restore,
+        Self::ThreadCrash,
     ];
 
     /// Returns true for an operator's action. These are selected from their own random stream.
@@ -163,6 +166,7 @@ impl FaultKind {
             Self::MoveLogs => Some(Extension::Moves),
             Self::MemberCrash => Some(Extension::ConsumerProtocol),
             Self::WorkerCrash => Some(Extension::ShareGroups),
+            Self::ThreadCrash => Some(Extension::StreamsGroups),
             Self::StoreOutage | Self::FlakyStore | Self::DamageObjects | Self::AlterTiering => {
                 Some(Extension::Tiering)
             }
@@ -213,6 +217,7 @@ impl FaultKind {
             Self::MoveLogs => "move-logs",
             Self::MemberCrash => "member-crash",
             Self::WorkerCrash => "worker-crash",
+            Self::ThreadCrash => "thread-crash",
             Self::StoreOutage => "store-outage",
             Self::FlakyStore => "flaky-store",
             Self::DamageObjects => "damage-objects",

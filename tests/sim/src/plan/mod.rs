@@ -9,6 +9,7 @@ mod fault_kind;
 mod mirror;
 mod retention;
 mod share_group;
+mod streams_group;
 mod tiering;
 
 pub use self::consumer_group::ConsumerGroupPlan;
@@ -18,6 +19,7 @@ pub use self::fault_kind::FaultKind;
 pub use self::mirror::MirrorPlan;
 pub use self::retention::RetentionPlan;
 pub use self::share_group::ShareGroupPlan;
+pub use self::streams_group::StreamsGroupPlan;
 pub use self::tiering::{TieringMode, TieringPlan};
 
 use std::time::Duration;
@@ -37,6 +39,8 @@ const FIRST_TIERED_SEED: u64 = 1000;
 const FIRST_DISKLESS_SEED: u64 = 15_900_000;
 /// The same for mirrors.
 const FIRST_MIRROR_SEED: u64 = 20_108_000;
+/// The same for streams groups.
+const FIRST_STREAMS_SEED: u64 = 20_110_300;
 
 /// A scheduled fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +74,7 @@ pub struct GroupPlan {
     /// One more group, with the consumer protocol; some runs have it.
     pub consumer_group: Option<ConsumerGroupPlan>,
     pub share_group: Option<ShareGroupPlan>,
+    pub streams_group: Option<StreamsGroupPlan>,
 }
 
 /// Transactional producers, and the topic of their coordinators.
@@ -263,6 +268,12 @@ impl Plan {
         self.groups.as_ref()?.share_group
     }
 
+    /// Returns the streams group, if the run has one.
+    #[must_use]
+    pub fn streams_group(&self) -> Option<StreamsGroupPlan> {
+        self.groups.as_ref()?.streams_group
+    }
+
     /// Returns the plan of the diskless topics, if the run has any.
     #[must_use]
     pub fn diskless(&self) -> Option<DisklessPlan> {
@@ -391,6 +402,7 @@ impl Plan {
                 FaultKind::MoveLogs => 1 < self.directories && rng.per_mille(500),
                 FaultKind::MemberCrash => self.consumer_group().is_some(),
                 FaultKind::WorkerCrash => self.share_group().is_some(),
+                FaultKind::ThreadCrash => self.streams_group().is_some(),
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseIsr => self.unclean,
                 FaultKind::Rollback => rng.per_mille(200),
@@ -461,7 +473,10 @@ impl Plan {
                 it.members, it.protocols
             )) + &self
                 .share_group()
-                .map_or(String::new(), |it| format!(" and {} share workers", it.workers)),
+                .map_or(String::new(), |it| format!(" and {} share workers", it.workers))
+                + &self
+                    .streams_group()
+                    .map_or(String::new(), |it| format!(" and {} stream threads", it.members)),
             self.safety.as_secs_f32(),
             faults.join(" "),
         )
@@ -538,6 +553,13 @@ fn groups(seed: u64, limits: &Constraints) -> Option<GroupPlan> {
             .then(|| ConsumerGroupPlan::generate(seed)),
         share_group: is_enabled(seed, limits, FaultKind::WorkerCrash, 400)
             .then(|| ShareGroupPlan::generate(seed)),
+        streams_group: is_enabled(
+            seed,
+            limits,
+            FaultKind::ThreadCrash,
+            if FIRST_STREAMS_SEED <= seed { 400 } else { 0 },
+        )
+        .then(|| StreamsGroupPlan::generate(seed)),
     })
 }
 

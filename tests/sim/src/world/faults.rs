@@ -95,6 +95,7 @@ impl World {
             FaultKind::MoveLogs => self.move_logs(broker),
             FaultKind::MemberCrash => self.crash_member(fault),
             FaultKind::WorkerCrash => self.crash_worker(fault),
+            FaultKind::ThreadCrash => self.crash_stream_thread(fault),
             FaultKind::StoreOutage | FaultKind::FlakyStore => Some(self.disturb_store(fault)),
             FaultKind::DamageObjects => self.damage_objects(fault),
             FaultKind::AlterTiering => self.disable_tiering(fault),

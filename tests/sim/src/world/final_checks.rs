@@ -181,6 +181,7 @@ impl World {
         if let Some(behind) = behind
             .or_else(|| self.lagging_txn_client(image))
             .or_else(|| self.lagging_share_group(image))
+            .or_else(|| self.unsettled_streams_group(image))
         {
             return Some(behind);
         }

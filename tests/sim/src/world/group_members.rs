@@ -57,7 +57,7 @@ impl World {
                     epochs.insert(epoch);
                     (CONSUMER_GROUP, owned.iter().copied().collect())
                 }),
-                GroupClient::Share(_) => continue,
+                GroupClient::Share(_) | GroupClient::Streams(_) => continue,
             };
             let Some((group, owned)) = settled else {
                 return Some(format!("client {id} is not settled in its group"));

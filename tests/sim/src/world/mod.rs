@@ -24,6 +24,7 @@ mod rollback;
 mod share_group;
 mod steps;
 mod stop_all;
+mod streams_group;
 mod tiering;
 mod tiering_state;
 mod txn_clients;
@@ -284,6 +285,7 @@ impl World {
         self.populate_tiering(&brokers);
         self.populate_members(&brokers);
         self.populate_workers(&brokers);
+        self.populate_stream_threads(&brokers);
         self.populate_txn_clients(&brokers);
         let others = self
             .consumers

@@ -6,7 +6,9 @@ use std::time::Duration;
 use controller_core::command::{
     AlterClientQuotas, Command, FeatureUpdate, QuotaAlteration, QuotaOp, UpdateFeatures, UpgradeType,
 };
-use metadata::feature::{self, GROUP_VERSION, MILLRACE_VERSION, SHARE_VERSION, SupportedFeatures};
+use metadata::feature::{
+    self, GROUP_VERSION, MILLRACE_VERSION, SHARE_VERSION, STREAMS_VERSION, SupportedFeatures,
+};
 use metadata::image::Image;
 use metadata::security::Rate;
 
@@ -45,6 +47,10 @@ impl World {
         }
         if self.plan.share_group().is_some() {
             let raise = Step::Level(SHARE_VERSION, 2, UpgradeType::Upgrade);
+            steps.extend((0..6).map(|_| (rng.below(9_000), raise)));
+        }
+        if self.plan.streams_group().is_some() {
+            let raise = Step::Level(STREAMS_VERSION, 1, UpgradeType::Upgrade);
             steps.extend((0..6).map(|_| (rng.below(9_000), raise)));
         }
         for (after_ms, step) in steps {
@@ -115,9 +121,9 @@ impl World {
     /// newer level finalized.
     pub(super) fn supported_features(&self, broker: i32) -> SupportedFeatures {
         let is_older = self.plan.upgrades && self.upgraded.get(&broker) != Some(&true);
-        let levels = [MILLRACE_VERSION, GROUP_VERSION, SHARE_VERSION]
+        let levels = [MILLRACE_VERSION, GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION]
             .map(|name| self.latest_image.feature_level(name));
-        match is_older && levels == [0; 3] {
+        match is_older && levels == [0; 4] {
             true => feature::first_release_features(),
             false => feature::supported_features(),
         }

@@ -8,7 +8,7 @@ use super::fixture::{Fixture, GROUP, TOPIC, settings};
 use super::images::{image, partition};
 use crate::group::{
     ConsumerGroupDescription, ConsumerHeartbeat, ConsumerRecord, ConsumerSettings, Event, Generation,
-    HeartbeatResult, Record, Refusal, RegexMatches, Reply, Request, ShareRecord,
+    HeartbeatResult, Record, Refusal, RegexMatches, Reply, Request, ShareRecord, StreamsRecord,
 };
 use crate::shard::ReplyId;
 use crate::testing;
@@ -205,6 +205,14 @@ fn key_of(record: &Record) -> ((&'static str, &str, i32), bool) {
             ConsumerRecord::Target(id, value) => (("target", id.as_str(), 0), value.is_some()),
             ConsumerRecord::Current(id, value) => (("current", id.as_str(), 0), value.is_some()),
             ConsumerRecord::Regex(regex, value) => (("regex", regex, 0), value.is_some()),
+        },
+        Record::Streams { record, .. } => match record {
+            StreamsRecord::Metadata(value) => (("streams epoch", "", 0), value.is_some()),
+            StreamsRecord::Topology(value) => (("topology", "", 0), value.is_some()),
+            StreamsRecord::TargetMetadata(value) => (("streams target epoch", "", 0), value.is_some()),
+            StreamsRecord::Member(id, value) => (("streams member", id.as_str(), 0), value.is_some()),
+            StreamsRecord::Target(id, value) => (("streams target", id.as_str(), 0), value.is_some()),
+            StreamsRecord::Current(id, value) => (("streams current", id.as_str(), 0), value.is_some()),
         },
         Record::Share { record, .. } => match record {
             ShareRecord::Metadata(value) => (("share epoch", "", 0), value.is_some()),

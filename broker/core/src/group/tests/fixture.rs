@@ -10,7 +10,8 @@ use crate::group::{
     AssignmentJob, ClientInfo, CommittedOffset, ConsumerSettings, Effect, Event, ExpiredOffsets, Generation,
     GroupDescription, GroupHeartbeat, GroupNotice, JoinCapabilities, JoinGroup, JoinGroupError,
     JoinGroupResult, LeaveGroup, OffsetCommit, OffsetFetch, OffsetFetchTopic, OffsetStability, Protocol,
-    Record, Refusal, Reply, Request, Settings, Shard, ShareSettings, ShareStateJob, SyncGroup, TxnWrite,
+    Record, Refusal, Reply, Request, Settings, Shard, ShareSettings, ShareStateJob, StreamsSettings,
+    SyncGroup, TxnWrite,
 };
 use crate::shard::{Now, ReplyId, WriteId, WriteOutcome};
 
@@ -39,6 +40,7 @@ pub fn settings() -> Settings {
         expiry_interval: Duration::from_secs(600),
         consumer: ConsumerSettings::DEFAULT,
         share: ShareSettings::DEFAULT,
+        streams: StreamsSettings::DEFAULT,
     }
 }
 
@@ -71,7 +73,7 @@ impl Fixture {
 
     /// Returns a new coordinator that has loaded this log.
     pub fn fail_over(&self) -> Fixture {
-        let mut shard = Shard::new(self.shard.services.settings);
+        let mut shard = Shard::new(self.shard.services.settings.clone());
         shard.set_image(&self.shard.services.image);
         let (mut plain, mut read) = (self.log.iter().cloned(), 0);
         for (before, part, records) in self.transactions.iter().cloned() {
@@ -95,7 +97,7 @@ impl Fixture {
 
     /// Returns a new coordinator that has loaded these records, and continues their log.
     pub fn load(&self, log: &[Record]) -> Fixture {
-        let mut shard = Shard::new(self.shard.services.settings);
+        let mut shard = Shard::new(self.shard.services.settings.clone());
         shard.set_image(&self.shard.services.image);
         log.iter().for_each(|record| shard.replay(record.clone()));
         Fixture {

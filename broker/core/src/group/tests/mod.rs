@@ -19,4 +19,8 @@ mod share_groups;
 mod share_writes;
 mod stalled_writes;
 mod static_members;
+mod streams_fixture;
+mod streams_groups;
+mod streams_storage;
+mod streams_topologies;
 mod txn_offsets;

@@ -6,6 +6,7 @@ mod diskless;
 mod mirrors;
 mod restarts;
 mod share_groups;
+mod streams_groups;
 mod tiering;
 
 use std::collections::BTreeSet;
