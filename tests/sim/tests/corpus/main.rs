@@ -8,6 +8,7 @@
 mod diskless;
 mod mirrors;
 mod share_groups;
+mod streams_groups;
 mod tiering;
 
 use std::time::Duration;

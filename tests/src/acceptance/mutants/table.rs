@@ -56,6 +56,14 @@ const fn by_consumer_group_sim(name: &'static str) -> Mutant {
     )
 }
 
+const fn by_streams_group_sim(name: &'static str) -> Mutant {
+    by_sim_with(
+        name,
+        "--only thread-crash,crash,isolate",
+        "one active owner per task",
+    )
+}
+
 const fn by_share_group_sim(name: &'static str, property: &'static str) -> Mutant {
     by_sim_with(name, "--only worker-crash,crash,isolate", property)
 }
@@ -258,6 +266,8 @@ pub const ALL: &[Mutant] = &[
     by_consumer_group_sim("partition_assigned_before_release"),
     by_consumer_group_sim("revocation_not_awaited"),
     by_consumer_group_sim("assignment_sent_before_commit"),
+    by_streams_group_sim("task_assigned_before_release"),
+    by_streams_group_sim("task_revocation_not_awaited"),
     by_share_group_sim(
         "acknowledged_before_stored",
         "a confirmed record is not delivered again",

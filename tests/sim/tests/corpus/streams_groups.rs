@@ -1,0 +1,20 @@
+//! Seeds with a streams group.
+
+use sim::corpus;
+use sim::coverage::Coverage;
+use sim::plan::{Constraints, FaultKind};
+
+use super::assert_passes_as_given;
+
+#[test]
+fn streams_groups_warm_up_and_move_tasks_with_one_active_owner_each() {
+    let limits = Constraints {
+        only: Some(vec![FaultKind::ThreadCrash, FaultKind::Crash, FaultKind::Isolate]),
+        ..Constraints::default()
+    };
+    let mut coverage = Coverage::default();
+    (19..25).for_each(|seed| coverage.merge(&assert_passes_as_given(seed, &limits).coverage));
+    for mark in corpus::STREAMS_GROUP_MARKS {
+        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
+    }
+}
