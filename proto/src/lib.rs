@@ -1,5 +1,6 @@
 //! The protocol between Millrace processes: the gRPC contracts, their generated code, and conversions to and from the
-//! types of `metadata`. [`backup`] is the file that tools write and controllers restore.
+//! types of `metadata`. [`backup`] is the file that tools write and controllers restore, and [`otlp`] is the
+//! format in which Kafka clients push their metrics.
 //!
 //! Protobuf types do not leave the services that use them.
 //!
@@ -9,6 +10,7 @@
 pub mod backup;
 pub mod cluster_identity;
 pub mod convert;
+pub mod otlp;
 
 /// Code that the test `generated` builds from `proto/*.proto`. The comments in those files are the documentation.
 #[allow(clippy::all, reason = "generated code")]
