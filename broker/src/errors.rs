@@ -17,6 +17,7 @@ use wire::ErrorCode;
 
 use crate::storage::event::DeletionFailure;
 use crate::storage::partition_handle::PartitionUnavailable;
+use crate::telemetry::TelemetryError;
 
 /// Returns the code for a partition that this broker does not serve. The client then looks up the leader again, or
 /// waits for this broker's disk.
@@ -269,6 +270,18 @@ pub fn code_for_group(refusal: group::Refusal) -> ErrorCode {
         R::ShareStateUnavailable => ErrorCode::COORDINATOR_NOT_AVAILABLE,
         R::MemberEpochUnsupported => ErrorCode::UNSUPPORTED_VERSION,
         R::WriteFailed(reason) => code_for_write_error(reason),
+    }
+}
+
+/// Returns the code for a rejected telemetry request (D-7).
+pub fn code_for_telemetry(error: TelemetryError) -> ErrorCode {
+    match error {
+        TelemetryError::InvalidRequest => ErrorCode::INVALID_REQUEST,
+        TelemetryError::Throttled => ErrorCode::THROTTLING_QUOTA_EXCEEDED,
+        TelemetryError::UnknownSubscription => ErrorCode::UNKNOWN_SUBSCRIPTION_ID,
+        TelemetryError::UnsupportedCompression => ErrorCode::UNSUPPORTED_COMPRESSION_TYPE,
+        TelemetryError::TooLarge => ErrorCode::TELEMETRY_TOO_LARGE,
+        TelemetryError::Malformed => ErrorCode::INVALID_RECORD,
     }
 }
 

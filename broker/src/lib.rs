@@ -3,7 +3,7 @@
 //! This crate is a shell that applies the core's decisions.
 //!
 //! This module must not contain a decision that the simulator should check, controller code, Kafka's wire format beyond
-//! the handlers, or protobuf beyond `controller_client` and `replication`.
+//! the handlers, or protobuf beyond `controller_client`, `replication` and `telemetry`.
 #![deny(clippy::unwrap_used)]
 
 mod auto_create;
@@ -31,5 +31,6 @@ mod share;
 mod sleep;
 mod small_future_set;
 mod storage;
+mod telemetry;
 mod tiering;
 mod transactions;

@@ -985,6 +985,66 @@ pub struct BrokerReport {
     /// All mirrors. Their partitions are listed only on request.
     #[prost(message, repeated, tag = "10")]
     pub mirrors: ::prost::alloc::vec::Vec<MirrorReport>,
+    /// If requested. Absent from releases that do not report it.
+    #[prost(message, optional, tag = "11")]
+    pub clients: ::core::option::Option<ConnectedClients>,
+    /// If requested: the lags that consumers have pushed to this broker.
+    #[prost(message, repeated, tag = "12")]
+    pub position_lags: ::prost::alloc::vec::Vec<PositionLag>,
+}
+/// The open connections of a broker's client listeners.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ConnectedClients {
+    #[prost(message, repeated, tag = "1")]
+    pub connections: ::prost::alloc::vec::Vec<ClientConnection>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ClientConnection {
+    #[prost(string, tag = "1")]
+    pub client_id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub host: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub principal: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub listener: ::prost::alloc::string::String,
+    /// From the ApiVersions request. Both are empty if the client has sent none of version 3 or later.
+    #[prost(string, tag = "5")]
+    pub software_name: ::prost::alloc::string::String,
+    #[prost(string, tag = "6")]
+    pub software_version: ::prost::alloc::string::String,
+    /// The APIs that the client has used, each with the version of its latest request.
+    #[prost(message, repeated, tag = "7")]
+    pub apis: ::prost::alloc::vec::Vec<UsedApi>,
+    #[prost(uint64, tag = "8")]
+    pub age_ms: u64,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UsedApi {
+    #[prost(int32, tag = "1")]
+    pub key: i32,
+    #[prost(int32, tag = "2")]
+    pub version: i32,
+}
+/// How far a consumer's position is behind the end of a partition, as the consumer has measured it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PositionLag {
+    #[prost(string, tag = "1")]
+    pub client_id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub host: ::prost::alloc::string::String,
+    /// Java clients before 4.1 replace the dots of a topic name by underscores.
+    #[prost(string, tag = "3")]
+    pub topic: ::prost::alloc::string::String,
+    #[prost(int32, tag = "4")]
+    pub partition: i32,
+    #[prost(int64, tag = "5")]
+    pub lag: i64,
+    /// The time since the push.
+    #[prost(uint64, tag = "6")]
+    pub age_ms: u64,
+    #[prost(string, tag = "7")]
+    pub client_instance_id: ::prost::alloc::string::String,
 }
 /// One broker's view of a mirror.
 #[derive(Clone, PartialEq, ::prost::Message)]

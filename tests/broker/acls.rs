@@ -26,7 +26,7 @@ use crate::frames::{create_topic, produce_request};
 use crate::harness::{Broker, Connection, TEST_TIMEOUT};
 use crate::metrics::http_get;
 use crate::tls::{TLS_LISTENER, TestCa};
-use crate::{acls_share_groups, acls_transactions};
+use crate::{acls_share_groups, acls_streams_groups, acls_transactions};
 
 const EXISTING: Target = Target {
     topic: "orders",
@@ -174,6 +174,7 @@ fn every_api_requires_its_acls_and_does_not_leak_resource_existence() {
     let cases: Vec<&AclCase> = acls_transactions::CASES
         .iter()
         .chain(acls_share_groups::CASES)
+        .chain(acls_streams_groups::CASES)
         .chain(CASES)
         .collect();
     let acls = cases.iter().enumerate().flat_map(|(index, case)| {

@@ -2,6 +2,7 @@
 
 mod acls;
 mod acls_share_groups;
+mod acls_streams_groups;
 mod acls_table;
 mod acls_transactions;
 mod created;

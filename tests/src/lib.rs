@@ -31,6 +31,8 @@ pub mod quorum;
 pub mod raw;
 pub mod scenarios;
 pub mod share_member;
+pub mod streams_member;
+pub mod telemetry;
 pub mod tiered;
 pub mod toolchains;
 pub mod verified_load;

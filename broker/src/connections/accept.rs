@@ -134,6 +134,11 @@ impl ListenerContext {
         let client = ConnectionContext {
             listener: Arc::clone(&self.listener.name),
             host,
+            port: accepted
+                .socket
+                .tcp()
+                .peer_addr()
+                .map_or(0, |address| address.port()),
             session: Arc::new(accepted.session),
             authorization_cache: Arc::default(),
             pipelined_errors: Arc::default(),

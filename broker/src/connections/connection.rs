@@ -38,6 +38,7 @@ use crate::net::response::{Response, ResponsePart};
 use crate::net::socket::Socket;
 use crate::net::writer;
 use crate::node::Node;
+use crate::node::clients::Registration;
 use crate::quotas::{self, ClientQuotas, QuotaMeter};
 use crate::replication::broker_client;
 use crate::sleep;
@@ -90,6 +91,7 @@ struct Connection {
     socket: Socket,
     node: Arc<Node>,
     client: ConnectionContext,
+    registration: Registration,
     authenticator: Option<Arc<SaslAuthenticator>>,
     quotas: ClientQuotas,
     frame_reader: FrameReader,
@@ -144,12 +146,14 @@ pub async fn serve(
     let frame_bytes_max = pool.request_bytes_max.min(limits.request_bytes_max as usize);
     set_buffer_sizes(&socket, pool.socket_bytes)?;
     let mut stopped = pin!(async move { drop(stopping.wait_for(|stopping| *stopping).await) });
+    let listener = Arc::clone(&client.listener);
     let mut connection = Connection {
         idle_timer: IdleTimer::new(idle),
         read_at: node.clock.now(),
         first_byte: None,
         busy_time: Duration::ZERO,
         send_queue: Vec::new(),
+        registration: node.clients.register(client.host, listener, node.now()),
         socket,
         node,
         client,
@@ -171,13 +175,7 @@ pub async fn serve(
     loop {
         let start = connection.node.clock.now();
         if connection.process_buffered().await?.is_closed() {
-            if connection.frame_reader.begins_with_tls()
-                && let Socket::Plain(stream) = connection.socket
-            {
-                net::reject_tls(stream).await;
-                return Ok(CloseReason::UnexpectedTls);
-            }
-            return Ok(CloseReason::PeerClosed);
+            return Ok(close(connection.socket, &connection.frame_reader).await);
         }
         if connection.peer_closed && connection.pipeline.pending() == 0 {
             return Ok(CloseReason::PeerClosed);
@@ -196,6 +194,17 @@ pub async fn serve(
             Wakeup::Idle => return Ok(CloseReason::Idle),
             Wakeup::Stopping => return Ok(CloseReason::Stopping),
         }
+    }
+}
+
+/// Closes a connection. A client that speaks TLS to a plaintext listener gets an alert, so that it can name the cause.
+async fn close(socket: Socket, frame_reader: &FrameReader) -> CloseReason {
+    match socket {
+        Socket::Plain(stream) if frame_reader.begins_with_tls() => {
+            net::reject_tls(stream).await;
+            CloseReason::UnexpectedTls
+        }
+        _ => CloseReason::PeerClosed,
     }
 }
 
@@ -469,6 +478,8 @@ impl Connection {
         timings.started = Some(self.node.clock.now());
         self.timings.push((id, timings, queued.meter.clone()));
         let state = handlers::start(&self.node, &self.client, &header, body, queued.meter);
+        // This follows the handler, because that of ApiVersions records the library.
+        self.client.record_request(&mut self.registration, &header);
         match state {
             HandlerState::Completed(result) => Some(self.on_completed(id, result)),
             HandlerState::Appended(end) => {

@@ -93,7 +93,7 @@ impl SaslTransport for UnauthenticatedPeer<'_> {
 
     fn api_versions(&self, header: &RequestHeader, body: Reader) -> Option<Encoded> {
         let ctx = RequestContext::new(self.node, self.client, header, QuotaMeter::default());
-        api_versions::respond(&ctx, header, body, handlers::supported_apis())
+        api_versions::respond(&ctx, header, body, handlers::advertised_apis(&ctx.image))
     }
 
     fn is_tls(&self) -> bool {
@@ -106,6 +106,7 @@ pub fn anonymous_client(listener: &Arc<str>, host: IpAddr) -> ConnectionContext 
     ConnectionContext {
         listener: Arc::clone(listener),
         host,
+        port: 0,
         session: Arc::new(ClientSession::new(Peer::anonymous())),
         authorization_cache: Arc::default(),
         pipelined_errors: Arc::default(),

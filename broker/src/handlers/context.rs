@@ -19,6 +19,7 @@ use super::authorization_cache::{AuthorizationCache, CacheVersion};
 use super::pipelined_errors::PipelinedErrors;
 use super::session::ClientSession;
 use crate::controller_client::{forwarding, status};
+use crate::node::clients::{Registration, truncated};
 use crate::node::{Node, PublishedMetadata};
 use crate::quotas::QuotaMeter;
 
@@ -29,6 +30,8 @@ pub struct ConnectionContext {
     pub listener: Arc<str>,
     /// The peer's address.
     pub host: IpAddr,
+    /// The peer's port, or 0 while it authenticates.
+    pub port: u16,
     /// The client's identity.
     pub session: Arc<ClientSession>,
     pub authorization_cache: Arc<AuthorizationCache>,
@@ -36,6 +39,17 @@ pub struct ConnectionContext {
     pub pipelined_errors: Arc<PipelinedErrors>,
     /// Dropped when the connection closes.
     pub lifetime: watch::Sender<()>,
+}
+
+impl ConnectionContext {
+    /// Adds a request to the connection's entry in the list of clients.
+    pub fn record_request(&self, registration: &mut Registration, header: &RequestHeader) {
+        registration.record(header.api_key, header.api_version, |client| {
+            truncated(header.client_id.as_deref().unwrap_or_default()).clone_into(&mut client.client_id);
+            client.principal = self.session.peer().principal.to_string();
+            client.software = self.session.software().cloned().unwrap_or_default();
+        });
+    }
 }
 
 /// The context of one request.
@@ -50,6 +64,7 @@ pub struct RequestContext {
     pub listener: Arc<str>,
     pub client_id: Option<Arc<str>>,
     pub client_host: IpAddr,
+    pub client_port: u16,
     /// The client's identity.
     pub peer: Arc<Peer>,
     pub session: Arc<ClientSession>,
@@ -80,6 +95,7 @@ impl RequestContext {
             listener: Arc::clone(&client.listener),
             client_id: header.client_id.as_deref().map(Arc::from),
             client_host: client.host,
+            client_port: client.port,
             peer: client.session.peer(),
             session: Arc::clone(&client.session),
             authorization_cache: Arc::clone(&client.authorization_cache),
@@ -149,8 +165,8 @@ impl AdminContext for RequestContext {
         self.client_id.as_deref().unwrap_or_default()
     }
 
-    fn set_client_software_name(&self, name: &str) {
-        self.session.set_software_name(name);
+    fn set_client_software(&self, name: &str, version: &str) {
+        self.session.set_software(name, version);
     }
 
     fn cluster_id(&self) -> &str {

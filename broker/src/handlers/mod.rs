@@ -9,6 +9,7 @@
 //! | `groups` | classic and consumer groups, and what all group types have in common |
 //! | `share` | share groups: members, delivery, offsets and the share coordinator |
 //! | `streams` | streams groups |
+//! | `telemetry` | the metrics that clients push |
 //! | `transactions` | producer IDs and transactions |
 //! | `configs` | config resources, quotas and mirrors |
 //! | `cluster` | brokers and log directories |
@@ -34,11 +35,13 @@ pub mod response;
 pub mod session;
 mod share;
 mod streams;
+mod telemetry;
 mod topics;
 mod transactions;
 
 use std::sync::Arc;
 
+use ::metadata::image::Image;
 use server::cluster::{api_versions, unregister_broker, update_features, voters};
 use server::configs::{alter_configs, describe_configs};
 use server::sasl::{sasl_authenticate, sasl_handshake};
@@ -46,7 +49,6 @@ use server::security::{
     alter_client_quotas, alter_user_scram_credentials, create_acls, delegation_tokens, delete_acls,
     describe_acls, describe_user_scram_credentials,
 };
-use self::streams::{streams_group_describe, streams_group_heartbeat, topology_description};
 use server::topics::{
     alter_partition_reassignments, create_partitions, create_topics, delete_topics, elect_leaders,
     list_partition_reassignments,
@@ -73,6 +75,8 @@ use self::share::{
     alter_share_group_offsets, delete_share_group_offsets, describe_share_group_offsets, share_acknowledge,
     share_fetch, share_group_describe, share_group_heartbeat, share_state,
 };
+use self::streams::{streams_group_describe, streams_group_heartbeat, topology_description};
+use self::telemetry::{get_telemetry_subscriptions, push_telemetry};
 use self::topics::{describe_topic_partitions, metadata};
 use self::transactions::{
     add_offsets_to_txn, add_partitions_to_txn, describe_producers, describe_transactions, end_txn,
@@ -80,11 +84,12 @@ use self::transactions::{
 };
 use crate::node::Node;
 use crate::quotas::QuotaMeter;
+use crate::telemetry::has_subscriptions;
 
 /// The entry point of a handler.
 type HandlerFn = fn(RawRequest) -> HandlerState;
 
-/// The APIs with a handler, in key order. ApiVersions advertises these.
+/// The APIs with a handler, in key order.
 #[rustfmt::skip] // One line each.
 const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::Produce, |asked| asked.dispatch(produce::start)),
@@ -101,7 +106,7 @@ const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::DescribeGroups, |asked| asked.run_async(describe_groups::handle)),
     (ApiKey::ListGroups, |asked| asked.run_async(list_groups::handle)),
     (ApiKey::SaslHandshake, |asked| asked.run_sync(sasl_handshake::handle)),
-    (ApiKey::ApiVersions, |asked| asked.run_sync(|call, request| api_versions::handle(call, request, supported_apis()))),
+    (ApiKey::ApiVersions, |asked| asked.run_sync(|call, request| api_versions::handle(call, request, advertised_apis(&call.image)))),
     (ApiKey::CreateTopics, |asked| asked.run_async(create_topics::handle)),
     (ApiKey::DeleteTopics, |asked| asked.run_async(delete_topics::handle)),
     (ApiKey::DeleteRecords, |asked| asked.run_async(delete_records::handle)),
@@ -144,6 +149,8 @@ const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::ListTransactions, |asked| asked.run_async(list_transactions::handle)),
     (ApiKey::ConsumerGroupHeartbeat, |asked| asked.run_async(consumer_group_heartbeat::handle)),
     (ApiKey::ConsumerGroupDescribe, |asked| asked.run_async(consumer_group_describe::handle)),
+    (ApiKey::GetTelemetrySubscriptions, |asked| asked.run_sync(get_telemetry_subscriptions::handle)),
+    (ApiKey::PushTelemetry, |asked| asked.run_sync(push_telemetry::handle)),
     (ApiKey::ListConfigResources, |asked| asked.run_sync(list_config_resources::handle)),
     (ApiKey::DescribeTopicPartitions, |asked| asked.run_sync_or_close(RequestContext::has_no_live_brokers, describe_topic_partitions::handle)),
     (ApiKey::ShareGroupHeartbeat, |asked| asked.run_async(share_group_heartbeat::handle)),
@@ -166,9 +173,13 @@ const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::UnregisterController, |asked| asked.run_async(voters::unregister)),
 ];
 
-/// Returns the keys of the supported APIs in order.
-pub fn supported_apis() -> impl Iterator<Item = ApiKey> {
-    HANDLERS.iter().map(|(api, _)| *api)
+/// Returns the keys of the APIs that ApiVersions lists, in order. Clients use telemetry only if it is listed (D-7).
+pub fn advertised_apis(image: &Image) -> impl Iterator<Item = ApiKey> + use<> {
+    let has_telemetry = has_subscriptions(image);
+    let apis = HANDLERS.iter().map(|(api, _)| *api);
+    apis.filter(move |api| {
+        has_telemetry || !matches!(api, ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry)
+    })
 }
 
 /// Responds to a client that this listener cannot serve: ApiVersions lists only itself, and any other request closes
@@ -249,7 +260,8 @@ mod tests {
 
     #[test]
     fn produce_is_advertised_from_0_and_keys_ascend() {
-        let advertised = api_versions::version_ranges(supported_apis(), ApiKey::stable_versions);
+        let advertised =
+            api_versions::version_ranges(HANDLERS.iter().map(|(api, _)| *api), ApiKey::stable_versions);
         assert_eq!(advertised[0].api_key, 0);
         assert_eq!((advertised[0].min_version, advertised[0].max_version), (0, 13));
         assert!(advertised.is_sorted_by_key(|api| api.api_key));

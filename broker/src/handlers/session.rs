@@ -7,12 +7,14 @@ use std::sync::{Arc, OnceLock};
 use server::sasl::SaslSession;
 use tls::Peer;
 
+use crate::node::clients::{Software, truncated};
+
 /// The identity of a connection until its next authentication.
 #[derive(Debug)]
 pub struct ClientSession {
     peer: Arc<Peer>,
     sasl_session: Option<SaslSession>,
-    is_librdkafka: OnceLock<bool>,
+    software: OnceLock<Software>,
 }
 
 impl ClientSession {
@@ -21,7 +23,7 @@ impl ClientSession {
         ClientSession {
             peer: Arc::new(peer),
             sasl_session: None,
-            is_librdkafka: OnceLock::new(),
+            software: OnceLock::new(),
         }
     }
 
@@ -30,7 +32,7 @@ impl ClientSession {
         ClientSession {
             peer: Arc::new(peer),
             sasl_session: Some(sasl_session),
-            is_librdkafka: self.is_librdkafka.clone(),
+            software: self.software.clone(),
         }
     }
 
@@ -44,14 +46,22 @@ impl ClientSession {
         self.sasl_session.as_ref()
     }
 
-    /// Identifies the client's library by its name. The first name of a connection applies.
-    pub fn set_software_name(&self, name: &str) {
-        self.is_librdkafka
-            .get_or_init(|| name.contains("rdkafka") || name.starts_with("confluent-kafka-"));
+    /// Records the client's library. The first one that a connection names applies.
+    pub fn set_software(&self, name: &str, version: &str) {
+        self.software.get_or_init(|| Software {
+            name: truncated(name).to_owned(),
+            version: truncated(version).to_owned(),
+        });
+    }
+
+    /// Returns the client's library, if it has named one.
+    pub fn software(&self) -> Option<&Software> {
+        self.software.get()
     }
 
     /// Returns true if the client's library is librdkafka or one of its common bindings.
     pub fn is_librdkafka(&self) -> bool {
-        self.is_librdkafka.get() == Some(&true)
+        self.software()
+            .is_some_and(|it| it.name.contains("rdkafka") || it.name.starts_with("confluent-kafka-"))
     }
 }

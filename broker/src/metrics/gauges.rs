@@ -125,6 +125,7 @@ pub fn register_gauges(metrics: &Metrics, node: &Arc<Node>) {
     super::share_gauges::register(metrics, node);
     super::remote_gauges::register(metrics, node);
     super::mirrors::register(metrics, node);
+    super::clients::register(metrics, node);
     metrics.add_alias(
         LAST_APPLIED,
         "kafka_server_broker_metadata_metrics_last_applied_record_offset",

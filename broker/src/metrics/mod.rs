@@ -9,6 +9,7 @@
 
 mod authentication;
 mod cleaner;
+mod clients;
 mod consumer_lag;
 mod counters;
 mod gauges;

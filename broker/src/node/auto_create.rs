@@ -8,6 +8,7 @@ use ids::Moment;
 use observe::log_limiter::KeyedLogLimiter;
 use parking_lot::Mutex;
 
+use super::clients::truncated;
 
 /// The maximum number of auto-creations in flight, which is also the partition limit of one command (R2.2).
 const IN_FLIGHT_MAX: usize = 10_000;
@@ -73,9 +74,4 @@ impl AutoTopicCreations {
     pub fn log_failure(&self, reason: &str, now: Moment) -> Option<u64> {
         self.log_failure.lock().record(reason.to_owned(), now)
     }
-}
-
-/// Cuts a text that a client has chosen to the length that the broker keeps.
-fn truncated(text: &str) -> &str {
-    &text[..text.floor_char_boundary(255)]
 }

@@ -3,6 +3,7 @@
 //! This module must not decide. It only holds the components and connects them.
 
 mod auto_create;
+pub mod clients;
 mod connection_quotas;
 mod cordon;
 pub mod fetch_sessions;
@@ -29,6 +30,7 @@ use tokio::sync::watch;
 use tracing::{error, warn};
 
 use self::auto_create::AutoTopicCreations;
+use self::clients::ClientRegistry;
 use self::fetch_sessions::FetchSessions;
 use self::producer_ids::ProducerIdPool;
 use self::stop::StopSignal;
@@ -46,6 +48,7 @@ use crate::storage::cleaning::UncleanableLogs;
 use crate::storage::dirs::{LogDirs, LogLoading};
 use crate::storage::moves::LogMoves;
 use crate::storage::partition_handle::PartitionRegistry;
+use crate::telemetry::{SubscriptionCache, TelemetryStore};
 use crate::transactions::requests::PeerClients;
 
 /// The broker epoch before registration.
@@ -101,6 +104,10 @@ pub struct Node {
     pub health: Arc<Health>,
     /// The counts of client connections.
     pub connections: Arc<ConnectionCounts>,
+    pub clients: Arc<ClientRegistry>,
+    /// The subscriptions to client metrics, and the metrics that clients have pushed.
+    pub subscriptions: SubscriptionCache,
+    pub telemetry: Mutex<TelemetryStore>,
     /// The memory for client requests.
     pub memory_pool: Arc<MemoryPool>,
     pub quotas: Arc<QuotaManager>,
@@ -150,6 +157,7 @@ impl Node {
         let producer_ids = ProducerIdPool::new(Arc::clone(&parts.controllers), Arc::clone(&parts.clock));
         let sessions_max = usize::try_from(parts.settings.limits.fetch_sessions_max).unwrap_or(usize::MAX);
         let pool = MemoryPool::new(parts.settings.limits.queued_bytes_max, host::memory_limit());
+        let series_max = usize::try_from(parts.config.integer("telemetry.max.series")).unwrap_or(0);
         let windows = QuotaWindows {
             count: parts.settings.limits.quota_windows,
             size: parts.settings.limits.quota_window,
@@ -160,6 +168,9 @@ impl Node {
         });
         Arc::new(Node {
             wal: Arc::default(),
+            clients: Arc::default(),
+            subscriptions: SubscriptionCache::default(),
+            telemetry: Mutex::new(TelemetryStore::new(series_max)),
             mirrors: RunningMirrors::default(),
             share: ShareRegistry::new(&parts.config, &parts.metrics, &connector),
             memory_pool: Arc::new(pool),

@@ -1,11 +1,15 @@
 //! Metrics that are computed at scrape time.
 
+use std::collections::BTreeMap;
+
 use prometheus::proto::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
 
 /// The metrics collected so far in one scrape.
 #[derive(Default)]
 pub struct Collected {
     families: Vec<MetricFamily>,
+    /// The position of each name in `families`.
+    indexes: BTreeMap<String, usize>,
 }
 
 impl Collected {
@@ -25,15 +29,16 @@ impl Collected {
 
     /// Adds a counter. Its name must end with `_total`.
     pub fn counter_with_labels(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: u64) {
-        self.put_counter(name, help, labels, value as f64);
+        self.float_counter_with_labels(name, help, labels, value as f64);
     }
 
     /// Adds a counter of seconds. Its name must end with `_seconds_total`.
     pub fn seconds_total(&mut self, name: &str, help: &str, seconds: f64) {
-        self.put_counter(name, help, &[], seconds);
+        self.float_counter_with_labels(name, help, &[], seconds);
     }
 
-    fn put_counter(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: f64) {
+    /// Adds a counter whose value need not be whole. Its name must end with `_total`.
+    pub fn float_counter_with_labels(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: f64) {
         let mut counter = Counter::default();
         counter.set_value(value);
         let mut metric = metric_with_labels(labels);
@@ -42,13 +47,11 @@ impl Collected {
     }
 
     fn put(&mut self, name: &str, help: &str, kind: MetricType, metric: Metric) {
-        // Each name appears once, with all its samples. Samples of one name are usually consecutive, so search from the
-        // end.
-        let mut latest_first = self.families.iter_mut().rev();
-        if let Some(family) = latest_first.find(|family| family.name() == name) {
-            family.mut_metric().push(metric);
-            return;
+        // Each name appears once, with all its samples.
+        if let Some(index) = self.indexes.get(name) {
+            return self.families[*index].mut_metric().push(metric);
         }
+        self.indexes.insert(name.to_owned(), self.families.len());
         let mut family = MetricFamily::default();
         family.set_name(name.to_owned());
         family.set_help(help.to_owned());

@@ -51,8 +51,8 @@ pub trait AdminContext: Authorize + Send + Sync + 'static {
     /// Returns the request's client ID, which may be empty.
     fn client_id(&self) -> &str;
 
-    /// Records the name of the client's library, from its ApiVersions request.
-    fn set_client_software_name(&self, _name: &str) {}
+    /// Records the name and the version of the client's library, from its ApiVersions request.
+    fn set_client_software(&self, _name: &str, _version: &str) {}
 
     /// Returns the cluster ID.
     fn cluster_id(&self) -> &str;

@@ -6,6 +6,7 @@ use server::cluster::describe_quorum;
 use server::{AdminContext as _, Authorize as _};
 use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
 
+use super::client_report;
 use crate::handlers::context::RequestContext;
 use crate::mirror::report::{self, Detail};
 use crate::mirror::sync::{self, Trigger};
@@ -36,6 +37,11 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
         security_problem: ctx.node.health.security_problem(),
         tiering_problems: tiering_problems(ctx),
         mirrors: mirrors(ctx, request).await,
+        clients: request.include_clients.then(|| client_report::connections(ctx)),
+        position_lags: match request.include_position_lags {
+            true => client_report::position_lags(ctx),
+            false => Vec::new(),
+        },
         traffic: Some(traffic_totals(ctx)),
         controller_addresses: controllers.known_addresses(),
         controllers: match request.include_controller_statuses {

@@ -2,5 +2,6 @@
 
 pub mod alter_replica_log_dirs;
 pub mod broker_report;
+mod client_report;
 pub mod describe_cluster;
 pub mod describe_log_dirs;

@@ -40,7 +40,7 @@ pub fn render_reference_page() -> String {
     write_supported(&mut page, "groups", &group_keys);
     write_ignored(&mut page, "groups", &group_keys);
     let subscription_keys: Vec<&Key> = catalogue().keys(Scope::ClientMetrics).collect();
-    write_ignored(&mut page, "client metrics subscriptions", &subscription_keys);
+    write_supported(&mut page, "client metrics subscriptions", &subscription_keys);
     page
 }
 

@@ -61,7 +61,7 @@ pub fn handle(
         }
     }
     if version >= CLIENT_SOFTWARE_MIN_VERSION {
-        ctx.set_client_software_name(&request.client_software_name);
+        ctx.set_client_software(&request.client_software_name, &request.client_software_version);
     }
     ApiVersionsResponse {
         api_keys: version_ranges(served, |api| supported_versions(api, ctx.node().config)),

@@ -291,7 +291,7 @@ fn validate_locally(
                 .build();
             let reason = || format!("match: {pattern:?} is not a valid regular expression");
             match built {
-                // The syntax is valid, and the pattern is never run.
+                // The syntax is valid. Brokers compile the pattern with a larger limit.
                 Ok(_) | Err(regex::Error::CompiledTooBig(_)) => Ok(()),
                 Err(_) => Err(ResourceError::new(ErrorCode::INVALID_CONFIG, reason())),
             }

@@ -93,6 +93,7 @@ fn catalogue_contains_every_kafka_and_millrace_key() {
         "sasl.oauthbearer.header.urlencode",
         "sasl.oauthbearer.required.scopes",
         "super.users",
+        "telemetry.max.series",
         "unclean.leader.election.wait.ms",
     ];
     let scopes = [Scope::Node, Scope::Topic, Scope::Group, Scope::ClientMetrics];

@@ -1,0 +1,82 @@
+//! The parts of the broker's report that are about its clients.
+
+use ids::Moment;
+use metadata::security::{Operation, ResourceType};
+use millrace_proto::v1;
+use server::Authorize as _;
+
+use crate::handlers::context::RequestContext;
+use crate::telemetry::{ClientMetrics, SeriesKey};
+
+/// Lists the open connections.
+pub fn connections(ctx: &RequestContext) -> v1::ConnectedClients {
+    let connections = ctx
+        .node
+        .clients
+        .list()
+        .into_iter()
+        .map(|it| v1::ClientConnection {
+            client_id: it.client_id.clone(),
+            host: it.host.to_string(),
+            principal: it.principal.clone(),
+            listener: it.listener.to_string(),
+            software_name: it.software.name.clone(),
+            software_version: it.software.version.clone(),
+            apis: it
+                .apis
+                .iter()
+                .map(|(api, version)| v1::UsedApi {
+                    key: api.code().into(),
+                    version: version.0.into(),
+                })
+                .collect(),
+            age_ms: age_ms(ctx, it.connected_at),
+        });
+    v1::ConnectedClients {
+        connections: connections.collect(),
+    }
+}
+
+/// Lists the lags that running consumers have pushed, for the topics that the caller may describe.
+pub fn position_lags(ctx: &RequestContext) -> Vec<v1::PositionLag> {
+    let clients = ctx.node.telemetry.lock().metrics(ctx.node.now());
+    let running = clients.iter().filter(|client| !client.is_terminated);
+    let lags = running.flat_map(|client| {
+        client
+            .series
+            .iter()
+            .filter_map(move |(key, value)| position_lag(ctx, client, key, *value))
+    });
+    lags.filter(|it| ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, &it.topic))
+        .collect()
+}
+
+#[allow(
+    clippy::cast_possible_truncation,
+    reason = "a lag is a whole number, and the cast saturates"
+)]
+fn position_lag(
+    ctx: &RequestContext,
+    metrics: &ClientMetrics,
+    key: &SeriesKey,
+    value: f64,
+) -> Option<v1::PositionLag> {
+    let label = |name| {
+        key.labels()
+            .find(|(label, _)| *label == name)
+            .map(|(_, value)| value)
+    };
+    Some(v1::PositionLag {
+        topic: label("topic").filter(|_| key.is_position_lag())?.to_owned(),
+        partition: label("partition")?.parse().ok()?,
+        client_id: metrics.client.client_id.to_string(),
+        host: net::format_like_java(metrics.client.host),
+        client_instance_id: metrics.client.instance.to_string(),
+        lag: value as i64,
+        age_ms: age_ms(ctx, metrics.pushed_at),
+    })
+}
+
+fn age_ms(ctx: &RequestContext, since: Moment) -> u64 {
+    u64::try_from(ctx.node.now().since(since).as_millis()).unwrap_or(u64::MAX)
+}
