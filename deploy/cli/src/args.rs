@@ -7,6 +7,7 @@ use crate::commands::acl::AclCommand;
 use crate::commands::bench::args::BenchArgs;
 use crate::commands::broker::BrokerCommand;
 use crate::commands::certificates::args::CertificatesCommand;
+use crate::commands::clients::ClientsArgs;
 use crate::commands::cluster_file::ApplyArgs;
 use crate::commands::config::ConfigCommand;
 use crate::commands::console::args::ConsoleArgs;
@@ -105,6 +106,8 @@ pub enum Command {
         #[command(subcommand)]
         command: GroupCommand,
     },
+    /// List the connected clients with their libraries, versions, principals and API versions.
+    Clients(ClientsArgs),
     /// List, describe and abort transactions, and find hanging transactions.
     Transaction {
         /// The subcommand to run.

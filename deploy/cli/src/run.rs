@@ -7,9 +7,9 @@ use clap::CommandFactory as _;
 
 use crate::args::{Cli, Command, LogCommand};
 use crate::commands::{
-    acl, bench, broker, certificates, cluster_file, config, console, consume, controller, drill, explain,
-    features, group, keys, kubernetes, log_dump, metadata, mirror, partition, produce, quota, ready, roll,
-    status, store, topic, transaction, up, user,
+    acl, bench, broker, certificates, clients, cluster_file, config, console, consume, controller, drill,
+    explain, features, group, keys, kubernetes, log_dump, metadata, mirror, partition, produce, quota, ready,
+    roll, status, store, topic, transaction, up, user,
 };
 use crate::error::CliError;
 use crate::terminal::{self, Style, TrackedStdout, eprint};
@@ -72,6 +72,7 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Apply(args) => cluster_file::apply(args, style).await,
         Command::Export(at) => cluster_file::export(at, style).await,
         Command::Group { command } => group::run(command, style).await,
+        Command::Clients(args) => clients::run(args, style).await,
         Command::Transaction { command } => transaction::run(command, style).await,
         Command::Mirror { command } => mirror::run(command, style).await,
         Command::Certificates { command } => certificates::run(command, style),

@@ -9,8 +9,9 @@ use wire::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest, ShareG
 use super::client::Client;
 use super::fan_out::BrokerFanOut;
 use super::group_offsets::{self, CommittedOffset, MAX_TOPIC_NAME_VERSION};
-use super::groups::{self, CLASSIC, CONSUMER, DEAD, GroupDescription, SHARE};
+use super::groups::{self, CLASSIC, CONSUMER, DEAD, GroupDescription, SHARE, STREAMS};
 use super::share_groups::{self, InFlightReports, SharePartition};
+use super::streams_groups;
 use crate::error::CliError;
 
 /// Keeps each response small.
@@ -55,7 +56,7 @@ pub async fn describe(brokers: &mut BrokerFanOut) -> (Vec<GroupSnapshot>, Vec<St
 async fn describe_on_broker(coordinator: i32, client: &mut Client) -> Result<Vec<GroupSnapshot>, CliError> {
     let listed = groups::list_on_broker(coordinator, client).await?;
     let mut found = Vec::new();
-    for kind in [CLASSIC, CONSUMER, SHARE] {
+    for kind in [CLASSIC, CONSUMER, SHARE, STREAMS] {
         let of_kind = listed
             .iter()
             .filter(|it| it.kind.as_deref().unwrap_or(CLASSIC).eq_ignore_ascii_case(kind));
@@ -101,6 +102,18 @@ async fn descriptions(
             };
             let groups = client.call(1, &request).await?.1.groups;
             groups.into_iter().map(GroupDescription::Share).collect()
+        }
+        STREAMS => {
+            let groups = client
+                .call(1, &streams_groups::describe_request(group_ids))
+                .await?
+                .1
+                .groups;
+            groups
+                .into_iter()
+                .map(Box::new)
+                .map(GroupDescription::Streams)
+                .collect()
         }
         _ => {
             let request = DescribeGroupsRequest {

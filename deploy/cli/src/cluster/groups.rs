@@ -1,4 +1,5 @@
-//! Lists and describes groups of the types `classic`, `consumer` and `share`. Each type has its own describe request.
+//! Lists and describes groups of the types `classic`, `consumer`, `share` and `streams`. Each type has its own describe
+//! request.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,7 +9,7 @@ use wire::messages::consumer_group_describe::{self, TopicPartitions};
 use wire::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribeGroupsRequest,
     DescribeGroupsResponse, ListGroupsRequest, ShareGroupDescribeRequest, ShareGroupDescribeResponse,
-    describe_groups, share_group_describe,
+    StreamsGroupDescribeResponse, describe_groups, share_group_describe, streams_group_describe,
 };
 use wire::{ApiVersion, ErrorCode};
 
@@ -17,6 +18,7 @@ use super::client::Client;
 use super::coordinator::{self, CoordinatorKey};
 use super::errors::check_error;
 use super::fan_out::BrokerFanOut;
+use super::streams_groups;
 use crate::address::Address;
 use crate::error::{CliError, ClientError};
 
@@ -28,6 +30,9 @@ pub const CONSUMER: &str = "consumer";
 
 /// Kafka's name for the group type whose members share partitions and acknowledge each record (KIP-932).
 pub const SHARE: &str = "share";
+
+/// Kafka's name for the group type in which the coordinator assigns the tasks of Kafka Streams (KIP-1071).
+pub const STREAMS: &str = "streams";
 
 /// The state that DescribeGroups before version 6 reports for anything but a classic group.
 pub const DEAD: &str = "Dead";
@@ -58,6 +63,7 @@ pub enum GroupDescription {
     Classic(describe_groups::DescribedGroup),
     Consumer(consumer_group_describe::DescribedGroup),
     Share(share_group_describe::DescribedGroup),
+    Streams(Box<streams_group_describe::DescribedGroup>),
 }
 
 impl GroupDescription {
@@ -70,6 +76,7 @@ impl GroupDescription {
             Self::Classic(it) => check_error(it.error_code, it.error_message.as_deref(), group),
             Self::Consumer(it) => check_error(it.error_code, it.error_message.as_deref(), group),
             Self::Share(it) => check_error(it.error_code, it.error_message.as_deref(), group),
+            Self::Streams(it) => check_error(it.error_code, it.error_message.as_deref(), group),
         }
     }
 
@@ -79,6 +86,7 @@ impl GroupDescription {
             Self::Classic(_) => CLASSIC,
             Self::Consumer(_) => CONSUMER,
             Self::Share(_) => SHARE,
+            Self::Streams(_) => STREAMS,
         }
     }
 
@@ -88,6 +96,7 @@ impl GroupDescription {
             Self::Classic(it) => &it.group_state,
             Self::Consumer(it) => &it.group_state,
             Self::Share(it) => &it.group_state,
+            Self::Streams(it) => &it.group_state,
         }
     }
 
@@ -97,15 +106,17 @@ impl GroupDescription {
             Self::Classic(it) => &it.protocol_data,
             Self::Consumer(it) => &it.assignor_name,
             Self::Share(it) => &it.assignor_name,
+            Self::Streams(it) => it.assignor_name.as_deref().unwrap_or_default(),
         }
     }
 
     /// Returns the group epoch and the assignment epoch. A classic group has neither.
-    pub const fn epochs(&self) -> Option<(i32, i32)> {
+    pub fn epochs(&self) -> Option<(i32, i32)> {
         match self {
             Self::Classic(_) => None,
             Self::Consumer(it) => Some((it.group_epoch, it.assignment_epoch)),
             Self::Share(it) => Some((it.group_epoch, it.assignment_epoch)),
+            Self::Streams(it) => Some((it.group_epoch, it.assignment_epoch)),
         }
     }
 
@@ -115,6 +126,7 @@ impl GroupDescription {
             Self::Classic(it) => &it.group_id,
             Self::Consumer(it) => &it.group_id,
             Self::Share(it) => &it.group_id,
+            Self::Streams(it) => &it.group_id,
         }
     }
 
@@ -124,6 +136,7 @@ impl GroupDescription {
             Self::Classic(it) => it.members.len(),
             Self::Consumer(it) => it.members.len(),
             Self::Share(it) => it.members.len(),
+            Self::Streams(it) => it.members.len(),
         }
     }
 }
@@ -161,6 +174,12 @@ pub async fn describe(cluster: &mut Cluster, group: &str) -> Result<(GroupDescri
         && share.error_code != ErrorCode::GROUP_ID_NOT_FOUND
     {
         return Ok((GroupDescription::Share(share), address));
+    }
+    if let Some((streams, address)) =
+        if_supported(describe_streams(cluster, group).await, |it| it.error_code)?
+        && streams.error_code != ErrorCode::GROUP_ID_NOT_FOUND
+    {
+        return Ok((GroupDescription::Streams(Box::new(streams)), address));
     }
     // A consumer group may have become a classic group between the requests.
     let (classic, address) = match may_have_migrated {
@@ -275,6 +294,21 @@ async fn describe_share(
         ..Default::default()
     };
     let code = |_: ApiVersion, response: &ShareGroupDescribeResponse| {
+        response
+            .groups
+            .first()
+            .map_or(ErrorCode::NONE, |group| group.error_code)
+    };
+    let reply = coordinator::call(cluster, CoordinatorKey::Group(group), 1, &request, code).await?;
+    Ok((only_entry(reply.response.groups, group)?, reply.coordinator))
+}
+
+async fn describe_streams(
+    cluster: &mut Cluster,
+    group: &str,
+) -> Result<(streams_group_describe::DescribedGroup, Address), CliError> {
+    let request = streams_groups::describe_request(vec![group.to_owned()]);
+    let code = |_: ApiVersion, response: &StreamsGroupDescribeResponse| {
         response
             .groups
             .first()

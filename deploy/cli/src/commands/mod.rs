@@ -5,6 +5,7 @@ pub mod acl;
 pub mod bench;
 pub mod broker;
 pub mod certificates;
+pub mod clients;
 pub mod cluster_file;
 pub mod config;
 pub mod console;

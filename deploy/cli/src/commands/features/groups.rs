@@ -1,12 +1,12 @@
-//! What `group.version` and `share.version` turn on, and the groups that block their downgrade. Groups are stored by the
+//! What the features of the group types turn on, and the groups that block their downgrade. Groups are stored by the
 //! brokers and are not part of the metadata, so the controller cannot make this check.
 
-use metadata::feature::{GROUP_VERSION, SHARE_VERSION};
+use metadata::feature::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION};
 
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::coordinator::OFFSETS_TOPIC;
 use crate::cluster::fan_out::BrokerFanOut;
-use crate::cluster::groups::{self, CONSUMER, GroupListing, LIST_TIMEOUT, SHARE};
+use crate::cluster::groups::{self, CONSUMER, GroupListing, LIST_TIMEOUT, SHARE, STREAMS};
 use crate::error::CliError;
 use crate::terminal::table::pluralize;
 
@@ -21,8 +21,11 @@ pub struct GroupFeature {
     next_steps: [&'static str; 2],
 }
 
+const CONVERT_OR_DELETE: &str = "start a member with group.protocol=classic in each, which keeps its offsets, or delete them with \
+                                 `millrace group delete`";
+
 /// The features that allow a type of group.
-pub const FEATURES: [GroupFeature; 2] = [
+pub const FEATURES: [GroupFeature; 3] = [
     GroupFeature {
         name: GROUP_VERSION,
         turns_on: "the consumer rebalance protocol (KIP-848), for clients with group.protocol=consumer",
@@ -30,8 +33,7 @@ pub const FEATURES: [GroupFeature; 2] = [
         group_type: CONSUMER,
         next_steps: [
             "restart their members with group.protocol=classic",
-            "start a member with group.protocol=classic in each, which keeps its offsets, or delete them with \
-             `millrace group delete`",
+            CONVERT_OR_DELETE,
         ],
     },
     GroupFeature {
@@ -42,6 +44,16 @@ pub const FEATURES: [GroupFeature; 2] = [
         next_steps: [
             "stop their members, and delete the groups",
             "delete them with `millrace group delete`",
+        ],
+    },
+    GroupFeature {
+        name: STREAMS_VERSION,
+        turns_on: "streams groups (KIP-1071), for Kafka Streams applications with group.protocol=streams",
+        allows: "groups of type streams",
+        group_type: STREAMS,
+        next_steps: [
+            "stop all instances of each application, and start them with group.protocol=classic",
+            CONVERT_OR_DELETE,
         ],
     },
 ];

@@ -1,6 +1,7 @@
 //! `millrace features`: manages the cluster's feature levels. An upgrade is a rolling restart followed by a separate
 //! finalisation step.
 
+mod affected_clients;
 mod groups;
 mod min_isr;
 mod what_if;
@@ -63,7 +64,7 @@ pub struct DowngradeArgs {
     /// A feature and its level, such as millrace.version=0; may be repeated.
     #[arg(long = "feature", value_name = "NAME=LEVEL", value_parser = parse_feature_arg, required = true)]
     levels: Vec<(String, i16)>,
-    /// Delete metadata that the lower level cannot represent, and lower group.version or share.version even if their
+    /// Delete metadata that the lower level cannot represent, and lower the feature of a group type even if their
     /// groups exist.
     #[arg(long = "unsafe")]
     is_unsafe: bool,
@@ -97,7 +98,7 @@ pub async fn run(command: &FeaturesCommand, style: Style) -> Result<(), CliError
                 args.levels.clone()
             };
             match args.what_if {
-                true => what_if::run(&args.at.quorum().await?, &dedup_levels(&levels)?, style).await,
+                true => what_if::run(&args.at, &dedup_levels(&levels)?, style).await,
                 false => update(&args.at, &dedup_levels(&levels)?, UPGRADE, args.dry_run, style).await,
             }
         }

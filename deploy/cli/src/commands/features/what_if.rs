@@ -1,5 +1,5 @@
-//! `millrace features upgrade --what-if`. It uses only information that every release provides, so it works during a
-//! rolling restart.
+//! `millrace features upgrade --what-if`. It needs only information that every release provides, so it works during a
+//! rolling restart. It names the affected clients of those brokers that list them.
 
 use std::collections::BTreeMap;
 
@@ -7,17 +7,20 @@ use metadata::feature::{MIN_ISR_CONFIG, format_level};
 use metadata::what_if::UpgradePreview;
 use serde_json::{Value, json};
 
+use super::affected_clients::{self, affected, is_visible_to_clients};
 use super::groups;
+use crate::cluster::connected_clients::{self, ConnectedClient};
 use crate::cluster::metadata_history::{HistoryDepth, MetadataHistory};
-use crate::cluster::quorum::Quorum;
+use crate::commands::options::ControllerArgs;
 use crate::error::CliError;
-use crate::terminal::{Style, print, print_json};
+use crate::terminal::{Style, eprint, print, print_json};
 
 /// Simulates each upgrade to a level above the finalised one.
 ///
 /// # Errors
 /// Returns [`CliError::Negative`] if a node blocks an upgrade.
-pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) -> Result<(), CliError> {
+pub async fn run(at: &ControllerArgs, levels: &BTreeMap<&str, i16>, style: Style) -> Result<(), CliError> {
+    let quorum = &at.quorum().await?;
     let image = MetadataHistory::open(quorum, HistoryDepth::Latest)
         .await?
         .replay(|_| {})
@@ -40,11 +43,18 @@ pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) ->
         .map(|(name, to)| UpgradePreview::new(&image, &controllers, controller_min_isr, name, *to))
         .map(with_groups)
         .collect();
+    let clients = match results.iter().any(is_visible_to_clients) {
+        true => list_clients(at).await,
+        false => Vec::new(),
+    };
     let is_blocked = results.iter().any(|it| !it.blockers.is_empty());
     match style {
-        Style::Json => print_json(&results.iter().map(to_json).collect::<Vec<_>>()),
+        Style::Json => print_json(&results.iter().map(|it| to_json(it, &clients)).collect::<Vec<_>>()),
         Style::Text => {
-            results.iter().flat_map(lines).for_each(|line| print(&line));
+            results
+                .iter()
+                .flat_map(|it| lines(it, &clients))
+                .for_each(|line| print(&line));
             print(match (results.is_empty(), is_blocked) {
                 (true, _) => "All features are already finalised at the requested levels.",
                 (_, true) => {
@@ -63,6 +73,19 @@ pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) ->
     }
 }
 
+/// Returns the clients that can be listed, and warns if those are not all.
+async fn list_clients(at: &ControllerArgs) -> Vec<ConnectedClient> {
+    let listed = match at.bootstrap.conn_config() {
+        Ok(conn_config) if at.names_brokers(&conn_config) => connected_clients::list(&conn_config).await,
+        _ => Err(CliError::Failed("no broker is named; add --bootstrap".to_owned())),
+    };
+    let (clients, failures) = listed.unwrap_or_else(|error| (Vec::new(), vec![error.to_string()]));
+    if let Some(reason) = failures.first() {
+        eprint(&format!("warning: affected clients may be missing: {reason}"));
+    }
+    clients
+}
+
 /// The preview knows only the metadata, and groups are not part of it.
 fn with_groups(mut preview: UpgradePreview) -> UpgradePreview {
     let feature = groups::find_feature(&preview.feature).filter(|_| preview.from == 0);
@@ -74,7 +97,7 @@ fn turns_on(it: &UpgradePreview) -> Option<&'static str> {
     groups::find_feature(&it.feature).map(|feature| feature.turns_on)
 }
 
-fn to_json(it: &UpgradePreview) -> Value {
+fn to_json(it: &UpgradePreview, clients: &[ConnectedClient]) -> Value {
     let blockers: Vec<Value> = it
         .blockers
         .iter()
@@ -83,11 +106,11 @@ fn to_json(it: &UpgradePreview) -> Value {
     json!({
         "feature": it.feature, "from": it.from, "to": it.to, "blockers": blockers, "reversible": it.downgrade_blockers.is_empty(),
         "barred_by": it.downgrade_blockers, "left_changed": it.irreversible_changes, "allows": it.enables,
-        "min_insync_replicas": it.min_isr_written, "turns_on": turns_on(it),
+        "min_insync_replicas": it.min_isr_written, "turns_on": turns_on(it), "clients": affected(it, clients),
     })
 }
 
-fn lines(it: &UpgradePreview) -> Vec<String> {
+fn lines(it: &UpgradePreview, clients: &[ConnectedClient]) -> Vec<String> {
     let name = &it.feature;
     let mut lines = vec![format!(
         "{name}: from {} to {}",
@@ -96,6 +119,7 @@ fn lines(it: &UpgradePreview) -> Vec<String> {
     )];
     lines.extend(it.blockers.iter().map(|blocker| format!("  blocked: {blocker}")));
     lines.extend(turns_on(it).map(|what| format!("  turns on {what}")));
+    lines.extend(affected_clients::lines(&affected(it, clients)));
     lines.extend(it.min_isr_written.map(|value| {
         format!("  sets {MIN_ISR_CONFIG}={value} for all brokers, the highest value that any node has")
     }));

@@ -1,18 +1,24 @@
 //! `millrace group describe`: members, assignments, committed offsets, log end offsets and lag.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::Serialize;
 
 use super::describe_share::{self, ShareGroupView};
 use super::members::{self, MemberView};
 use crate::address::Address;
+use crate::cluster::fan_out::BrokerFanOut;
 use crate::cluster::group_offsets::CommittedOffset;
 use crate::cluster::groups::{self, DEAD, GroupDescription};
+use crate::cluster::position_lags::{PositionLags, has_telemetry};
 use crate::cluster::{Cluster, group_offsets, offsets};
 use crate::error::CliError;
 use crate::terminal::table::{pluralize, table};
 use crate::terminal::{Style, print, print_json};
+
+/// The time for which the command waits for a broker's telemetry, which it can do without.
+const TELEMETRY_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
@@ -37,6 +43,9 @@ struct GroupView {
     partitions: Vec<GroupPartitionView>,
     /// The total over all partitions with a committed offset.
     lag: i64,
+    /// Why a streams group has no tasks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    not_ready: Option<String>,
 }
 
 /// A partition that a group reads.
@@ -48,6 +57,9 @@ pub struct GroupPartitionView {
     pub log_end: Option<i64>,
     pub lag: Option<i64>,
     pub member: Option<String>,
+    /// The lag that the member has pushed as telemetry. It counts from its position, not from the committed offset.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub position_lag: Option<i64>,
 }
 
 impl GroupPartitionView {
@@ -59,6 +71,16 @@ impl GroupPartitionView {
             .zip(log_end)
             .map(|(committed, end)| (end - committed).max(0));
     }
+
+    /// Sets the lag that the partition's member has reported.
+    pub fn set_position_lag(&mut self, members: &[MemberView], lags: &PositionLags) {
+        let member = self
+            .member
+            .as_ref()
+            .and_then(|id| members.iter().find(|member| member.id == *id));
+        self.position_lag =
+            member.and_then(|it| lags.find(&it.client, &it.host, &self.topic, self.partition));
+    }
 }
 
 /// Describes and prints each group.
@@ -66,7 +88,7 @@ impl GroupPartitionView {
 /// # Errors
 /// Fails if a group does not exist or cannot be queried.
 pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Result<(), CliError> {
-    let mut views = Vec::new();
+    let (mut views, lags) = (Vec::new(), position_lags(cluster).await);
     for group in groups {
         let (described, coordinator) = groups::describe(cluster, group).await?;
         described.check(group)?;
@@ -74,7 +96,7 @@ pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Resu
             GroupDescription::Share(share) => View::Share(
                 describe_share::view(cluster, share, members::views(&described), &coordinator).await?,
             ),
-            _ => View::Offsets(view(cluster, group, &described, &coordinator).await?),
+            _ => View::Offsets(view(cluster, group, &described, &coordinator, &lags).await?),
         });
     }
     let lines = |view: &View| match view {
@@ -93,6 +115,7 @@ async fn view(
     group: &str,
     described: &GroupDescription,
     coordinator: &Address,
+    lags: &PositionLags,
 ) -> Result<GroupView, CliError> {
     let committed_offsets = group_offsets::fetch_offsets(cluster, group).await?;
     if described.state() == DEAD && committed_offsets.is_empty() {
@@ -105,6 +128,7 @@ async fn view(
     let ends = log_end_offsets(cluster, &partitions).await;
     for item in &mut partitions {
         item.set_log_end(ends.get(&(item.topic.clone(), item.partition)).copied());
+        item.set_position_lag(&members, lags);
     }
     let (group_epoch, assignment_epoch) = described.epochs().unzip();
     Ok(GroupView {
@@ -118,7 +142,23 @@ async fn view(
         lag: partitions.iter().filter_map(|item| item.lag).sum(),
         members,
         partitions,
+        not_ready: match described {
+            GroupDescription::Streams(it) if it.group_state == "NotReady" => {
+                Some(it.not_ready_reason.clone()).filter(|it| !it.is_empty())
+            }
+            _ => None,
+        },
     })
+}
+
+async fn position_lags(cluster: &mut Cluster) -> PositionLags {
+    let client = cluster.any();
+    if has_telemetry(client)
+        && let Ok(mut brokers) = BrokerFanOut::connect(client.conn_config(), TELEMETRY_TIMEOUT).await
+    {
+        return PositionLags::query(&mut brokers).await;
+    }
+    PositionLags::default()
 }
 
 /// Returns the partitions that are assigned or have a committed offset, in order and without log end offsets.
@@ -180,6 +220,9 @@ async fn log_end_offsets(
     found
 }
 
+/// The position lag follows the committed lag, if any member has reported one.
+const POSITION_LAG_COLUMN: usize = 5;
+
 fn lines(view: &GroupView) -> Vec<String> {
     let assignor = if view.assignor.is_empty() {
         "-"
@@ -195,6 +238,12 @@ fn lines(view: &GroupView) -> Vec<String> {
         view.lag,
         view.kind
     )];
+    lines.extend(
+        view.not_ready
+            .iter()
+            .map(|reason| format!("  not ready: {reason}")),
+    );
+    let has_position_lag = view.partitions.iter().any(|it| it.position_lag.is_some());
     let number = |number: Option<i64>| number.map_or_else(|| "-".to_owned(), |number| number.to_string());
     let find_member = |id: &String| view.members.iter().find(|member| member.id == *id);
     let rows: Vec<Vec<String>> = view
@@ -205,7 +254,7 @@ fn lines(view: &GroupView) -> Vec<String> {
             let host = member
                 .and_then(find_member)
                 .map_or("-", |member| member.host.as_str());
-            vec![
+            let mut row = vec![
                 item.topic.clone(),
                 item.partition.to_string(),
                 number(item.committed),
@@ -213,11 +262,16 @@ fn lines(view: &GroupView) -> Vec<String> {
                 number(item.lag),
                 member.cloned().unwrap_or_else(|| "-".to_owned()),
                 host.to_owned(),
-            ]
+            ];
+            row.splice(
+                POSITION_LAG_COLUMN..POSITION_LAG_COLUMN,
+                has_position_lag.then(|| number(item.position_lag)),
+            );
+            row
         })
         .collect();
     if !rows.is_empty() {
-        let heading = [
+        let mut heading = vec![
             "topic",
             "partition",
             "committed",
@@ -226,13 +280,17 @@ fn lines(view: &GroupView) -> Vec<String> {
             "member",
             "host",
         ];
+        heading.splice(
+            POSITION_LAG_COLUMN..POSITION_LAG_COLUMN,
+            has_position_lag.then_some("position lag"),
+        );
         lines.extend(table(&heading, &rows).iter().map(|line| format!("  {line}")));
     }
     lines.extend(member_lines(view).iter().map(|line| format!("  {line}")));
     lines
 }
 
-/// Returns the epochs and assignments of a consumer group that has members, and the idle members of any group.
+/// Returns the epochs and assignments of a group that is not classic and has members, and the idle members of any group.
 fn member_lines(view: &GroupView) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some((group_epoch, assignment_epoch)) = view.group_epoch.zip(view.assignment_epoch)
@@ -271,6 +329,7 @@ mod tests {
             log_end: Some(7),
             lag: Some(2),
             member: Some("m1".to_owned()),
+            position_lag: None,
         };
         let view = GroupView {
             group: "g".to_owned(),
@@ -283,6 +342,7 @@ mod tests {
             members: vec![member("m1", &[0]), member("m2", &[])],
             partitions: vec![partition],
             lag: 2,
+            not_ready: None,
         };
         assert_eq!(
             lines(&view),

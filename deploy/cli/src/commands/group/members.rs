@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use wire::messages::{consumer_group_describe, describe_groups, share_group_describe};
+use wire::messages::{
+    consumer_group_describe, describe_groups, share_group_describe, streams_group_describe,
+};
 
 use crate::cluster::groups::{
-    self, CLASSIC, GroupDescription, PartitionSet, SHARE, format_partitions, partition_set,
+    self, CLASSIC, GroupDescription, PartitionSet, SHARE, STREAMS, format_partitions, partition_set,
 };
+use crate::cluster::streams_groups::{as_consumer_group, task_names};
 use crate::commands::consume::protocol;
 use crate::terminal::table::table;
 
@@ -24,8 +27,72 @@ pub struct MemberView {
     pub protocol: Option<&'static str>,
     /// `None` in a classic group.
     pub epoch: Option<i32>,
-    /// `None` unless the group is a consumer group.
+    /// `None` unless the group is a consumer group or a streams group.
     pub target_partitions: Option<PartitionSet>,
+    /// Present in a streams group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub streams: Option<StreamsMemberView>,
+}
+
+/// What a member of a streams group has in addition.
+#[derive(Debug, Serialize)]
+pub struct StreamsMemberView {
+    pub process: String,
+    /// The address for interactive queries.
+    pub endpoint: Option<String>,
+    pub tasks: TasksView,
+    pub target_tasks: TasksView,
+}
+
+/// The names of a member's tasks, by role.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub struct TasksView {
+    pub active: Vec<String>,
+    pub standby: Vec<String>,
+    pub warmup: Vec<String>,
+}
+
+impl TasksView {
+    fn new(assignment: &streams_group_describe::Assignment) -> Self {
+        Self {
+            active: task_names(&assignment.active_tasks),
+            standby: task_names(&assignment.standby_tasks),
+            warmup: task_names(&assignment.warmup_tasks),
+        }
+    }
+
+    /// Formats the tasks, such as `active 0_0 0_1, standby 0_2`, or a dash for none.
+    pub fn format(&self) -> String {
+        let roles = [
+            ("active", &self.active),
+            ("standby", &self.standby),
+            ("warm-up", &self.warmup),
+        ];
+        let parts = roles
+            .iter()
+            .filter(|(_, tasks)| !tasks.is_empty())
+            .map(|(role, tasks)| format!("{role} {}", tasks.join(" ")));
+        parts
+            .reduce(|all, part| format!("{all}, {part}"))
+            .unwrap_or_else(|| "-".to_owned())
+    }
+}
+
+impl MemberView {
+    /// Formats the current and the target assignment: tasks in a streams group, and else partitions.
+    pub fn format_assignments(&self) -> (String, Option<String>) {
+        if let Some(streams) = &self.streams {
+            return (streams.tasks.format(), Some(streams.target_tasks.format()));
+        }
+        let current = self
+            .partitions
+            .iter()
+            .map(|(topic, list)| (topic.clone(), list.iter().copied().collect()));
+        (
+            format_partitions(&current.collect()),
+            self.target_partitions.as_ref().map(format_partitions),
+        )
+    }
 }
 
 /// Returns the members of a group.
@@ -34,25 +101,30 @@ pub fn views(description: &GroupDescription) -> Vec<MemberView> {
         GroupDescription::Classic(group) => group.members.iter().map(from_classic).collect(),
         GroupDescription::Consumer(group) => group.members.iter().map(from_consumer).collect(),
         GroupDescription::Share(group) => group.members.iter().map(from_share).collect(),
+        GroupDescription::Streams(group) => {
+            let as_consumers = as_consumer_group(group).members;
+            group
+                .members
+                .iter()
+                .zip(&as_consumers)
+                .map(from_streams)
+                .collect()
+        }
     }
 }
 
-/// Formats the members of a consumer group with their current and target assignments.
+/// Formats the members of a group with their current and target assignments.
 pub fn assignment_table(members: &[MemberView]) -> Vec<String> {
     let dash = || "-".to_owned();
     let row = |member: &MemberView| {
-        let current = member.partitions.iter();
-        let current = current.map(|(topic, list)| (topic.clone(), list.iter().copied().collect()));
+        let (current, target) = member.format_assignments();
         vec![
             member.id.clone(),
             member.instance.clone().unwrap_or_else(dash),
             member.protocol.map_or_else(dash, str::to_owned),
             member.epoch.map_or_else(dash, |epoch| epoch.to_string()),
-            format_partitions(&current.collect()),
-            member
-                .target_partitions
-                .as_ref()
-                .map_or_else(dash, format_partitions),
+            current,
+            target.unwrap_or_else(dash),
         ]
     };
     let rows: Vec<_> = members.iter().map(row).collect();
@@ -72,6 +144,7 @@ fn from_classic(member: &describe_groups::DescribedGroupMember) -> MemberView {
         protocol: Some(CLASSIC),
         epoch: None,
         target_partitions: None,
+        streams: None,
     }
 }
 
@@ -86,6 +159,7 @@ fn from_consumer(member: &consumer_group_describe::Member) -> MemberView {
         protocol: groups::member_protocol(member),
         epoch: Some(member.member_epoch),
         target_partitions: Some(partition_set(&member.target_assignment.topic_partitions)),
+        streams: None,
     }
 }
 
@@ -102,6 +176,25 @@ fn from_share(member: &share_group_describe::Member) -> MemberView {
         protocol: Some(SHARE),
         epoch: Some(member.member_epoch),
         target_partitions: None,
+        streams: None,
+    }
+}
+
+fn from_streams(
+    (member, as_consumer): (&streams_group_describe::Member, &consumer_group_describe::Member),
+) -> MemberView {
+    MemberView {
+        protocol: Some(STREAMS),
+        streams: Some(StreamsMemberView {
+            process: member.process_id.clone(),
+            endpoint: member
+                .user_endpoint
+                .as_ref()
+                .map(|it| format!("{}:{}", it.host, it.port)),
+            tasks: TasksView::new(&member.assignment),
+            target_tasks: TasksView::new(&member.target_assignment),
+        }),
+        ..from_consumer(as_consumer)
     }
 }
 

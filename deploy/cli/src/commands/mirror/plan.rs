@@ -247,20 +247,10 @@ impl Plan {
             )
         };
         self.groups = mirror::GROUP_PROTOCOLS.iter().map(|it| named(it).len()).sum();
-        let notes = [
-            (
-                "share",
-                "the delivery state of share groups does not follow; set their start offsets after the promotion",
-            ),
-            (
-                "streams",
-                "the offsets follow, but these applications need group.protocol=classic here",
-            ),
-        ];
-        for (names, note) in notes.map(|(protocol, note)| (named(protocol), note)) {
-            self.warnings
-                .extend((!names.is_empty()).then(|| format!("{}: {note}", summarize(&names))));
-        }
+        let shared = named("share");
+        self.warnings.extend((!shared.is_empty()).then(|| {
+            format!("{}: the delivery state of share groups does not follow; set their start offsets after the promotion", summarize(&shared))
+        }));
     }
 
     /// The principal may be unable to describe these, and a mirror does not need that.

@@ -6,6 +6,7 @@ use super::offsets::{OffsetHistory, TimeBehind};
 use super::series::Series;
 use crate::cluster::all_groups::GroupSnapshot;
 use crate::cluster::groups::GroupDescription;
+use crate::cluster::position_lags::PositionLags;
 use crate::cluster::share_groups::SharePartition;
 use crate::commands::group::describe::{GroupPartitionView, partition_views};
 use crate::commands::group::members::{self, MemberView};
@@ -195,5 +196,12 @@ impl GroupHistory {
             .values_mut()
             .for_each(|group| group.record_lag(now_ms));
         self.failures = failures;
+    }
+
+    /// Adds the lags that the members have measured themselves.
+    pub fn set_position_lags(&mut self, lags: &PositionLags) {
+        for group in self.by_name.values_mut() {
+            (group.partitions.iter_mut()).for_each(|it| it.view.set_position_lag(&group.members, lags));
+        }
     }
 }

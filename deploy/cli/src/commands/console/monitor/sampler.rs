@@ -15,6 +15,7 @@ use crate::cluster::coordinator::OFFSETS_TOPIC;
 use crate::cluster::fan_out::BrokerFanOut;
 use crate::cluster::fetch::{FETCH_VERSION, FetchLimits, fetch_request};
 use crate::cluster::offsets::IsolationLevel;
+use crate::cluster::position_lags::PositionLags;
 use crate::cluster::{TopicLeaders, all_groups, describe, end_offsets};
 use crate::error::CliError;
 
@@ -75,14 +76,14 @@ async fn sample(monitor: &Monitor, clock: &OsClock) -> Result<(), CliError> {
     let topics: Vec<_> = monitor.state.lock().topics().cloned().collect();
     let topics: Vec<_> = topics.iter().map(AsRef::as_ref).collect();
     let ends = end_offsets::high_watermarks(&mut brokers, &topics).await;
+    let position_lags = PositionLags::query(&mut brokers).await;
     {
         let (state, now_ms) = (&mut *monitor.state.lock(), clock.wall().0);
         failures.extend(missing_coordinators(state, &brokers.broker_ids()));
         state.offsets.record(now_ms, &topics, &ends);
-        state
-            .groups
-            .get_or_insert_default()
-            .record(now_ms, groups, failures, &state.offsets);
+        let history = state.groups.get_or_insert_default();
+        history.record(now_ms, groups, failures, &state.offsets);
+        history.set_position_lags(&position_lags);
     }
     let _ = timeout(TIMESTAMP_READS_TIMEOUT, read_timestamps(monitor, &mut brokers)).await;
     Ok(())

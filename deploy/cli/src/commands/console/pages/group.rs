@@ -114,17 +114,24 @@ fn members(view: &ClusterView<'_>, group: &GroupState, request: &PageRequest) ->
             .clone()
             .map(visible)
             .filter(|target| *target != current);
-        let target = target.map(|set| muted(&format!("→ {}", format_partitions(&set))));
+        let (current, target) = match &it.streams {
+            Some(it) => (
+                it.tasks.format(),
+                (it.target_tasks != it.tasks).then(|| it.target_tasks.format()),
+            ),
+            None => (
+                format_partitions(&current).replace(',', ", "),
+                target.as_ref().map(format_partitions),
+            ),
+        };
+        let target = target.map(|target| muted(&format!("→ {target}")));
         let instance = it.instance.as_ref().map(|id| muted(&format!("instance {id}")));
         vec![
             [code(&it.id)].into_iter().chain(instance).collect(),
             text(&it.client),
             text(it.host.trim_start_matches('/')),
             or_dash(it.epoch),
-            [text(format_partitions(&current).replace(',', ", "))]
-                .into_iter()
-                .chain(target)
-                .collect(),
+            [text(current)].into_iter().chain(target).collect(),
         ]
     };
     let table = Table::new(
@@ -174,7 +181,13 @@ fn partition_table(
                 },
             ),
             or_dash(it.log_end.map(format::count)),
-            or_dash(it.lag.map(format::count)),
+            [or_dash(it.lag.map(format::count))]
+                .into_iter()
+                .chain(
+                    it.position_lag
+                        .map(|lag| muted(&format!("{} from the position", format::count(lag)))),
+                )
+                .collect(),
             lag::time_behind(partition.time_behind(view.now_ms)),
             owner,
         ]

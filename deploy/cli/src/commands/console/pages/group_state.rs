@@ -5,6 +5,7 @@ use metadata::explain::{Explanation, Health};
 use super::transactions::is_blocked;
 use crate::cluster::coordinator::OFFSETS_TOPIC;
 use crate::cluster::groups::GroupDescription;
+use crate::cluster::streams_groups;
 use crate::commands::console::monitor::groups::{GroupPartition, GroupState};
 use crate::commands::console::request::ClusterView;
 use crate::commands::console::ui::format;
@@ -83,8 +84,12 @@ pub fn explain(view: &ClusterView<'_>, group: &GroupState, partitions: &[&GroupP
 
 /// The causes of a rebalance name the partitions that members own or are about to get.
 fn has_hidden_topics(view: &ClusterView<'_>, group: &GroupState) -> bool {
-    let GroupDescription::Consumer(described) = &group.description else {
-        return false;
+    let described = match &group.description {
+        GroupDescription::Consumer(described) => described,
+        GroupDescription::Streams(it) => {
+            return streams_groups::topics(it).any(|topic| !view.access.sees_topic(topic));
+        }
+        GroupDescription::Classic(_) | GroupDescription::Share(_) => return false,
     };
     let sets = described.members.iter().flat_map(|it| {
         [
@@ -125,14 +130,26 @@ fn add_stalled(explanation: &mut Explanation, view: &ClusterView<'_>, partitions
         Some((&it.view, it.view.member.as_ref()?, it.view.lag?, waited))
     });
     for (it, member, lag, waited) in stalled.take(CAUSES_MAX) {
+        let (reading, next_step) = match it.position_lag {
+            Some(own) if own < lag => (
+                format!(", but only {} from its position", format::count(own)),
+                "check why that consumer does not commit what it has read",
+            ),
+            Some(_) => (
+                " from its position too".to_owned(),
+                "check whether that consumer hangs on a record",
+            ),
+            None => (
+                String::new(),
+                "check whether that consumer hangs on a record, or fails to commit",
+            ),
+        };
         let (lag, waited) = (format::count(lag), format_duration(waited));
         let text = format!(
-            "{}-{}: member {member} has committed nothing for {waited}, and its lag is {lag}",
+            "{}-{}: member {member} has committed nothing for {waited}, and its lag is {lag}{reading}",
             it.topic, it.partition
         );
         explanation.causes.push(finding(text));
-        explanation.next_step.get_or_insert_with(|| {
-            "check whether that consumer hangs on a record, or fails to commit".to_owned()
-        });
+        explanation.next_step.get_or_insert_with(|| next_step.to_owned());
     }
 }

@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use wire::messages::{consumer_group_describe, describe_groups};
 
+use super::streams::{self, StreamsCause};
 use crate::cluster::groups::{CLASSIC, GroupDescription, PartitionSet, member_protocol, partition_set};
+use crate::cluster::streams_groups::as_consumer_group;
 
 /// The epoch of a static member that has left and is expected back.
 const STATIC_LEAVE_EPOCH: i32 = -2;
@@ -78,6 +80,9 @@ pub enum RebalanceCause {
         /// `None` if the description shows no owner.
         owner: Option<String>,
     },
+    /// A condition that only a streams group can have.
+    #[serde(untagged)]
+    Streams(StreamsCause),
 }
 
 /// Returns the causes, with those that hold the group up before their consequences.
@@ -85,6 +90,10 @@ pub fn causes(description: &GroupDescription) -> Vec<RebalanceCause> {
     match description {
         GroupDescription::Classic(group) => classic_causes(group),
         GroupDescription::Consumer(group) => consumer_causes(group),
+        GroupDescription::Streams(group) => {
+            let own = streams::causes(group).into_iter().map(RebalanceCause::Streams);
+            own.chain(consumer_causes(&as_consumer_group(group))).collect()
+        }
         // Members of a share group never wait for each other.
         GroupDescription::Share(_) => Vec::new(),
     }
@@ -183,14 +192,18 @@ fn awaited_partitions(members: &[consumer_group_describe::Member]) -> Vec<Rebala
     for member in members {
         for topic in &member.assignment.topic_partitions {
             let owned = topic.partitions.iter();
-            owners.extend(owned.map(|partition| ((topic.topic_id, *partition), &member.member_id)));
+            owners.extend(
+                owned.map(|partition| ((topic.topic_id, &topic.topic_name, *partition), &member.member_id)),
+            );
         }
     }
     let mut awaited: BTreeMap<(&String, Option<&String>), PartitionSet> = BTreeMap::new();
     for member in members {
         for topic in &member.target_assignment.topic_partitions {
             for partition in &topic.partitions {
-                let owner = owners.get(&(topic.topic_id, *partition)).copied();
+                let owner = owners
+                    .get(&(topic.topic_id, &topic.topic_name, *partition))
+                    .copied();
                 if owner != Some(&member.member_id) {
                     let set = awaited.entry((&member.member_id, owner)).or_default();
                     set.entry(topic.topic_name.clone())

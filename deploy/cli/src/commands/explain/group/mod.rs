@@ -3,6 +3,7 @@
 mod causes;
 mod sentences;
 mod share;
+mod streams;
 #[cfg(test)]
 mod tests;
 

@@ -29,6 +29,10 @@ pub fn state(name: &str, description: &GroupDescription) -> (String, Option<&'st
             ),
             "wait; if this persists, check the partition assignor of the group leader",
         ),
+        "NotReady" => (
+            format!("the group has {count} but no tasks, because the topics of its topology are not ready"),
+            "read the application's log, which names the topics",
+        ),
         state @ ("Assigning" | "Reconciling") => (
             format!(
                 "the group is {state} with {count}; partitions that do not move are still being consumed"
@@ -49,6 +53,7 @@ pub fn state(name: &str, description: &GroupDescription) -> (String, Option<&'st
 /// Returns a sentence about one cause.
 pub fn cause(cause: &RebalanceCause) -> String {
     match cause {
+        RebalanceCause::Streams(cause) => cause.sentence(),
         RebalanceCause::AssignmentPending {
             group_epoch,
             assignment_epoch,
@@ -130,6 +135,7 @@ pub fn next_step(cause: &RebalanceCause) -> Option<String> {
             "start the consumer with group.instance.id={}, or wait until its session expires",
             awaited.instance.as_deref().unwrap_or_default()
         )),
+        RebalanceCause::Streams(cause) => cause.next_step().map(str::to_owned),
         RebalanceCause::AssignmentPending { .. }
         | RebalanceCause::NoHeartbeat { .. }
         | RebalanceCause::EpochBehind { .. }
