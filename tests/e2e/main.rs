@@ -41,6 +41,8 @@ mod roll;
 mod sasl;
 mod share_groups;
 mod strangers;
+mod streams_groups;
+mod telemetry;
 mod tiered;
 mod transactions;
 mod tutorial;

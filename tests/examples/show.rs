@@ -18,6 +18,7 @@
 //! cargo show tiered --size PERCENT     tiered storage under faults, its costs, and speed against Apache Kafka; the default size is 100
 //! cargo show diskless                  diskless topics: exactly-once while all brokers are wiped, latency, failover, costs and restore
 //! cargo show mirrors                   mirrors: the move from Apache Kafka under faults, a lost source, and speed
+//! cargo show streams-groups            Kafka Streams with group.protocol=streams under faults, its tools, and client telemetry
 //! cargo show console                   the web console: the time until it names a failure, and its cost with 10,000 partitions
 //! cargo show drills                    the cost of a lost host against Apache Kafka, and no fencing on benign faults; one check needs root
 //! cargo show roll                      `millrace roll run` under load, in batches and one by one, and with a second operator
@@ -32,7 +33,7 @@ use std::process::ExitCode;
 use tests::acceptance::{
     Report, application, compaction, console, consumer_groups, data_path, diskless, drills, exactly_once,
     host_faults, kubernetes, membership, mirrors, mutants, partitions, roll, security, share_groups, sim,
-    tiered, tls_cluster, versions,
+    streams_groups, tiered, tls_cluster, versions,
 };
 use tests::namespace;
 
@@ -83,6 +84,7 @@ fn main() -> ExitCode {
         ("kubernetes", None) => kubernetes::run_suite(&mut report),
         ("membership", None) => membership::run_suite(&mut report),
         ("mirrors", None) => mirrors::run_suite(&mut report),
+        ("streams-groups", None) => streams_groups::run_suite(&mut report),
         ("network", None) => tls_cluster::run_suite(&mut report),
         ("partitions", None) => partitions::run_suite(&mut report),
         ("roll", None) => roll::run_suite(&mut report),
@@ -115,7 +117,7 @@ fn run_in_namespace(name: &str) -> ExitCode {
 fn usage() -> ExitCode {
     eprintln!("cargo show path|whole [--only PREFIX]… [--mutant NAME]");
     eprintln!(
-        "cargo show access|compaction|console|consumer-groups|diskless|exactly-once|hosts|kubernetes|membership|mirrors|network|partitions|roll|share-groups|versions [--only PREFIX]…"
+        "cargo show access|compaction|console|consumer-groups|diskless|exactly-once|hosts|kubernetes|membership|mirrors|network|partitions|roll|share-groups|streams-groups|versions [--only PREFIX]…"
     );
     eprintln!("cargo show mutants [--only PREFIX]…");
     eprintln!("cargo show drills|sim [--only PREFIX]… [--minutes N]");

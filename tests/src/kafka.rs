@@ -56,6 +56,14 @@ const TOOLS: &[(&str, &str)] = &[
         "kafka-share-consumer-perf-test",
         "org.apache.kafka.tools.ShareConsumerPerformance",
     ),
+    (
+        "kafka-streams-groups",
+        "org.apache.kafka.tools.streams.StreamsGroupCommand",
+    ),
+    (
+        "kafka-client-metrics",
+        "org.apache.kafka.tools.ClientMetricsCommand",
+    ),
     ("kafka-get-offsets", "org.apache.kafka.tools.GetOffsetShell"),
     (
         "kafka-broker-api-versions",

@@ -24,6 +24,7 @@ pub mod roll;
 pub mod security;
 pub mod share_groups;
 pub mod sim;
+pub mod streams_groups;
 pub mod tiered;
 pub mod tls_cluster;
 mod tool_comparison;

@@ -52,7 +52,7 @@ fn lines_not_in(lines: &[String], other: &[String]) -> String {
 }
 
 /// Returns a tool's exit status and its normalized lines. They are sorted, because rows come in hash table order.
-fn tool_output(cluster: &Cluster, tool: &str, arguments: &str) -> Result<Vec<String>> {
+pub(super) fn tool_output(cluster: &Cluster, tool: &str, arguments: &str) -> Result<Vec<String>> {
     let bootstrap = cluster.bootstrap();
     let mut command = kafka::tool(tool)?;
     command
