@@ -46,9 +46,16 @@ impl LogDir {
 
     /// Returns the topic ID of a log, or `None` if it cannot be read.
     pub fn topic_id_of(&self, log: &PartitionDir) -> Option<TopicId> {
-        checkpoint::parse_partition_metadata(
-            &read_text(&self.host, &log.path.join(PARTITION_METADATA)).ok()??,
-        )
+        self.read_topic_id(log).ok()?
+    }
+
+    /// Returns the topic ID of a log, or `None` if its file is missing or damaged.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn read_topic_id(&self, log: &PartitionDir) -> Result<Option<TopicId>, LogFault> {
+        let text = read_text(&self.host, &log.path.join(PARTITION_METADATA))?;
+        Ok(text.and_then(|text| checkpoint::parse_partition_metadata(&text)))
     }
 
     /// Returns true if the log with this name belongs to the topic.

@@ -203,6 +203,20 @@ mod tests {
         assert!(!dirs.list_stored_logs().is_incomplete);
     }
 
+    /// Regression: a disk that could be listed but not read looked like one whose logs were never completely created.
+    #[test]
+    fn a_report_after_a_rollback_is_incomplete_if_a_topic_id_cannot_be_read() {
+        let disk = SimDisk::new();
+        let dirs = opened(&disk);
+        disk.create_dir_all(Path::new("/a/orders-0")).unwrap();
+        assert!(!dirs.list_stored_logs().is_incomplete);
+
+        disk.create_dir_all(Path::new("/a/orders-0/partition.metadata"))
+            .unwrap();
+
+        assert!(dirs.list_stored_logs().is_incomplete);
+    }
+
     #[test]
     fn log_is_preferred_to_its_future_log_and_both_are_deleted_with_the_topic() {
         let disk = SimDisk::new();

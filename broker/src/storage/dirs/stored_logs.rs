@@ -32,7 +32,8 @@ impl LogDirs {
             let log_dir = self.dirs[dir.0].log_dir.lock();
             let Some(partition) = partition_id(&log_dir, &log) else {
                 // A crash while a log is created leaves an empty directory without a topic ID.
-                if !is_stray && Offset::ZERO < log_dir.stray_end(&log).log_end {
+                let has_records = Offset::ZERO < log_dir.stray_end(&log).log_end;
+                if !is_stray && (has_records || log_dir.read_topic_id(&log).is_err()) {
                     warn!(partition = %log.partition, "cannot read the topic ID of a log for the report to the controller");
                     is_incomplete = true;
                 }

@@ -47,7 +47,9 @@ impl Broker {
                 path: dir.partition_path(&name),
                 partition: name,
             };
-            let topic = dir.topic_id_of(&stored)?;
+            let topic = dir.read_topic_id(&stored);
+            is_incomplete |= topic.is_err();
+            let topic = topic.ok()??;
             let Some(end) = end_of(dir, &stored.partition) else {
                 is_incomplete = true;
                 return None;

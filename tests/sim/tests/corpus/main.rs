@@ -783,3 +783,9 @@ fn a_coordinator_loads_again_after_a_failed_read() {
 fn a_removal_takes_effect_with_its_first_tombstone() {
     assert_passes_as_given(20_104_711, &Constraints::default());
 }
+
+/// Regression: a broker whose disk had just failed reported no logs, and the rollback was accepted without its topics.
+#[test]
+fn a_rollback_is_not_accepted_while_topic_ids_are_unreadable() {
+    assert_passes_as_given(20_111_356, &Constraints::default());
+}
