@@ -133,7 +133,9 @@ impl StreamThread {
                 self.link.forget_coordinator();
                 self.link.back_off(now);
             }
-            Ok(_) | Err(Refusal::UnknownMember | Refusal::FencedInstance) if self.epoch < Epoch::JOIN => {
+            Ok(_) | Err(Refusal::UnknownMember | Refusal::FencedInstance | Refusal::NoStreamsGroup)
+                if self.epoch < Epoch::JOIN =>
+            {
                 self.restart(now, out);
                 self.next_heartbeat =
                     now + self.link.rng.duration(Duration::ZERO, Duration::from_millis(800));
@@ -147,12 +149,14 @@ impl StreamThread {
                     .into_iter()
                     .for_each(|tasks| self.on_assignment(now, tasks, out));
             }
-            // A request of the previous process may have overtaken this one's, and taken the instance ID.
+            // A request of the previous process may have overtaken this one's, and taken the instance ID. A group
+            // without offsets expires once all its members have timed out.
             Err(
                 Refusal::FencedMemberEpoch
                 | Refusal::UnknownMember
                 | Refusal::FencedInstance
-                | Refusal::UnreleasedInstance,
+                | Refusal::UnreleasedInstance
+                | Refusal::NoStreamsGroup,
             ) => {
                 self.run(Tasks::new(), out);
                 self.epoch = Epoch::JOIN;

@@ -18,3 +18,9 @@ fn streams_groups_warm_up_and_move_tasks_with_one_active_owner_each() {
         assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
     }
 }
+
+/// The members time out and the group expires, while one of them still runs.
+#[test]
+fn a_member_of_an_expired_group_joins_again() {
+    assert_passes_as_given(20_111_782, &Constraints::default());
+}
