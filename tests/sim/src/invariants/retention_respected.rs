@@ -59,9 +59,19 @@ impl CommittedLog {
             }
             self.deletable_below = Offset(header.last_offset()).next();
         }
-        if self.has_diverged {
+        if self.has_diverged || self.lacks_batches_below(check.high_watermark) {
             self.deletable_below = check.high_watermark;
         }
+    }
+
+    /// Returns true if batches were committed that no broker could report, because the leader's disk had failed.
+    fn lacks_batches_below(&self, high_watermark: Offset) -> bool {
+        let known_end = self
+            .batches
+            .values()
+            .next_back()
+            .map_or(0, |it| it.last_offset() + 1);
+        !self.is_mirrored && known_end < high_watermark.0
     }
 
     fn check(&self, start: Offset) -> Result<(), String> {

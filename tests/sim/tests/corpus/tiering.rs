@@ -106,3 +106,13 @@ fn remote_records_expire_before_a_restarted_leader_has_its_high_watermark() {
 fn a_remote_segment_has_the_aborts_that_were_not_committed_at_a_restart() {
     assert_passes_as_given(20_109_527, &Constraints::default());
 }
+
+/// The disk of a new leader fails, so the checker does not learn of the batches that this leader commits.
+#[test]
+fn retention_may_pass_batches_that_the_checker_could_not_read() {
+    let limits = Constraints {
+        tiered: true,
+        ..Constraints::default()
+    };
+    assert_passes_as_given(20_112_241, &limits);
+}
