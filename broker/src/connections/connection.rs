@@ -478,7 +478,7 @@ impl Connection {
         timings.started = Some(self.node.clock.now());
         self.timings.push((id, timings, queued.meter.clone()));
         let state = handlers::start(&self.node, &self.client, &header, body, queued.meter);
-        // This follows the handler, because that of ApiVersions records the library.
+        // This runs after the handler, because the ApiVersions handler records the client's library.
         self.client.record_request(&mut self.registration, &header);
         match state {
             HandlerState::Completed(result) => Some(self.on_completed(id, result)),

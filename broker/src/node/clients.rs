@@ -1,6 +1,6 @@
 //! The open connections of the client listeners, for `millrace clients`.
 //!
-//! This module must not take a lock for a request that is like an earlier one of its connection.
+//! This module must not take a lock for a request whose API and version the connection has already used.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -30,7 +30,7 @@ pub struct ConnectedClient {
     pub client_id: String,
     pub principal: String,
     pub software: Software,
-    /// The APIs in the order of their first use, each with the version of its latest request.
+    /// The APIs that the connection has used, each with the version of its latest request.
     pub apis: Vec<(ApiKey, ApiVersion)>,
 }
 

@@ -56,8 +56,8 @@ struct Instance {
     subscription_id: i32,
     /// The last accepted request, and whether it was a push.
     last_request: Option<(Moment, bool)>,
-    /// True after an error that makes a client ask for its subscription again.
-    may_ask_again: bool,
+    /// True after an error that makes a client request its subscription again.
+    allows_early_get: bool,
     is_terminated: bool,
     expires_at: Moment,
     metrics: Option<Arc<ClientMetrics>>,
@@ -100,7 +100,7 @@ impl TelemetryStore {
         let is_early = instance
             .last_request
             .is_some_and(|(at, _)| now.since(at) < subscription.interval);
-        if is_early && !std::mem::take(&mut instance.may_ask_again) {
+        if is_early && !std::mem::take(&mut instance.allows_early_get) {
             return Err(TelemetryError::Throttled);
         }
         instance.last_request = Some((now, false));
@@ -127,7 +127,7 @@ impl TelemetryStore {
         (
             instance.last_request,
             instance.is_terminated,
-            instance.may_ask_again,
+            instance.allows_early_get,
         ) = (Some((now, true)), is_terminating, false);
         if is_terminating {
             instance.expires_at = instance.expires_at.min(now.after(TERMINATED_EXPIRY_MAX));
@@ -135,10 +135,10 @@ impl TelemetryStore {
         Ok(())
     }
 
-    /// Lets a client ask for its subscription at once, after its push was rejected for a reason that the answer corrects.
+    /// Lets a client request its subscription immediately, after a push with an outdated subscription or codec.
     pub fn allow_get(&mut self, client: &ClientIdentity) {
         if let Some(instance) = self.instances.get_mut(&key(client)) {
-            instance.may_ask_again = true;
+            instance.allows_early_get = true;
         }
     }
 
@@ -189,7 +189,7 @@ impl TelemetryStore {
             .collect()
     }
 
-    /// Finds or adds an instance, and postpones its expiry. An instance whose subscription has changed starts anew.
+    /// Finds or adds an instance, and postpones its expiry. An instance is reset if its subscription has changed.
     fn touch(
         &mut self,
         client: &ClientIdentity,

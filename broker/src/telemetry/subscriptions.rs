@@ -34,7 +34,7 @@ impl Subscription {
             .any(|prefix| prefix == ALL_METRICS || name.starts_with(prefix))
     }
 
-    /// Returns a checksum, which is the same on every broker. A client that pushes with another one must ask again.
+    /// Returns a checksum, which is the same on every broker. A push with another ID is rejected.
     pub fn id(&self) -> i32 {
         let start = crc32c::crc32c(&self.interval.as_millis().to_be_bytes());
         let append =

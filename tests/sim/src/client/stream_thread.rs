@@ -83,7 +83,7 @@ impl StreamThread {
         out.push(Output::Observe(Observation::Streams(event)));
     }
 
-    /// Starts anew under another member ID. The coordinator must remove the old one before it gives its tasks away.
+    /// Restarts with a new member ID. The coordinator must remove the old member before it reassigns its tasks.
     fn restart(&mut self, now: Duration, out: &mut Vec<Output>) {
         self.link.abandon_request(now, out);
         self.member = format!("thread-{}-{}", self.me, now.as_micros()).into();
