@@ -13,6 +13,7 @@ use tracing::{debug, warn};
 use crate::controller_client::forwarding;
 use crate::coordinator;
 use crate::node::Node;
+use crate::task;
 
 /// The timeout for an auto-creation, which no client waits for.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -73,7 +74,7 @@ fn send_command(node: &Arc<Node>, caller: Option<v1::Caller>, topics: Vec<v1::Ne
         timeout_ms: i32::try_from(TIMEOUT.as_millis()).unwrap_or(i32::MAX),
     };
     let node = Arc::clone(node);
-    tokio::spawn(async move {
+    task::spawn(async move {
         match forwarding::forward(&node.controllers, command, TIMEOUT).await {
             Ok(reply) => {
                 record_results(&node, &requested, &reply);

@@ -9,6 +9,7 @@ use std::future::Future;
 use std::panic::AssertUnwindSafe;
 
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use tracing::error;
 
 /// Spawns a task that aborts the process if it panics.
@@ -16,8 +17,13 @@ pub fn spawn(name: &'static str, task: impl Future<Output = ()> + Send + 'static
     tokio::spawn(guard(name, task));
 }
 
-/// Runs a task, and aborts the process if it panics.
-pub async fn guard(name: &'static str, task: impl Future<Output = ()>) {
+/// Wraps a task so that it aborts the process if it panics.
+pub fn guard(name: &'static str, task: impl Future<Output = ()> + Send + 'static) -> BoxFuture<'static, ()> {
+    Box::pin(abort_on_panic(name, Box::pin(task)))
+}
+
+/// Takes a boxed future, so that it is compiled once for all tasks.
+async fn abort_on_panic(name: &'static str, task: BoxFuture<'static, ()>) {
     if AssertUnwindSafe(task).catch_unwind().await.is_err() {
         abort_process(name);
     }

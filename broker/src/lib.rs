@@ -31,6 +31,7 @@ mod share;
 mod sleep;
 mod small_future_set;
 mod storage;
+mod task;
 mod telemetry;
 mod tiering;
 mod transactions;

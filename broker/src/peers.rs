@@ -22,6 +22,7 @@ use wire::messages::ApiVersionsRequest;
 use wire::{ApiKey, ApiVersion, Request};
 
 use crate::replication::broker_client::{BrokerAddress, BrokerClient};
+use crate::task;
 
 /// The maximum number of connections per broker and request type.
 const CONNECTIONS_MAX: usize = 8;
@@ -117,7 +118,7 @@ impl<Q: PeerRequest> PeerQueues<Q> {
             state.waiting.push_back((request, reply_tx));
             if state.busy < CONNECTIONS_MAX {
                 state.busy += 1;
-                tokio::spawn(drain_queue(
+                task::spawn(drain_queue(
                     Arc::clone(&queue),
                     Arc::clone(&self.connector),
                     timeout,

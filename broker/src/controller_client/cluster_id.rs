@@ -15,6 +15,7 @@ use millrace_proto::v1::StatusReply;
 use tracing::{debug, info};
 
 use super::ControllerClient;
+use crate::task;
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -44,7 +45,7 @@ pub fn complete_identity(controllers: &Arc<ControllerClient>, clock: &Arc<dyn Cl
         return controllers.set_identity(known);
     }
     let (controllers, clock) = (Arc::clone(controllers), Arc::clone(clock));
-    tokio::spawn(async move { controllers.set_identity(choose_cluster(&controllers, &*clock, known).await) });
+    task::spawn(async move { controllers.set_identity(choose_cluster(&controllers, &*clock, known).await) });
 }
 
 /// Returns the best cluster that matches `known`, or `known` itself if every controller is foreign to it.

@@ -29,6 +29,7 @@ use super::events::LifecycleInput;
 use super::rollback;
 use crate::node::Node;
 use crate::node::stop::StopReason;
+use crate::task;
 
 /// The send queue size. One request is outstanding at a time, and a goodbye may follow it.
 const SEND_QUEUE_CAPACITY: usize = 4;
@@ -117,7 +118,7 @@ impl LifecycleManager {
     /// Spawns a task that forwards `input` to the manager.
     pub fn forward_inputs(&self, mut input: UnboundedReceiver<LifecycleInput>) {
         let sender = self.sender.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             while let Some(input) = input.recv().await {
                 if sender.send(Incoming::Input(input)).is_err() {
                     return;
@@ -298,7 +299,7 @@ impl LifecycleManager {
 
     fn probe_controllers(&self) {
         let (node, sender) = (Arc::clone(&self.node), self.sender.clone());
-        tokio::spawn(async move {
+        task::spawn(async move {
             let probe_result = node.controllers.probe().await;
             // The receiver is gone only if the session has ended.
             let _ = sender.send(Incoming::Probed(probe_result));
@@ -326,7 +327,7 @@ impl LifecycleManager {
         let number = self.streams_opened;
         let (outbound, outbound_rx) = channel(SEND_QUEUE_CAPACITY);
         let (node, sender) = (Arc::clone(&self.node), self.sender.clone());
-        let reader = tokio::spawn(async move {
+        let reader = task::spawn(async move {
             let address = node.controllers.session_address(prefer);
             if let Err(status) = run_stream(&node, &address, number, outbound_rx, &sender).await {
                 debug!(%address, %status, "controller session ended");
@@ -475,7 +476,7 @@ fn convert_response(node: &Arc<Node>, address: &str, message: controller_says::S
             let timeout = node.settings.session_timeout;
             node.health.record_controller_response(node.clock.now(), timeout);
             if reply.wants_inventory {
-                tokio::spawn(rollback::offer(Arc::clone(node), address.to_owned()));
+                task::spawn(rollback::offer(Arc::clone(node), address.to_owned()));
             }
             if let Some(reason) = reply.restart_lease_denial {
                 return Event::RestartLeaseDenied(reason);

@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use tracing::debug;
 
 use super::lineage_format;
+use crate::task;
 
 /// The files are rewritten after this many offsets even if only no-op records were published.
 const WRITE_INTERVAL_OFFSETS: i64 = 1_000;
@@ -150,7 +151,7 @@ impl LineageFile {
         }
         if !self.is_writing.swap(true, Ordering::AcqRel) {
             let lineage = Arc::clone(self);
-            tokio::spawn(async move {
+            task::spawn(async move {
                 tokio::time::sleep(WRITE_DELAY).await;
                 lineage.is_writing.store(false, Ordering::Release);
                 lineage.write_async().await;

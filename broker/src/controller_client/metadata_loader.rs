@@ -28,6 +28,7 @@ use crate::node::Node;
 use crate::node::stop::StopReason;
 use crate::storage::event::{Event as LaneEvent, LaneHandle};
 use crate::storage::shared::configured_min_isr;
+use crate::task;
 
 /// An input to the task, other than a timer tick.
 enum Incoming {
@@ -159,7 +160,7 @@ impl MetadataStream {
         };
         let address = node.controllers.any_except(&self.last_address);
         self.last_address.clone_from(&address);
-        self.stream = Some(tokio::spawn(async move {
+        self.stream = Some(task::spawn(async move {
             if let Err(status) = read_stream(&node, &address, stream, request, &sender).await {
                 debug!(%address, %status, "metadata stream ended");
                 if status.code() == tonic::Code::FailedPrecondition && !is_stranger(&node, &address).await {

@@ -26,6 +26,7 @@ use super::settings;
 use crate::critical_task;
 use crate::metrics::BrokerMetrics;
 use crate::storage::partition_handle::PartitionHandle;
+use crate::task;
 
 /// The maximum interval between timer checks.
 const TICK: Duration = Duration::from_millis(500);
@@ -216,7 +217,7 @@ impl Lane {
             settings: settings::shard_settings(&self.config),
             read_bytes: settings::load_buffer_size(&self.config, kind),
         };
-        tokio::spawn(load::run(
+        task::spawn(load::run(
             Arc::clone(&handle),
             options,
             coordinator_handle.clone(),

@@ -16,6 +16,7 @@ use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices, Ev
 use crate::node::Node;
 use crate::share::state_client;
 use crate::storage::partition_handle::PartitionHandle;
+use crate::task;
 use crate::tiering::scan::RemoteScan;
 use crate::transactions::markers;
 
@@ -41,7 +42,7 @@ impl CoordinatorServices for NodeServices {
 
     fn change_share_state(&self, job: ShareStateJob, coordinator_handle: CoordinatorHandle) {
         let node = Arc::clone(&self.0);
-        tokio::spawn(async move {
+        task::spawn(async move {
             let result = state_client::run_job(&node, job).await;
             coordinator_handle.report(CoordinatorReport::ShareStateChanged(result));
         });

@@ -27,6 +27,7 @@ use crate::metrics::BrokerMetrics;
 use crate::storage::delayed_produce::DelayedProduce;
 use crate::storage::event::{AppendOptions, Event as StorageEvent};
 use crate::storage::partition_handle::PartitionHandle;
+use crate::task;
 
 /// The channel for a request's reply.
 pub type ReplySender = oneshot::Sender<Result<Reply, CoordinatorUnavailable>>;
@@ -255,7 +256,7 @@ impl CoordinatorRuntime {
                 timeout,
                 coordinator: self.coordinator.clone(),
             };
-            tokio::spawn(pending.run(delayed));
+            task::spawn(pending.run(delayed));
         }
     }
 }

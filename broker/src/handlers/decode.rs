@@ -8,7 +8,7 @@ use std::panic::AssertUnwindSafe;
 use futures::FutureExt;
 use server::ErrorResponse;
 use tracing::{debug, error};
-use wire::{Reader, RequestHeader};
+use wire::{DecodeError, Reader, RequestHeader};
 
 use super::context::RequestContext;
 use super::response::{HandlerResult, HandlerState, HandlerStep, PendingStep, in_flight, respond_throttled};
@@ -94,48 +94,70 @@ impl RawRequest {
             header,
             mut body,
         } = self;
-        let body_copy = body.clone();
+        let on_panic = PanicGuard {
+            ctx: ctx.clone(),
+            header: header.clone(),
+            body: body.clone(),
+            error_response: error_response::<R>,
+        };
         let request = match R::decode(ctx.version, &mut body) {
             Ok(request) => request,
-            Err(error) => {
-                debug!(%error, host = %ctx.client_host, "cannot decode a request; closing the connection");
-                return HandlerState::Completed(HandlerResult::Close);
-            }
+            Err(error) => return close_after_decode_error(&ctx, &error),
         };
-        let (saved_ctx, saved_header) = (ctx.clone(), header.clone());
-        let started = std::panic::catch_unwind(AssertUnwindSafe(|| start(ctx, header, request)));
-        let mut state = match started {
-            Err(_) => {
-                return HandlerState::Completed(panic_response::<R>(&saved_ctx, &saved_header, body_copy));
-            }
-            Ok(state) => state,
-        };
-        let guarded = |end: PendingStep<HandlerStep>| -> PendingStep<HandlerStep> {
-            Box::pin(AssertUnwindSafe(end).catch_unwind().map(move |step| {
-                step.unwrap_or_else(|_| {
-                    HandlerStep::Completed(panic_response::<R>(&saved_ctx, &saved_header, body_copy))
-                })
-            }))
-        };
-        match state {
-            HandlerState::Completed(_) => {}
-            HandlerState::Appended(end) => state = HandlerState::Appended(guarded(end)),
-            HandlerState::InFlight(ref mut steps) => {
-                let end = steps.pop().map(guarded);
-                steps.extend(end);
+        on_panic.protect(std::panic::catch_unwind(AssertUnwindSafe(|| {
+            start(ctx, header, request)
+        })))
+    }
+}
+
+fn close_after_decode_error(ctx: &RequestContext, error: &DecodeError) -> HandlerState {
+    debug!(%error, host = %ctx.client_host, "cannot decode a request; closing the connection");
+    HandlerState::Completed(HandlerResult::Close)
+}
+
+/// A copy of a request, for the response to it if its handler panics. It is not generic, so that its code is compiled once
+/// instead of once for each API.
+struct PanicGuard {
+    ctx: RequestContext,
+    header: RequestHeader,
+    body: Reader,
+    error_response: fn(&RequestContext, &RequestHeader, Reader) -> HandlerResult,
+}
+
+impl PanicGuard {
+    /// Turns a panic of the handler, now or in its last pending step, into the error response.
+    fn protect(self, started: std::thread::Result<HandlerState>) -> HandlerState {
+        match started {
+            Err(_) => HandlerState::Completed(self.respond()),
+            Ok(completed @ HandlerState::Completed(_)) => completed,
+            Ok(HandlerState::Appended(last)) => HandlerState::Appended(self.protect_step(last)),
+            Ok(HandlerState::InFlight(mut steps)) => {
+                if let Some(last) = steps.pop() {
+                    steps.push(self.protect_step(last));
+                }
+                HandlerState::InFlight(steps)
             }
         }
-        state
+    }
+
+    fn protect_step(self, step: PendingStep<HandlerStep>) -> PendingStep<HandlerStep> {
+        let caught = AssertUnwindSafe(step).catch_unwind();
+        Box::pin(caught.map(move |step| step.unwrap_or_else(|_| HandlerStep::Completed(self.respond()))))
+    }
+
+    fn respond(self) -> HandlerResult {
+        let header = &self.header;
+        error!(api = %header.api_key, version = %header.api_version, "a request handler panicked; failing its request");
+        (self.error_response)(&self.ctx, header, self.body)
     }
 }
 
 /// Builds the response for a handler that panicked.
-fn panic_response<R: ErrorResponse<RequestContext>>(
+fn error_response<R: ErrorResponse<RequestContext>>(
     ctx: &RequestContext,
     header: &RequestHeader,
     mut body: Reader,
 ) -> HandlerResult {
-    error!(api = %header.api_key, version = %header.api_version, "a request handler panicked; failing its request");
     let rejected = R::decode(ctx.version, &mut body)
         .ok()
         .and_then(|request| request.error_response(ctx, errors::HANDLER_PANICKED));

@@ -14,6 +14,7 @@ use tracing::warn;
 
 use crate::controller_client::ControllerClient;
 use crate::controller_client::forwarding;
+use crate::task;
 
 const ALLOCATE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -63,7 +64,7 @@ impl ProducerIdPool {
             return;
         };
         let pool = Arc::clone(self);
-        tokio::spawn(async move { pool.request_block().await });
+        task::spawn(async move { pool.request_block().await });
     }
 
     async fn request_block(&self) {

@@ -33,6 +33,7 @@ use crate::metrics::{BrokerMonitor, register_gauges};
 use crate::node::{Node, NodeParts};
 use crate::remote::RemoteStorage;
 use crate::storage::dirs::{self, LogDirs, LogDirsError};
+use crate::task;
 
 /// Runs a broker until it is asked to stop.
 pub fn run(config: NodeConfig) -> ExitReason {
@@ -228,7 +229,7 @@ fn serve_metrics(endpoint: Option<observe::MetricsEndpoint>, monitor: &Arc<Broke
             .register_readiness(Arc::downgrade(monitor));
         info!(address = ?endpoint.addresses(), "serving metrics and health probes");
         let watched: Arc<dyn HealthSource> = Arc::clone(monitor) as Arc<dyn HealthSource>;
-        tokio::spawn(endpoint.serve(watched));
+        task::spawn(endpoint.serve(watched));
     }
 }
 

@@ -28,6 +28,7 @@ use crate::node::Node;
 use crate::node::stop::StopReason;
 use crate::storage::dirs::LogLoading;
 use crate::storage::event::{Event, LaneHandle};
+use crate::task;
 use crate::{coordinator, critical_task, replication};
 
 /// The time allowed for the last responses. Delayed requests already completed when leadership moved.
@@ -156,7 +157,7 @@ impl RunningBroker {
                     .map(|address| format!("{name}://{address}")),
             );
             let node = Arc::clone(&self.node);
-            tokio::spawn(accept::accept(
+            task::spawn(accept::accept(
                 client_listener,
                 listener,
                 node,

@@ -14,6 +14,8 @@ use sasl::FetchFn;
 use tls::Tls;
 use tracing::warn;
 
+use crate::task;
+
 /// Warns if brokers connect to each other anonymously and anonymous clients may not replicate. It is not an error,
 /// because an ACL may allow it and a single broker does not replicate.
 pub fn warn_if_brokers_anonymous(settings: &BrokerSettings) {
@@ -113,6 +115,6 @@ impl Security {
         let opened = self.opened.iter().map(|(_, tls)| Arc::clone(tls));
         let opened: Vec<Arc<Tls>> = opened.collect();
         observe::register_certificates(metrics, opened.clone());
-        tokio::spawn(Tls::reload_loop(opened));
+        task::spawn(Tls::reload_loop(opened));
     }
 }

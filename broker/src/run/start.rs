@@ -27,6 +27,7 @@ use crate::storage::lane;
 use crate::storage::shared::{LaneContext, PendingDeletion};
 use crate::storage::stall_watchdog::StallWatchdog;
 use crate::storage::sync::SyncThreads;
+use crate::task;
 use crate::{cleaner, critical_task, log_mover, tiering};
 
 /// The maximum number of lanes. More threads would only contend for the disk.
@@ -97,7 +98,7 @@ pub fn session(
     let session = LifecycleManager::new(Arc::clone(node), lifecycle, incarnation, status);
     session.forward_inputs(lifecycle_rx);
     critical_task::spawn("session", session.run());
-    tokio::spawn(rollback::offer_while_without_session(Arc::clone(node)));
+    task::spawn(rollback::offer_while_without_session(Arc::clone(node)));
     incarnation
 }
 
@@ -152,8 +153,8 @@ pub fn housekeeping(
     let high_watermarks = checkpoints::checkpoint_high_watermarks(lanes.clone(), Arc::clone(&dirs), interval);
     let recovery = checkpoints::checkpoint_recovery_points(lanes.clone(), Arc::clone(&dirs));
     vec![
-        tokio::spawn(high_watermarks),
-        tokio::spawn(recovery),
+        task::spawn(high_watermarks),
+        task::spawn(recovery),
         tokio::spawn(critical_task::guard(
             "tiered storage",
             tiering::supervisor::run(Arc::clone(node)),
@@ -162,16 +163,16 @@ pub fn housekeeping(
             "mirrors",
             crate::mirror::supervisor::run(Arc::clone(node)),
         )),
-        tokio::spawn(cleaner::run(Arc::clone(node), lanes.clone())),
-        tokio::spawn(log_mover::run(Arc::clone(node))),
-        tokio::spawn(log_mover::directory_assignment::run(Arc::clone(node))),
-        tokio::spawn(checkpoints::run_producer_expiry(lanes.clone(), expiry_interval)),
-        tokio::spawn(checkpoints::run_retention(
+        task::spawn(cleaner::run(Arc::clone(node), lanes.clone())),
+        task::spawn(log_mover::run(Arc::clone(node))),
+        task::spawn(log_mover::directory_assignment::run(Arc::clone(node))),
+        task::spawn(checkpoints::run_producer_expiry(lanes.clone(), expiry_interval)),
+        task::spawn(checkpoints::run_retention(
             lanes,
             Arc::clone(&dirs),
             retention_interval,
         )),
-        tokio::spawn(checkpoints::run_deletions(dirs, removals)),
+        task::spawn(checkpoints::run_deletions(dirs, removals)),
     ]
 }
 
@@ -182,9 +183,9 @@ pub fn log_dir_watcher(
     lanes: &[LaneHandle],
     lifecycle_tx: &UnboundedSender<LifecycleInput>,
 ) {
-    tokio::spawn(full_disks::watch(Arc::clone(&node.dirs), lifecycle_tx.clone()));
+    task::spawn(full_disks::watch(Arc::clone(&node.dirs), lifecycle_tx.clone()));
     let (dirs, lanes, lifecycle_tx) = (Arc::clone(&node.dirs), lanes.to_vec(), lifecycle_tx.clone());
-    tokio::spawn(async move {
+    task::spawn(async move {
         let mut known = 0;
         loop {
             dirs.next_failure().await;

@@ -22,6 +22,7 @@ use crate::errors;
 use crate::node::Node;
 use crate::storage::delayed_fetch::FetchWatcher;
 use crate::storage::partition_handle::PartitionHandle;
+use crate::task;
 use crate::tiering::reads::TieredLog;
 
 /// The delay before a failed load is reported, because clients retry without a backoff.
@@ -64,7 +65,7 @@ pub(super) fn open(
 ) -> Result<Arc<SharePartitionHandle>, ErrorCode> {
     let leader = find_leader(node, &node.published.load().image, id)?;
     Ok(node.share.get_or_create(session, leader, |handle| {
-        drop(tokio::spawn(run(Arc::clone(node), handle)))
+        drop(task::spawn(run(Arc::clone(node), handle)))
     }))
 }
 

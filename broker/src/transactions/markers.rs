@@ -27,6 +27,7 @@ use crate::node::Node;
 use crate::replication::broker_client::BrokerAddress;
 use crate::storage::delayed_produce::{AppendState, DelayedProduce};
 use crate::storage::event::{AppendOptions, Event};
+use crate::task;
 
 /// The maximum wait for a marker to replicate. The sender then retries.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -48,7 +49,7 @@ pub fn send(node: &Arc<Node>, marker_request: MarkerRequest, coordinator_handle:
             id.clone(),
             coordinator_handle.clone(),
         );
-        tokio::spawn(async move {
+        task::spawn(async move {
             let write = write_to_leader(&node, &image, leader, WriteMarkers(marker, partitions.clone()));
             let report = |partitions, codes: &PartitionErrors| {
                 coordinator_handle.on_markers_written(to_marker_result(id.clone(), partitions, codes));

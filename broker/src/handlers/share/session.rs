@@ -10,6 +10,7 @@ use super::access::{self, ApiError};
 use crate::errors;
 use crate::handlers::context::RequestContext;
 use crate::share::handle::Session;
+use crate::task;
 
 /// The length of a UUID with hyphens.
 const MEMBER_ID_LENGTH_MAX: usize = 36;
@@ -43,7 +44,7 @@ pub fn open(ctx: &RequestContext, key: SessionKey) -> Result<Arc<Session>, Sessi
         ctx.connection.clone(),
         Arc::clone(&session),
     );
-    tokio::spawn(async move {
+    task::spawn(async move {
         let mut has_ended = watched.has_ended.subscribe();
         tokio::select! {
             biased;
