@@ -92,6 +92,8 @@ impl<'a> Iterator for Headers<'a> {
     }
 }
 
+// This runs for every record that is produced. Inlined, its caller skips the fields that it does not use.
+#[inline(always)]
 pub(super) fn record<'a>(body: &mut Cursor<'a>) -> Result<Record<'a>, &'static str> {
     let size = body.varint()?;
     let size = usize::try_from(size).map_err(|_| "negative record size")?;
@@ -135,6 +137,7 @@ pub(super) struct Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
+    #[inline(always)]
     fn take(&mut self, size: usize) -> Result<&'a [u8], &'static str> {
         let (taken, left) = self
             .bytes
@@ -144,12 +147,14 @@ impl<'a> Cursor<'a> {
         Ok(taken)
     }
 
+    #[inline(always)]
     fn varint(&mut self) -> Result<i32, &'static str> {
         let (value, taken) = varint::read_i32(self.bytes).map_err(|_| "invalid varint")?;
         self.take(taken)?;
         Ok(value)
     }
 
+    #[inline(always)]
     fn varlong(&mut self) -> Result<i64, &'static str> {
         let (value, taken) = varint::read_i64(self.bytes).map_err(|_| "invalid varint")?;
         self.take(taken)?;
@@ -157,6 +162,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// A negative length means null.
+    #[inline(always)]
     fn nullable(&mut self) -> Result<Option<&'a [u8]>, &'static str> {
         match usize::try_from(self.varint()?) {
             Ok(size) => self.take(size).map(Some),
