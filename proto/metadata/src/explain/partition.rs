@@ -168,7 +168,8 @@ impl PartitionExplainer<'_> {
         };
         explanation.next_step = Some(match (complete.as_slice(), last) {
             ([_, ..], _) => format!(
-                "{}: it has all committed records and becomes leader immediately{fallback}",
+                "{}: after a graceful shutdown it has all committed records and becomes leader immediately, \
+                 but after a crash, start every replica{fallback}",
                 self.recovery_hint(&complete)
             ),
             ([], Some(last)) => format!(

@@ -184,7 +184,7 @@ fn lines(reply: &PreviewElectionReply) -> Vec<String> {
             (true, _) if Some(it.broker) == reply.chosen => "the best log",
             (true, _) => "can lead",
             (false, _) if reply.starting.contains(&it.broker) => "starting",
-            (false, true) => "offline, has all committed records: nothing is lost if it returns",
+            (false, true) => "offline, has all committed records: leads again unless it crashed",
             (false, false) => "away",
         };
         vec![
