@@ -11,8 +11,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
-use jsonwebtoken::{Algorithm, EncodingKey, Header, encode};
-use rcgen::{KeyPair, PKCS_ED25519};
+use rcgen::{KeyPair, PKCS_ED25519, SigningKey as _};
 use serde_json::{Value, json};
 
 const KEY_ID: &str = "first";
@@ -88,10 +87,12 @@ impl OAuthServer {
         let claims = json!({
             "iss": Self::ISSUER, "aud": audience, "sub": client, "scope": "kafka", "iat": issued_at, "exp": issued_at + 3_600,
         });
-        let mut header = Header::new(Algorithm::EdDSA);
-        header.kid = Some(KEY_ID.to_owned());
-        let key = EncodingKey::from_ed_der(self.key.serialized_der());
-        Ok(encode(&header, &claims, &key)?)
+        let header = json!({ "typ": "JWT", "alg": "EdDSA", "kid": KEY_ID });
+        let message = [header, claims]
+            .map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string()))
+            .join(".");
+        let signature = BASE64_URL_SAFE_NO_PAD.encode(self.key.sign(message.as_bytes())?);
+        Ok(format!("{message}.{signature}"))
     }
 
     fn jwks(&self) -> Value {

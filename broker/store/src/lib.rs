@@ -1,4 +1,4 @@
-//! The object store of tiered storage: an S3 bucket or a directory behind one interface.
+//! The object store of tiered storage and diskless topics: an S3 bucket or a directory behind one interface.
 //!
 //! Every request has a timeout and is sent once. The caller decides about retries, so that the simulator covers them. A
 //! write that failed or timed out may still take effect.

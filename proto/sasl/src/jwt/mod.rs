@@ -2,8 +2,10 @@
 //!
 //! This module must not read a clock, or fetch anything.
 
+mod signature;
+
 use host::WallMs;
-use jsonwebtoken::{AlgorithmFamily, Header, Validation};
+use jsonwebtoken::{AlgorithmFamily, Header};
 use metadata::config::JwtSettings;
 use serde_json::{Map, Value};
 
@@ -97,11 +99,6 @@ fn verify_signature(token: &str, header: &Header, keys: &Jwks) -> Result<Claims,
             "the token has a critical header (crit), which is not supported",
         ));
     }
-    // This module checks the claims itself, against the time that the caller passes in.
-    let mut validation = Validation::new(header.alg);
-    validation.required_spec_claims.clear();
-    (validation.validate_exp, validation.validate_aud) = (false, false);
-
     let mut candidates = keys.candidate_keys(header).peekable();
     if candidates.peek().is_none() {
         let id = header.kid.as_deref().unwrap_or_default().escape_debug();
@@ -110,9 +107,11 @@ fn verify_signature(token: &str, header: &Header, keys: &Jwks) -> Result<Claims,
             ..TokenError::new(format!("the JWKS has no key {id:.80} for {:?}", header.alg))
         });
     }
-    let mut verified = candidates.filter_map(|key| jsonwebtoken::decode(token, key, &validation).ok());
-    let verified = verified.next().map(|token| token.claims);
-    verified.ok_or_else(|| TokenError::new("the token's signature is invalid"))
+    if !candidates.any(|key| signature::is_signed_by(token, header.alg, key)) {
+        return Err(TokenError::new("the token's signature is invalid"));
+    }
+    jsonwebtoken::dangerous::insecure_decode_claims(token)
+        .map_err(|_| TokenError::new("the token's claims are not a JSON object"))
 }
 
 /// Checks that the token is valid at `now`, and returns its expiry time.

@@ -52,6 +52,30 @@ fn ps256_as_openssl_signs() {
     assert!(check(&bound, token).unwrap_err().contains("no key"));
 }
 
+/// The RSA modulus of the file has a leading zero, as some issuers write it.
+#[test]
+fn every_algorithm_verifies_only_the_claims_that_were_signed() {
+    let file = include_str!("signed_by_openssl.json");
+    let keys = Jwks::parse(file.as_bytes()).unwrap();
+    let signed: Value = serde_json::from_str(file).unwrap();
+    let tokens = signed["tokens"].as_object().unwrap();
+    assert_eq!(tokens.len(), 8);
+    for (algorithm, token) in tokens {
+        let token = token.as_str().unwrap();
+        let header = jsonwebtoken::decode_header(token).unwrap();
+        let claims = verify_signature(token, &header, &keys).map_err(|error| error.reason);
+        assert_eq!(claims.unwrap()["sub"], "joe", "{algorithm}");
+
+        let parts: Vec<&str> = token.split('.').collect();
+        let other_claims = [parts[0], JOE, parts[2]].join(".");
+        let unsigned = [parts[0], parts[1], ""].join(".");
+        for forged in [other_claims, unsigned] {
+            let error = verify_signature(&forged, &header, &keys).unwrap_err();
+            assert_eq!(error.reason, "the token's signature is invalid", "{algorithm}");
+        }
+    }
+}
+
 #[test]
 fn jwks_keeps_only_signature_verification_keys() {
     let good = r#"{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}"#;

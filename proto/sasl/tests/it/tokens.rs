@@ -8,12 +8,12 @@ use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use futures::FutureExt as _;
 use host::WallMs;
-use jsonwebtoken::{Algorithm, EncodingKey, Header, encode};
 use metadata::config::{
     JwtSettings, SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, TokenEndpoint,
 };
 use metadata::security::{ScramCredential, ScramMechanism};
-use rcgen::{KeyPair, PKCS_ED25519};
+use rcgen::{KeyPair, PKCS_ED25519, SigningKey as _};
+use ring::hmac;
 use sasl::{CredentialProvider, FetchFn, FetchTarget, Refusal, SaslClient, SaslServer, SaslStep};
 use serde_json::{Value, json};
 
@@ -38,14 +38,13 @@ impl Issuer {
     }
 
     fn sign(&self, claims: &Value) -> String {
-        let mut header = Header::new(Algorithm::EdDSA);
-        header.kid = Some("one".to_owned());
-        encode(
-            &header,
-            claims,
-            &EncodingKey::from_ed_der(self.0.serialized_der()),
-        )
-        .unwrap()
+        self.sign_with_key_id("one", claims)
+    }
+
+    fn sign_with_key_id(&self, key_id: &str, claims: &Value) -> String {
+        let message = signing_input(&json!({ "alg": "EdDSA", "kid": key_id }), claims);
+        let signature = BASE64_URL_SAFE_NO_PAD.encode(self.0.sign(message.as_bytes()).unwrap());
+        format!("{message}.{signature}")
     }
 
     fn fetch(self: &Arc<Self>, claims: Value) -> FetchFn {
@@ -59,6 +58,13 @@ impl Issuer {
             async move { Ok(response.to_string().into()) }.boxed()
         })
     }
+}
+
+/// Returns the part of a token that is signed.
+fn signing_input(header: &Value, claims: &Value) -> String {
+    [header, claims]
+        .map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string()))
+        .join(".")
 }
 
 fn settings() -> JwtSettings {
@@ -249,16 +255,13 @@ async fn only_the_issuers_signature_is_accepted() {
     let server = server(settings(), &issuer.fetch(valid_claims())).await;
     let part = |json: Value| BASE64_URL_SAFE_NO_PAD.encode(json.to_string());
     let unsigned = format!("{}.{}.", part(json!({"alg": "none"})), part(valid_claims()));
-    let secret = EncodingKey::from_secret(b"public key of the issuer").unwrap();
-    let shared = encode(&Header::new(Algorithm::HS256), &valid_claims(), &secret).unwrap();
-    let mut unknown = Header::new(Algorithm::EdDSA);
-    unknown.kid = Some("two".to_owned());
-    let unknown = encode(
-        &unknown,
-        &valid_claims(),
-        &EncodingKey::from_ed_der(issuer.0.serialized_der()),
-    )
-    .unwrap();
+    let secret = hmac::Key::new(hmac::HMAC_SHA256, b"public key of the issuer");
+    let message = signing_input(&json!({ "alg": "HS256" }), &valid_claims());
+    let shared = format!(
+        "{message}.{}",
+        BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(&secret, message.as_bytes()))
+    );
+    let unknown = issuer.sign_with_key_id("two", &valid_claims());
     for (token, reason) in [
         (
             unsigned.as_str(),

@@ -1,0 +1,4 @@
+//! Tests of the SASL mechanisms through their public interface.
+
+mod passwords;
+mod tokens;
