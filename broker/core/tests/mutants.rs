@@ -1,6 +1,5 @@
 //! Checks that each mutant violates the invariant that guards against it, which shows that the tests in `properties.rs`
 //! can fail. Run with `--features mutants`. Only one test selects a mutant at a time.
-#![cfg(feature = "mutants")]
 
 mod model;
 

@@ -2,6 +2,7 @@
 
 #[path = "../../../proto/wire/tests/protocol/counting_allocator.rs"]
 mod counting_allocator;
+#[path = "it/support/mod.rs"]
 mod support;
 
 use counting_allocator::measure_peak;

@@ -1,7 +1,7 @@
 //! Checks that each mutant breaks the property that guards against it, which shows that the property can fail. Runs
 //! with `--features mutants`.
-#![cfg(feature = "mutants")]
 
+#[path = "it/support/mod.rs"]
 mod support;
 
 use partition_log::mutants;

@@ -50,16 +50,16 @@ pub fn run_suite(report: &mut Report) {
     report.check("BC-101", cleaner::aborts_on_policy_change);
     report.check("BC-096 split", || {
         test_output_line(
-            "--test compaction output_is_split_at_the_segment_size_and_offset_limits",
+            "--test it output_is_split_at_the_segment_size_and_offset_limits",
             " 1 passed",
         )
     });
     report.check("BC-099 markers", || {
-        test_output_line("--test compaction markers_of_empty", " 1 passed")
+        test_output_line("--test it markers_of_empty", " 1 passed")
     });
     report.check("BC-100", || {
         test_output_line(
-            "--test compaction read_at_a_removed_offset_returns_the_next_record_unchanged",
+            "--test it read_at_a_removed_offset_returns_the_next_record_unchanged",
             " 1 passed",
         )
     });
@@ -71,7 +71,7 @@ pub fn run_suite(report: &mut Report) {
         racks::consumers_fall_back_to_leader([racks::RackClient::Console; 2])
     });
     report.check("sim every change of a cleaning", || {
-        test_output_line("--test compaction crashes::", " 2 passed")
+        test_output_line("--test it compaction::crashes::", " 2 passed")
     });
     report.check("sim made-up history", || {
         test_output_line(

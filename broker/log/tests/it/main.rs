@@ -1,0 +1,24 @@
+//! Tests of the partition log through its public interface. `memory` and `mutants` change the whole process, so they are
+//! programs of their own.
+
+mod append;
+mod compaction;
+mod dir;
+mod exhaustion;
+mod failed_sync;
+mod interrupted_recovery;
+mod kafka_files;
+mod mirror;
+mod producers;
+mod readers;
+mod recovery;
+mod roll;
+mod sequences;
+mod support;
+mod sync_order;
+mod tiering;
+mod timestamps;
+mod transactions;
+mod truncation;
+mod validate;
+mod verification;

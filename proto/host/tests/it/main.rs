@@ -1,0 +1,4 @@
+//! Tests of the real and the simulated disk.
+
+mod disks;
+mod moved;

@@ -1,0 +1,5 @@
+//! Tests of the metadata through its public interface.
+
+mod authorizer;
+mod properties;
+mod replay_errors;
