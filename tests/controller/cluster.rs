@@ -7,6 +7,7 @@ use millrace_proto::v1;
 use millrace_proto::v1::admin_client::AdminClient;
 use millrace_proto::v1::controller_says::Says;
 use millrace_proto::v1::follow_event::Event;
+use rustix::process::Signal;
 
 /// Extracts the batches from follow events.
 fn batches(events: &[v1::FollowEvent]) -> Vec<bytes::Bytes> {
@@ -119,7 +120,7 @@ async fn stopping_all_controllers_together_logs_no_warning() {
     controllers.active().await;
     controllers.register(1).await;
 
-    (0..3).for_each(|index| controllers.signal(index, "TERM"));
+    (0..3).for_each(|index| controllers.signal(index, Signal::TERM));
     (0..3).for_each(|index| controllers.terminate(index));
 
     for index in 0..3 {
@@ -172,9 +173,9 @@ async fn paused_leader_rejoins_as_a_follower_and_catches_up() {
     let mut controllers = Controllers::start(3);
     let active = controllers.active().await;
     controllers.register(1).await;
-    controllers.signal(active, "STOP");
+    controllers.signal(active, Signal::STOP);
     let epoch = controllers.register(2).await;
-    controllers.signal(active, "CONT");
+    controllers.signal(active, Signal::CONT);
 
     eventually("it follows and has caught up", async || {
         let status = controllers.status(active).await?;
@@ -354,21 +355,16 @@ async fn active_controller_reports_voter_progress_and_observers() {
 
 #[tokio::test]
 async fn after_a_kill_of_everything_a_restarted_broker_does_not_wait_for_its_old_session() {
-    let mut controllers = Controllers::start(1);
+    let mut controllers = Controllers::configured(1);
+    // The old session would outlast the test.
+    controllers.set(&["broker.session.timeout.ms=3600000"]);
+    controllers.run(0);
     controllers.active().await;
     let (session, _) = register_unfenced(&controllers, 0, 1 << 90).await;
     controllers.kill(0);
     drop(session);
     controllers.run(0);
     controllers.active().await;
-    let started = Instant::now();
 
     register_unfenced(&controllers, 0, 1 << 91).await;
-
-    let took = started.elapsed();
-    println!(
-        "in service again {} ms after a controller was active",
-        took.as_millis()
-    );
-    assert!(took.as_millis() < 6_000, "the session timeout is 9 s: {took:?}");
 }

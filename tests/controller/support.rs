@@ -8,6 +8,8 @@ use millrace_proto::v1;
 use millrace_proto::v1::metadata_client::MetadataClient;
 use millrace_proto::v1::session_client::SessionClient;
 use net::{ChannelTimeouts, NodeSecurity};
+use rustix::process::{Pid, Signal, kill_process};
+use tests::cluster::node::SLOW_TIMERS;
 use tests::cluster::ports;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -84,6 +86,9 @@ impl Controllers {
         set(format!("listeners=CONTROLLER://127.0.0.1:{}", self.ports[index]));
         set(format!("log.dirs={}", self.data_dir(index).display()));
         set("metrics.listener=127.0.0.1:0".into());
+        for (key, value) in SLOW_TIMERS {
+            set(format!("{key}={value}"));
+        }
         self.settings.iter().cloned().for_each(set);
         command.stdin(Stdio::null());
         command
@@ -118,24 +123,14 @@ impl Controllers {
     /// Sends SIGTERM and waits for a successful exit.
     pub fn terminate(&mut self, index: usize) {
         let mut process = self.processes[index].take().expect("it runs");
-        let sent = Command::new("kill")
-            .arg(process.id().to_string())
-            .status()
-            .unwrap();
-        assert!(sent.success());
+        kill_process(Pid::from_child(&process), Signal::TERM).unwrap();
         assert!(process.wait().unwrap().success(), "an orderly stop ends with 0");
     }
 
-    /// Sends a signal by its name.
-    pub fn signal(&mut self, index: usize, name: &str) {
-        let id = self.processes[index].as_ref().expect("it runs").id().to_string();
-        assert!(
-            Command::new("kill")
-                .args(["-s", name, &id])
-                .status()
-                .unwrap()
-                .success()
-        );
+    /// Sends a signal.
+    pub fn signal(&mut self, index: usize, signal: Signal) {
+        let process = self.processes[index].as_ref().expect("it runs");
+        kill_process(Pid::from_child(process), signal).unwrap();
     }
 
     /// Returns the indexes of the running controllers.

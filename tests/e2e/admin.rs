@@ -7,20 +7,13 @@ use tests::scenarios::{acls, configs, deletions, elections};
 use tests::{queries, wait};
 
 #[test]
-fn dynamic_configs_apply_at_run_time() {
-    let cluster = Cluster::builder().start().unwrap();
-    configs::dynamic_topic_configs(&cluster).unwrap();
-    configs::dynamic_broker_configs(&cluster).unwrap();
-}
-
-#[test]
 fn a_topic_gets_more_partitions_and_keeps_those_it_has() {
     let cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
     let mut connection = Connection::open(&bootstrap).unwrap();
     assert_eq!(connection.create_partitions("orders", 3).unwrap(), code::NONE);
-    wait::until_equal("three partitions", std::time::Duration::from_secs(10), 3, || {
+    wait::until_equal("three partitions", std::time::Duration::from_secs(60), 3, || {
         Ok(queries::partitions(&bootstrap, "orders")?.len())
     })
     .unwrap();

@@ -1,19 +1,14 @@
-//! The consumer rebalance protocol (KIP-848): a real client, ACLs, configs, the switches that disable it, and metrics.
+//! The consumer rebalance protocol (KIP-848): ACLs, configs, the switches that disable it, and metrics.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
-use rdkafka::ClientConfig;
-use rdkafka::consumer::{BaseConsumer, Consumer};
-use rdkafka::message::Message;
+use anyhow::ensure;
 use tests::cluster::{Cluster, ClusterBuilder, broker};
-use tests::load::keyed::{self, KeyedProducer};
+use tests::fixtures::consumer_protocol::{GROUP, HEARTBEAT_INTERVAL, builder, member, start};
 use tests::raw::Connection;
 use tests::raw::admin::{ConfigOp, resource};
-use tests::raw::consumer_groups::{CONSUMER_MEMBER, ConsumerMember};
+use tests::raw::consumer_groups::ConsumerMember;
 use tests::raw::requests::NewTopic;
-use tests::scenarios::transactions::{OFFSETS_TOPIC, brokers};
 use tests::{http_probe, queries, wait};
 use wire::ErrorCode;
 use wire::messages::create_acls::{AclCreation, CreateAclsRequest};
@@ -21,8 +16,6 @@ use wire::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 
 /// Shorter than the default session timeout of 45 s, so that no wait succeeds because of that timer.
 const TIMEOUT: Duration = Duration::from_secs(30);
-const GROUP: &str = "readers";
-const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(200);
 const DISABLED_LOG_LINE: &str = "asked for the consumer rebalance protocol";
 
 // Kafka's codes in ACLs.
@@ -34,17 +27,6 @@ const READ: i8 = 3;
 const ALTER_CONFIGS: i8 = 11;
 const DESCRIBE: i8 = 8;
 
-fn builder(broker_count: u32) -> ClusterBuilder {
-    brokers(broker_count)
-        .set("group.consumer.min.heartbeat.interval.ms", 100)
-        .set(
-            "group.consumer.heartbeat.interval.ms",
-            HEARTBEAT_INTERVAL.as_millis(),
-        )
-        .set("group.consumer.min.session.timeout.ms", 1_000)
-        .set("group.consumer.assignment.interval.ms", 0)
-}
-
 /// Everything is allowed on a resource until it has its first ACL.
 fn builder_with_authorizer() -> ClusterBuilder {
     builder(1)
@@ -55,102 +37,8 @@ fn builder_with_authorizer() -> ClusterBuilder {
         .set("allow.everyone.if.no.acl.found", true)
 }
 
-/// Starts a cluster with the topic `orders` of four partitions, and connects to the coordinator of all groups.
-fn start(builder: ClusterBuilder) -> (Cluster, Connection) {
-    let cluster = builder.start().unwrap();
-    let replicas = cluster.brokers().len().try_into().unwrap();
-    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 4, replicas)).unwrap();
-    let coordinator = queries::loaded_coordinator(&cluster.bootstrap(), GROUP).unwrap();
-    (cluster, coordinator)
-}
-
-fn member(id: &str) -> ConsumerMember {
-    ConsumerMember::new(GROUP, id, &["orders"])
-}
-
 fn join_error(coordinator: &mut Connection, mut member: ConsumerMember) -> ErrorCode {
     member.try_heartbeat(coordinator).unwrap().error_code
-}
-
-fn librdkafka_member(cluster: &Cluster) -> BaseConsumer {
-    let consumer: BaseConsumer = ClientConfig::new()
-        .set("bootstrap.servers", cluster.bootstrap())
-        .set("group.id", GROUP)
-        .set("group.protocol", "consumer")
-        .set("auto.offset.reset", "earliest")
-        .set("auto.commit.interval.ms", "100")
-        .set("reconnect.backoff.max.ms", "200")
-        .create()
-        .unwrap();
-    consumer.subscribe(&["orders"]).unwrap();
-    consumer
-}
-
-/// Writes 100 records. Then polls until the members have equal shares of the partitions, and have read and committed
-/// the records.
-fn share_more_records(cluster: &Cluster, members: &[&BaseConsumer]) -> Result<()> {
-    let bootstrap = cluster.bootstrap();
-    let written = KeyedProducer::new(&bootstrap, &[])?.write("orders", keyed::round(100, 0))?;
-    let mut unread: BTreeSet<(i32, i64)> = written.iter().map(|it| (it.partition, it.offset)).collect();
-    wait::until("the members share, read and commit the records", TIMEOUT, || {
-        let mut shares = Vec::new();
-        for member in members {
-            while let Some(message) = member.poll(Duration::from_millis(10)).transpose()? {
-                unread.remove(&(message.partition(), message.offset()));
-            }
-            shares.push(member.assignment()?.count());
-        }
-        ensure!(
-            shares.iter().all(|share| share * members.len() == 4),
-            "the shares are {shares:?}"
-        );
-        ensure!(unread.is_empty(), "{} records are unread", unread.len());
-        let (_, address) = queries::coordinator(&bootstrap, GROUP)?;
-        let committed = Connection::open(&address)?.committed(GROUP, "orders", 4)?;
-        let is_committed = |partition, offset| {
-            committed
-                .iter()
-                .any(|it| it.partition == partition && offset < it.offset)
-        };
-        ensure!(
-            written.iter().all(|it| is_committed(it.partition, it.offset)),
-            "{committed:?}"
-        );
-        Ok(())
-    })
-}
-
-/// Returns the id and the type of each member, once the group is stable.
-fn stable_members(cluster: &Cluster) -> BTreeSet<(String, i8)> {
-    let mut coordinator = queries::loaded_coordinator(&cluster.bootstrap(), GROUP).unwrap();
-    let group = wait::until("a stable group", TIMEOUT, || {
-        coordinator.stable_consumer_group(GROUP)
-    });
-    let members = group.unwrap().members.into_iter();
-    members.map(|it| (it.member_id, it.member_type)).collect()
-}
-
-#[test]
-fn librdkafka_members_share_a_topic_and_survive_a_coordinator_kill() {
-    let builder = builder(3).set("broker.session.timeout.ms", 3_000);
-    let (mut cluster, _) = start(builder.set("broker.heartbeat.interval.ms", 500));
-    queries::wait_for_full_isr(&cluster.bootstrap(), OFFSETS_TOPIC, TIMEOUT).unwrap();
-    let (one, two) = (librdkafka_member(&cluster), librdkafka_member(&cluster));
-    share_more_records(&cluster, &[&one, &two]).unwrap();
-    let before = stable_members(&cluster);
-    assert_eq!(
-        before.iter().map(|it| it.1).collect::<Vec<_>>(),
-        [CONSUMER_MEMBER; 2]
-    );
-
-    let (coordinator, _) = queries::coordinator(&cluster.bootstrap(), GROUP).unwrap();
-    cluster.kill(broker(coordinator.cast_unsigned())).unwrap();
-
-    share_more_records(&cluster, &[&one, &two]).unwrap();
-    assert_eq!(stable_members(&cluster), before);
-    drop(one);
-    share_more_records(&cluster, &[&two]).unwrap();
-    assert_eq!(stable_members(&cluster).len(), 1);
 }
 
 /// Allows one operation to the tests' principal. The first ACL of a resource denies all other operations.

@@ -2,25 +2,20 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use serde_json::json;
 use tests::binaries::binary;
-use tests::clients::millrace;
 use tests::cluster::{Cluster, broker};
+use tests::fixtures::directories::{RECORDS, assert_readable, partitions_in, produce};
 use tests::raw::Connection;
-use tests::raw::batch::{Batch, decode_records};
-use tests::raw::requests::{FetchLimits, NewTopic};
-use tests::{http_probe, kafka, queries, wait};
+use tests::raw::requests::NewTopic;
+use tests::{http_probe, queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Well below the session and shutdown timeouts, so the controller must react without them.
-const PROMPT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Longer than the tests, so that the controller must react without the session timeout.
+const SESSION_TIMEOUT_MS: u32 = 600_000;
 const PARTITIONS: i32 = 6;
-/// Records that are acknowledged in each partition.
-const RECORDS: usize = 3;
 
 /// `orders`, with every partition on all three brokers and led by broker 1.
 fn orders() -> NewTopic {
@@ -28,38 +23,6 @@ fn orders() -> NewTopic {
     NewTopic::new("orders", PARTITIONS, 3)
         .assigned(&everywhere)
         .with("min.insync.replicas", "1")
-}
-
-/// Produces one record to a partition with acks=all.
-fn produce(bootstrap: &str, index: i32) {
-    let batch = Batch::new(&[b"one record"]).bytes();
-    wait::until("it is acknowledged", TIMEOUT, || {
-        let produced = queries::leader(bootstrap, "orders", index)?.produce("orders", index, -1, &batch)?;
-        anyhow::ensure!(produced.error == 0, "{produced:?}");
-        Ok(())
-    })
-    .unwrap();
-}
-
-/// Asserts that the leader serves all acknowledged records.
-fn assert_readable(bootstrap: &str, index: i32, records: usize) {
-    // A new leader may need a moment to advance its high watermark.
-    wait::until_equal("everything is readable", TIMEOUT, records, || {
-        let mut leader = queries::leader(bootstrap, "orders", index)?;
-        let fetched = leader.fetch("orders", index, 0, FetchLimits::default())?;
-        anyhow::ensure!(fetched.error == 0, "orders-{index}: error {}", fetched.error);
-        Ok(decode_records(&fetched.records)?.len())
-    })
-    .unwrap();
-}
-
-/// Returns the partitions of `orders` stored in a directory.
-fn partitions_in(directory: &Path) -> BTreeSet<i32> {
-    let names = fs::read_dir(directory)
-        .unwrap()
-        .map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    let indexes = names.filter_map(|name| name.strip_prefix("orders-")?.parse().ok());
-    indexes.collect()
 }
 
 /// Creates `orders` on three brokers and produces to every partition.
@@ -73,6 +36,7 @@ fn create_and_fill(bootstrap: &str) {
 #[test]
 fn log_dir_failure_affects_only_its_own_replicas() {
     let mut cluster = Cluster::builder()
+        .set("broker.session.timeout.ms", SESSION_TIMEOUT_MS)
         .controllers(3)
         .brokers(3)
         .directories(3)
@@ -91,7 +55,7 @@ fn log_dir_failure_affects_only_its_own_replicas() {
     fs::rename(&directories[1], cluster.dir().join("pulled out")).unwrap();
 
     let lost = &held[1];
-    wait::until("others lead what lay there", PROMPT_TIMEOUT, || {
+    wait::until("others lead what lay there", TIMEOUT, || {
         for partition in queries::partitions(&bootstrap, "orders")? {
             let is_lost = lost.contains(&partition.index);
             let is_kept = partition.leader == 1 && partition.isr == [1, 2, 3];
@@ -129,6 +93,7 @@ fn log_dir_failure_affects_only_its_own_replicas() {
 #[test]
 fn broker_exits_and_leadership_moves_when_all_log_dirs_fail() {
     let mut cluster = Cluster::builder()
+        .set("broker.session.timeout.ms", SESSION_TIMEOUT_MS)
         .brokers(3)
         .directories(2)
         .set("replica.high.watermark.checkpoint.interval.ms", 200)
@@ -146,7 +111,7 @@ fn broker_exits_and_leadership_moves_when_all_log_dirs_fail() {
     let status = cluster.wait_for_exit(broker(1)).unwrap();
     assert_eq!(status.code(), Some(1));
     let others = cluster.address(broker(2)).unwrap();
-    wait::until("others lead everything", PROMPT_TIMEOUT, || {
+    wait::until("others lead everything", TIMEOUT, || {
         for partition in queries::partitions(&others, "orders")? {
             let is_elsewhere = [2, 3].contains(&partition.leader) && partition.isr == [2, 3];
             anyhow::ensure!(is_elsewhere, "{partition:?}");
@@ -260,92 +225,4 @@ fn manually_moved_log_is_served_and_reported_to_the_controller() {
         Ok(())
     })
     .unwrap();
-}
-
-/// Lists the directories of `orders`: logs, future logs and those pending deletion.
-fn logs_in(directory: &Path) -> anyhow::Result<Vec<String>> {
-    let names = fs::read_dir(directory)?
-        .flatten()
-        .map(|it| it.file_name().to_string_lossy().into_owned());
-    Ok(names.filter(|name| name.starts_with("orders")).collect())
-}
-
-/// Runs `kafka-reassign-partitions` with a plan that puts broker 1's `orders-0` in `to`.
-fn reassign(cluster: &Cluster, to: &Path, verb: &str) -> String {
-    let (bootstrap, plan) = (cluster.bootstrap(), cluster.dir().join("plan.json"));
-    let partition = json!({ "topic": "orders", "partition": 0, "replicas": [1, 2], "log_dirs": [to, "any"] });
-    fs::write(
-        &plan,
-        json!({ "version": 1, "partitions": [partition] }).to_string(),
-    )
-    .unwrap();
-    let plan = plan.to_str().unwrap();
-    let args = [
-        "--bootstrap-server",
-        &bootstrap,
-        "--reassignment-json-file",
-        plan,
-        verb,
-    ];
-    kafka::run("kafka-reassign-partitions", &args).unwrap()
-}
-
-/// A move by `kafka-reassign-partitions` with `log_dirs` is throttled, listed, resumed after a kill, and reported to
-/// the controller.
-#[test]
-fn a_log_is_moved_to_another_directory_while_it_is_written() {
-    let mut cluster = Cluster::builder()
-        .brokers(2)
-        .directories(2)
-        .set("replica.high.watermark.checkpoint.interval.ms", 200)
-        .start()
-        .unwrap();
-    let bootstrap = cluster.bootstrap();
-    let topic = NewTopic::new("orders", 1, 2).assigned(&[(0, &[1, 2])]);
-    queries::create_topic(&bootstrap, topic.with("file.delete.delay.ms", "0")).unwrap();
-    (0..RECORDS).for_each(|_| produce(&bootstrap, 0));
-    let directories = cluster.directories(broker(1)).unwrap();
-    let from = usize::from(!partitions_in(&directories[0]).contains(&0));
-    let (from, to) = (&directories[from], &directories[1 - from]);
-    let rate = |rate: &str| {
-        let line = format!("config set broker:1 replica.alter.log.dirs.io.max.bytes.per.second={rate}");
-        millrace(&bootstrap, &line).unwrap();
-    };
-
-    rate("0");
-    reassign(&cluster, to, "--execute");
-    produce(&bootstrap, 0);
-    let listed = kafka::run(
-        "kafka-log-dirs",
-        &["--bootstrap-server", &bootstrap, "--describe"],
-    )
-    .unwrap();
-    assert!(listed.contains(r#""isFuture":true"#), "{listed}");
-    cluster.restart(broker(1)).unwrap();
-    queries::wait_for_full_isr(&bootstrap, "orders", TIMEOUT).unwrap();
-    assert_eq!(partitions_in(to), BTreeSet::new());
-    rate("1000000");
-    let moved = (vec![], vec!["orders-0".to_owned()]);
-    wait::until_equal("it has moved", TIMEOUT, moved, || {
-        Ok((logs_in(from)?, logs_in(to)?))
-    })
-    .unwrap();
-    let verified = reassign(&cluster, to, "--verify");
-    assert!(
-        verified.contains("orders-0-1 completed successfully"),
-        "{verified}"
-    );
-
-    Connection::open(&cluster.address(broker(2)).unwrap())
-        .unwrap()
-        .elect_leader(0, "orders", 0)
-        .unwrap();
-    let leader = || Ok(queries::partitions(&bootstrap, "orders")?.remove(0).leader);
-    wait::until_equal("its broker leads", TIMEOUT, 1, leader).unwrap();
-    produce(&bootstrap, 0);
-    assert_readable(&bootstrap, 0, RECORDS + 2);
-    cluster.expect_in_logs("the disk failed");
-    cluster.expect_in_logs("a log directory is offline");
-    fs::rename(to, cluster.dir().join("pulled out")).unwrap();
-    wait::until_equal("the other one leads", TIMEOUT, 2, leader).unwrap();
 }

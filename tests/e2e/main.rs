@@ -1,19 +1,14 @@
-//! Short end-to-end tests, each of which starts its own cluster. The long ones are in `cargo show path`.
+//! End-to-end tests through Millrace's own clients, each of which starts its own cluster. The tests with outside clients are
+//! in `tests/interop`, and the long ones in `tests/acceptance`.
 
 mod acls;
 mod admin;
 mod append_fairness;
-mod bootstrap_controller;
-mod certificates;
-mod chart;
-mod chart_features;
 mod cli;
 mod cli_usage;
-mod clients;
 mod cluster_file;
 mod compaction;
 mod config;
-mod conformance;
 mod console;
 mod consumer_lag;
 mod consumer_protocol;
@@ -25,20 +20,18 @@ mod examples;
 mod file_size_limit;
 mod group_commands;
 mod groups;
-mod image;
 mod import;
-mod kills;
 mod membership;
 mod metrics;
 mod mirrors;
 mod offsets;
+mod pki_dir;
 mod pods;
 mod racks;
 mod readiness;
-mod recovery;
 mod restarts;
 mod roll;
-mod sasl;
+mod round_trips;
 mod share_groups;
 mod strangers;
 mod streams_groups;

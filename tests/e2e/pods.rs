@@ -1,4 +1,4 @@
-//! Pod behavior simulated with processes: immediate restarts, new addresses, and late DNS records.
+//! Pods simulated with processes: nodes that restart at once.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use tests::cluster::{Cluster, broker};
 use tests::raw::Connection;
 use tests::raw::batch::Batch;
 use tests::raw::requests::{NewTopic, code};
-use tests::scenarios::{dns, rolling_restart};
+use tests::scenarios::rolling_restart;
 use tests::{queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -16,29 +16,6 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 fn broker_rejoins_before_its_old_session_expires() {
     let long = Cluster::builder().set("broker.session.timeout.ms", 600_000);
     rolling_restart::quick_restart(&mut long.brokers(2).start().unwrap(), broker(1), TIMEOUT).unwrap();
-}
-
-/// BC-048.
-#[test]
-fn nodes_are_found_at_their_new_addresses() {
-    let mut cluster = Cluster::builder()
-        .controllers(3)
-        .brokers(3)
-        .use_hostnames()
-        .start()
-        .unwrap();
-    dns::new_addresses(&mut cluster, TIMEOUT).unwrap();
-}
-
-/// BC-049.
-#[test]
-fn nodes_wait_for_delayed_dns() {
-    let mut cluster = Cluster::builder()
-        .controllers(3)
-        .use_hostnames()
-        .prepare()
-        .unwrap();
-    dns::delayed_dns(&mut cluster, Duration::from_secs(3), TIMEOUT).unwrap();
 }
 
 /// BC-055.

@@ -3,49 +3,16 @@
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
-use tests::clients::{millrace, millrace_command};
+use tests::clients::millrace;
 use tests::cluster::{Cluster, broker};
+use tests::fixtures::roll::expect_output;
 use tests::scenarios::drills::hooked::{run_command_with_hook, signal_hook};
 use tests::scenarios::drills::up::LocalCluster;
-use tests::scenarios::roll::{
-    roll, roll_with_second_operator, start_cluster, stop_and_expect_wait, with_load,
-};
+use tests::scenarios::roll::{start_cluster, stop_and_expect_wait};
 use tests::{quorum, wait};
 
 const PARTITIONS: i32 = 12;
 const TIMEOUT: Duration = Duration::from_secs(60);
-
-fn expect_output(cluster: &Cluster, line: &str, code: i32, part: &str) -> Result<()> {
-    let output = millrace_command(&cluster.bootstrap(), line)?.output()?;
-    ensure!(
-        output.status.code() == Some(code) && String::from_utf8_lossy(&output.stdout).contains(part),
-        "{output:?}"
-    );
-    Ok(())
-}
-
-#[test]
-fn a_roll_restarts_one_rack_at_a_time_and_a_second_operator_waits() -> Result<()> {
-    let mut cluster = start_cluster(6, PARTITIONS)?;
-    let last = quorum::active(&cluster)?;
-    expect_output(
-        &cluster,
-        "roll plan",
-        0,
-        &format!("3. controller {last} (active)\n4. broker 1 (rack a), broker 4 (rack a)\n"),
-    )?;
-    expect_output(
-        &cluster,
-        "roll plan --only brokers --max-batch 1",
-        0,
-        "6. broker 6 (rack c)",
-    )?;
-    with_load(&mut cluster, PARTITIONS, |cluster, load| {
-        roll(cluster, load, "")?;
-        roll_with_second_operator(cluster)
-    })?;
-    Ok(())
-}
 
 #[test]
 fn a_roll_stops_when_another_broker_fails_and_continues_where_it_stopped() -> Result<()> {

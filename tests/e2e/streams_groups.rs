@@ -2,6 +2,7 @@
 
 use tests::cluster::{Cluster, ClusterBuilder};
 use tests::console::Console;
+use tests::fixtures::session::run;
 use tests::queries;
 use tests::raw::Connection;
 use tests::raw::requests::NewTopic;
@@ -10,8 +11,6 @@ use tests::streams_member::StreamsMember;
 use wire::ErrorCode;
 use wire::messages::StreamsGroupDescribeRequest;
 use wire::messages::streams_group_heartbeat::TaskOffset;
-
-use crate::cli_usage::session::run;
 
 fn builder() -> ClusterBuilder {
     brokers(1)

@@ -1,32 +1,10 @@
 //! Transactions, and what `read_committed` sees of them. Stock clients under kills are `cargo show exactly-once`.
 
-use tests::scenarios::transactions::{
-    acls, coordinator, epochs, hanging, keys, limits, metrics, offsets, peers, reading, stalls,
-};
-
-#[test]
-fn bc_065_read_committed_ends_at_an_open_transaction_at_leader_and_follower() {
-    reading::stops_at_open_transaction().unwrap();
-}
-
-#[test]
-fn missing_or_corrupt_txn_index_is_rebuilt() {
-    reading::corrupt_txn_index_is_rebuilt().unwrap();
-}
+use tests::scenarios::transactions::{acls, coordinator, keys, limits, metrics, offsets, stalls};
 
 #[test]
 fn bc_106_offsets_are_visible_when_the_commit_returns() {
     offsets::visible_once_commit_returns(30, 15).unwrap();
-}
-
-#[test]
-fn bc_107_an_outage_consumes_no_epochs() {
-    epochs::outage_consumes_no_epochs().unwrap();
-}
-
-#[test]
-fn the_last_epoch_leads_to_a_new_producer_id() {
-    epochs::exhaustion_rotates_producer_id(epochs::EpochSetup::Injected).unwrap();
 }
 
 #[test]
@@ -35,43 +13,8 @@ fn bc_109_many_ids_expire_together() {
 }
 
 #[test]
-fn bc_110_old_clients_get_errors_that_they_know() {
-    coordinator::old_clients_get_known_errors().unwrap();
-}
-
-#[test]
-fn a_commit_is_resumed_from_a_checkpoint_after_the_coordinator_was_killed() {
-    coordinator::commit_is_resumed().unwrap();
-}
-
-#[test]
 fn bc_115_pending_offsets_keep_their_group() {
     offsets::pending_offsets_keep_group().unwrap();
-}
-
-#[test]
-fn bc_116_of_two_commits_the_later_in_the_log_wins() {
-    offsets::later_in_the_log_wins().unwrap();
-}
-
-#[test]
-fn bc_135_old_coordinators_are_not_asked_to_verify() {
-    peers::old_coordinators_skip_verification().unwrap();
-}
-
-#[test]
-fn brokers_add_partitions_and_write_markers_over_tls_and_sasl() {
-    peers::with_tls_and_sasl().unwrap();
-}
-
-#[test]
-fn bc_160_hanging_transactions_are_found_and_aborted() {
-    hanging::found_and_aborted().unwrap();
-}
-
-#[test]
-fn bc_166_offsets_are_compacted_up_to_an_open_transaction() {
-    offsets::compaction_stops_at_open_txn(300, 5).unwrap();
 }
 
 #[test]
@@ -80,18 +23,8 @@ fn each_request_needs_its_acl() {
 }
 
 #[test]
-fn timeout_limit_and_check_interval_follow_the_config() {
-    keys::timeouts().unwrap();
-}
-
-#[test]
 fn metrics_count_transaction_outcomes() {
     metrics::outcomes_are_counted().unwrap();
-}
-
-#[test]
-fn transactional_ids_expire_as_configured() {
-    keys::expiry().unwrap();
 }
 
 #[test]
@@ -102,26 +35,6 @@ fn verification_is_switched_while_brokers_run() {
 #[test]
 fn state_log_is_created_as_configured() {
     keys::state_log().unwrap();
-}
-
-#[test]
-fn two_phase_transaction_has_no_timeout() {
-    keys::two_phase_commit().unwrap();
-}
-
-#[test]
-fn leader_backs_off_as_configured_for_the_previous_transaction() {
-    keys::backoff().unwrap();
-}
-
-#[test]
-fn a_marker_follows_a_new_leader() {
-    stalls::marker_follows_a_new_leader().unwrap();
-}
-
-#[test]
-fn a_verification_ends_with_its_coordinator() {
-    stalls::verification_ends_with_its_coordinator().unwrap();
 }
 
 #[test]

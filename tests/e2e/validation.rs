@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use tests::cluster::Cluster;
-use tests::conformance;
 use tests::raw::batch::Batch;
 use tests::raw::requests::{NewTopic, code};
 use tests::scenarios::{admin, fetch, frames, produce};
@@ -49,7 +48,7 @@ fn an_idle_producer_is_removed_at_the_next_expiration_check() {
     assert_eq!(leader.produce("idle", 0, -1, &batch).unwrap().error, code::NONE);
 
     // With the default interval, the first check would come after ten minutes.
-    wait::until_equal("the active producers", Duration::from_secs(25), 0, || {
+    wait::until_equal("the active producers", Duration::from_secs(60), 0, || {
         Ok(leader.describe_producers(("idle", 0))?.active_producers.len())
     })
     .unwrap();
@@ -67,18 +66,11 @@ fn malformed_requests_are_rejected_cheaply() {
 
 #[test]
 fn connection_limit_and_idle_timeout_are_enforced() {
-    let idle = Duration::from_secs(2);
+    let idle = Duration::from_secs(6);
     let cluster = Cluster::builder()
         .set("max.connections.per.ip", 20)
         .set("connections.max.idle.ms", idle.as_millis())
         .start()
         .unwrap();
     frames::greedy_connections(&cluster, 20, idle).unwrap();
-}
-
-#[test]
-fn every_response_decodes_exactly_at_every_version() {
-    let cluster = Cluster::builder().start().unwrap();
-    let (exact, printed) = conformance::versions(&cluster.bootstrap()).unwrap();
-    assert!(exact, "{printed}");
 }

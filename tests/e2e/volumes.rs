@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
@@ -12,40 +11,12 @@ use tests::cluster::{Cluster, NodeId, broker};
 use tests::raw::Connection;
 use tests::raw::batch::Batch;
 use tests::raw::requests::NewTopic;
-use tests::{clients, queries, wait};
+use tests::{queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Byte positions of a batch's length and magic.
 const LENGTH_AT: usize = 8;
 const MAGIC_AT: usize = 16;
-
-/// BC-046: files that a file system or an operator leaves in the root of a volume are ignored.
-#[test]
-fn foreign_files_in_a_log_dir_are_ignored() {
-    let mut cluster = Cluster::builder().start().unwrap();
-    let bootstrap = cluster.bootstrap();
-    queries::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
-    clients::kcat_produce(&bootstrap, "orders", "none", b"one\n").unwrap();
-    cluster.terminate(broker(1)).unwrap();
-    let data = cluster.data_dir(broker(1)).unwrap();
-    // Regression: the last name was parsed as `orders-0`, which then existed twice in one directory.
-    for name in ["lost+found", "foo", ".snapshot", "orders-000"] {
-        fs::create_dir(data.join(name)).unwrap();
-    }
-    fs::write(data.join("a stray file"), b"left here").unwrap();
-    let mode = |mode| fs::set_permissions(data.join("lost+found"), fs::Permissions::from_mode(mode)).unwrap();
-    mode(0o000);
-
-    cluster.start(broker(1)).unwrap();
-    cluster.wait_until_serving().unwrap();
-
-    let read = clients::kcat_consume(&bootstrap, "orders", 0, 1).unwrap();
-    assert_eq!(String::from_utf8(read).unwrap(), "one\n");
-    for name in ["lost+found", "foo", ".snapshot", "orders-000", "a stray file"] {
-        assert!(data.join(name).exists(), "{name} is gone");
-    }
-    mode(0o700);
-}
 
 /// BC-047: a volume of another node or cluster fails startup and is left untouched.
 #[test]

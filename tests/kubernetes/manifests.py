@@ -28,7 +28,9 @@ def check(documents):
     print(f"{len(distinct)} objects fit Kubernetes {', '.join(versions)}")
 
 
-found = [document for document in yaml.safe_load_all(sys.stdin) if document]
+# The loader in C is many times faster, but not every build of PyYAML has it.
+loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+found = [document for document in yaml.load_all(sys.stdin, loader) if document]
 if sys.argv[1] == "json":
     json.dump(found, sys.stdout)
 else:

@@ -115,17 +115,24 @@ fn build() -> Result<PathBuf> {
 }
 
 fn cargo_build(target: &Path) -> Result<()> {
-    let built = cargo(target).arg("--bins").status()?;
+    let mut build = cargo(target);
+    if cfg!(debug_assertions) {
+        // Selecting a test enables the features of the dev-dependencies, so this finds what `cargo test` has built.
+        build.args(["--bins", "--test=tidy"]);
+    } else {
+        build.arg("--package=millrace");
+    }
+    let built = build.status()?;
     ensure!(built.success(), "the build of the binaries failed");
     Ok(())
 }
 
-/// Builds the whole workspace, because selecting packages would rebuild shared dependencies with other features.
+/// Returns a `cargo build` of the default members.
 fn cargo(target: &Path) -> Command {
     let mut command = Command::new(env!("CARGO"));
     command
         .current_dir(workspace())
-        .args(["build", "--quiet", "--workspace"])
+        .args(["build", "--quiet"])
         .env("CARGO_TARGET_DIR", target);
     if !cfg!(debug_assertions) {
         command.arg("--release");

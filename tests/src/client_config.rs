@@ -3,8 +3,6 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use rdkafka::config::ClientConfig;
-
 /// A client's connection settings.
 #[derive(Clone, Debug)]
 pub struct ConnectionConfig {
@@ -197,15 +195,6 @@ impl ConnectionConfig {
             settings.push(("ssl.key.location", display(keystore)));
         }
         settings
-    }
-
-    /// A configuration of the `rdkafka` crate.
-    pub fn rdkafka_config(&self) -> ClientConfig {
-        let mut config = ClientConfig::new();
-        for (key, value) in self.librdkafka_settings() {
-            config.set(key, value);
-        }
-        config
     }
 
     /// The lines of a `client.properties`, for Java's clients and for `--command-config`.

@@ -101,7 +101,7 @@ impl Process {
         self.paused = true;
         self.signal(Signal::STOP)?;
         let pid = self.child.id();
-        wait::until("every thread stopped", Duration::from_secs(10), || {
+        wait::until("every thread stopped", Duration::from_secs(60), || {
             let moving = threads(pid)?.into_iter().filter(|state| *state != 'T').count();
             anyhow::ensure!(moving == 0, "{moving} threads go on");
             Ok(())

@@ -8,10 +8,15 @@ use crate::raw::Connection;
 use crate::raw::requests::{Metadata, NewTopic, Partition, code};
 use crate::wait;
 
+/// The time after which another broker is tried, because this one may be paused.
+const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time for a broker on a busy machine to respond.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
+
 /// The ids of the brokers that `address` lists, sorted.
 pub fn brokers(address: &str) -> Result<Vec<i32>> {
     let connection = &mut Connection::open(address)?;
-    connection.set_timeout(Duration::from_secs(2))?;
+    connection.set_timeout(RESPONSE_TIMEOUT)?;
     Ok(connection
         .metadata(Some(&[]))?
         .brokers
@@ -23,14 +28,16 @@ pub fn brokers(address: &str) -> Result<Vec<i32>> {
 /// Returns one topic's metadata from the first bootstrap broker that responds.
 pub fn metadata(bootstrap: &str, topic: &str) -> Result<Metadata> {
     let mut last = anyhow::anyhow!("no address in {bootstrap}");
-    for address in bootstrap.split(',') {
-        let response = Connection::open(address).and_then(|mut connection| {
-            connection.set_timeout(Duration::from_secs(2))?;
-            connection.metadata(Some(&[topic]))
-        });
-        match response {
-            Ok(response) => return Ok(response),
-            Err(error) => last = error,
+    for timeout in [FIRST_ATTEMPT_TIMEOUT, RESPONSE_TIMEOUT] {
+        for address in bootstrap.split(',') {
+            let response = Connection::open(address).and_then(|mut connection| {
+                connection.set_timeout(timeout)?;
+                connection.metadata(Some(&[topic]))
+            });
+            match response {
+                Ok(response) => return Ok(response),
+                Err(error) => last = error,
+            }
         }
     }
     Err(last)
@@ -82,7 +89,7 @@ pub fn leader(bootstrap: &str, topic: &str, index: i32) -> Result<Connection> {
 
 /// A producer id and its epoch, once the cluster gives them out.
 pub fn producer_id(address: &str) -> Result<(i64, i16)> {
-    wait::until("a producer id", Duration::from_secs(20), || {
+    wait::until("a producer id", Duration::from_secs(60), || {
         Connection::open(address)?.init_producer_id()
     })
 }

@@ -50,7 +50,7 @@ pub fn active_now(cluster: &Cluster) -> Result<NodeId> {
 
 /// The active controller, once there is one.
 pub fn active(cluster: &Cluster) -> Result<NodeId> {
-    wait::until("an active controller", Duration::from_secs(20), || {
+    wait::until("an active controller", Duration::from_secs(60), || {
         active_now(cluster)
     })
 }

@@ -5,6 +5,7 @@ use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL_MAX: Duration = Duration::from_millis(250);
 
 /// Calls `poll` until it succeeds. Fails with the last error after `timeout`.
 pub fn until<T>(
@@ -14,12 +15,14 @@ pub fn until<T>(
 ) -> anyhow::Result<T> {
     let started = Instant::now();
     loop {
+        let polled_at = Instant::now();
         match poll() {
             Ok(value) => return Ok(value),
             Err(error) if started.elapsed() >= timeout => {
                 anyhow::bail!("{what}: not within {:.1} s: {error:#}", timeout.as_secs_f64());
             }
-            Err(_) => std::thread::sleep(POLL_INTERVAL),
+            // A poll that starts a program must not take the processor from the nodes that it waits for.
+            Err(_) => std::thread::sleep((4 * polled_at.elapsed()).clamp(POLL_INTERVAL, POLL_INTERVAL_MAX)),
         }
     }
 }

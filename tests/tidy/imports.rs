@@ -63,29 +63,122 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "store",
         ],
     ),
-    // `millrace log dump` reads segments without a broker and reuses its reader. The node crates are only for the node
-    // binaries, which are installed with `millrace`: see `node_imports_in_cli`.
     (
-        "deploy/cli",
-        "millrace",
+        "deploy/cli/io",
+        "cli-io",
+        &["metadata", "host", "observe", "wire"],
+    ),
+    (
+        "deploy/cli/client",
+        "cli-client",
         &[
-            "millrace-proto",
             "metadata",
             "host",
             "tls",
             "sasl",
             "net",
-            "observe",
+            "millrace-proto",
+            "wire",
+            "cli-io",
+        ],
+    ),
+    (
+        "deploy/cli/records",
+        "cli-records",
+        &["metadata", "host", "wire", "cli-io", "cli-client"],
+    ),
+    // `millrace log dump` reads segments without a broker and reuses its reader.
+    (
+        "deploy/cli/admin",
+        "cli-admin",
+        &[
+            "metadata",
+            "host",
+            "tls",
+            "sasl",
+            "net",
+            "millrace-proto",
+            "controller-core",
             "wire",
             "partition-log",
-            "controller-core",
             "remote-log",
             "mirror",
             "store",
-            "broker",
-            "controller",
+            "cli-io",
+            "cli-client",
+            "cli-records",
         ],
     ),
+    (
+        "deploy/cli/console",
+        "cli-console",
+        &[
+            "metadata",
+            "host",
+            "observe",
+            "tls",
+            "sasl",
+            "net",
+            "millrace-proto",
+            "wire",
+            "cli-io",
+            "cli-client",
+            "cli-records",
+            "cli-admin",
+        ],
+    ),
+    (
+        "deploy/cli/nodes",
+        "cli-nodes",
+        &[
+            "metadata",
+            "host",
+            "observe",
+            "tls",
+            "sasl",
+            "net",
+            "millrace-proto",
+            "controller-core",
+            "cli-io",
+            "cli-client",
+            "cli-admin",
+            "cli-console",
+        ],
+    ),
+    (
+        "deploy/cli/bench",
+        "cli-bench",
+        &[
+            "metadata",
+            "host",
+            "tls",
+            "net",
+            "millrace-proto",
+            "wire",
+            "cli-io",
+            "cli-client",
+            "cli-nodes",
+        ],
+    ),
+    // The node crates are only for the node binaries, which are installed with `millrace`: see `node_imports_in_cli`.
+    (
+        "deploy/cli",
+        "millrace",
+        &[
+            "host",
+            "observe",
+            "controller",
+            "broker",
+            "cli-io",
+            "cli-client",
+            "cli-records",
+            "cli-admin",
+            "cli-console",
+            "cli-nodes",
+            "cli-bench",
+        ],
+    ),
+    ("tests/oracle", "oracle", &[]),
     (
         "tests/sim",
         "sim",
@@ -99,9 +192,13 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "partition-log",
             "host",
             "wire",
+            "oracle",
         ],
     ),
 ];
+
+/// The test harnesses, which may depend on any package.
+const HARNESSES: &[&str] = &["tests", "tests/interop", "tests/acceptance"];
 
 /// The external crates that a pure crate may use: data structures, bytes and error derivation.
 const PURE_DEPENDENCIES: &[&str] = &[
@@ -127,7 +224,7 @@ pub fn forbidden_dependencies(tree: &Tree) -> Vec<String> {
     {
         let dir = file.path.trim_end_matches("/Cargo.toml");
         let Some((_, name, allowed)) = ALLOWED_IMPORTS.iter().find(|(path, ..)| *path == dir) else {
-            if dir != "tests" {
+            if !HARNESSES.contains(&dir) {
                 violations.push(format!("{}: no row in the design's table", file.path));
             }
             continue;
@@ -136,7 +233,7 @@ pub fn forbidden_dependencies(tree: &Tree) -> Vec<String> {
             let ours = ALLOWED_IMPORTS
                 .iter()
                 .any(|(_, package, _)| *package == dependency)
-                || dependency == "tests";
+                || ["tests", "interop"].contains(&dependency.as_str());
             // Every package may use the ID types.
             if ours && dependency != "ids" && !allowed.contains(&dependency.as_str()) {
                 violations.push(format!("{}: {name} must not import {dependency}", file.path));

@@ -7,6 +7,7 @@ mod cycles;
 mod imports;
 mod lengths;
 mod links;
+mod manifests;
 mod modules;
 mod names;
 mod purity;
@@ -23,7 +24,7 @@ fn assert_no_violations(violations: Vec<String>) {
 
 #[test]
 fn packages_have_only_allowed_dependencies() {
-    assert_no_violations(imports::forbidden_dependencies(&Tree::load_workspace()));
+    assert_no_violations(imports::forbidden_dependencies(Tree::workspace()));
 }
 
 #[test]
@@ -47,7 +48,7 @@ fn forbidden_dependency_is_caught() {
 
 #[test]
 fn crates_have_no_import_cycles() {
-    assert_no_violations(cycles::import_cycles(&Tree::load_workspace()));
+    assert_no_violations(cycles::import_cycles(Tree::workspace()));
 }
 
 #[test]
@@ -116,7 +117,7 @@ fn reexports_and_test_imports_do_not_form_cycles() {
 
 #[test]
 fn cli_does_not_import_node_crates() {
-    assert_no_violations(imports::node_imports_in_cli(&Tree::load_workspace()));
+    assert_no_violations(imports::node_imports_in_cli(Tree::workspace()));
     let inside = "//! x\nuse broker::run;\n";
     let planted = |path| imports::node_imports_in_cli(&Tree::from_file(path, inside)).len();
     assert_eq!(planted("deploy/cli/src/up/nodes.rs"), 1);
@@ -125,7 +126,7 @@ fn cli_does_not_import_node_crates() {
 
 #[test]
 fn protobuf_is_used_only_in_allowed_crates() {
-    assert_no_violations(imports::protobuf_outside_its_crates(&Tree::load_workspace()));
+    assert_no_violations(imports::protobuf_outside_its_crates(Tree::workspace()));
 }
 
 #[test]
@@ -136,7 +137,7 @@ fn protobuf_in_a_handler_is_caught() {
 
 #[test]
 fn pure_crates_have_no_clock_entropy_io_thread_or_unordered_map() {
-    assert_no_violations(purity::impure_names(&Tree::load_workspace()));
+    assert_no_violations(purity::impure_names(Tree::workspace()));
 }
 
 #[test]
@@ -160,7 +161,7 @@ fn impure_name_is_caught() {
 
 #[test]
 fn synchronous_crates_have_no_async() {
-    assert_no_violations(purity::async_outside_shells(&Tree::load_workspace()));
+    assert_no_violations(purity::async_outside_shells(Tree::workspace()));
 }
 
 #[test]
@@ -171,7 +172,7 @@ fn async_in_the_log_is_caught() {
 
 #[test]
 fn only_host_uses_the_file_system_and_clocks() {
-    assert_no_violations(purity::host_apis_outside_host(&Tree::load_workspace()));
+    assert_no_violations(purity::host_apis_outside_host(Tree::workspace()));
 }
 
 #[test]
@@ -194,7 +195,7 @@ fn clock_or_file_use_outside_host_is_caught() {
 
 #[test]
 fn files_and_functions_stay_short() {
-    assert_no_violations(lengths::too_long(&Tree::load_workspace(), lengths::KNOWN));
+    assert_no_violations(lengths::too_long(Tree::workspace(), lengths::KNOWN));
 }
 
 #[test]
@@ -240,7 +241,7 @@ fn length_exceptions_must_match_exactly() {
 
 #[test]
 fn every_module_has_a_header() {
-    assert_no_violations(words::modules_without_a_header(&Tree::load_workspace()));
+    assert_no_violations(words::modules_without_a_header(Tree::workspace()));
 }
 
 #[test]
@@ -260,14 +261,14 @@ fn property_tests_run_with_a_fixed_seed() {
 
 #[test]
 fn every_library_denies_unwrap() {
-    assert_no_violations(words::libraries_that_may_unwrap(&Tree::load_workspace()));
+    assert_no_violations(words::libraries_that_may_unwrap(Tree::workspace()));
     let tree = Tree::from_file("broker/src/lib.rs", "//! x\n");
     assert_eq!(words::libraries_that_may_unwrap(&tree).len(), 1);
 }
 
 #[test]
 fn no_test_sleeps_or_is_ignored() {
-    assert_no_violations(words::sleeps_and_ignored_tests(&Tree::load_workspace()));
+    assert_no_violations(words::sleeps_and_ignored_tests(Tree::workspace()));
 }
 
 #[test]
@@ -290,8 +291,37 @@ fn sleeping_or_ignored_test_is_caught() {
 }
 
 #[test]
+fn no_manifest_turns_a_test_off() {
+    assert_no_violations(manifests::tests_that_never_run(Tree::workspace()));
+}
+
+#[test]
+fn test_that_is_turned_off_is_caught() {
+    let count = |setting: &str, code: &str| {
+        let manifest = format!("[lib]\n{setting}\n");
+        let tree = Tree::from_files(&[("a/Cargo.toml", &manifest), ("a/src/lib.rs", code)]);
+        manifests::tests_that_never_run(&tree).len()
+    };
+    assert_eq!(count("test = false", "#[test]\nfn f() {}\n"), 1);
+    assert_eq!(count("doctest = false", "#[test]\nfn f() {}\n"), 0);
+    assert_eq!(count("doctest = false", "/// ```\n/// f();\n/// ```\n"), 1);
+    assert_eq!(count("doctest = false", "/// ```text\n/// a -> b\n/// ```\n"), 0);
+}
+
+#[test]
+fn dist_optimises_every_crate() {
+    assert_no_violations(manifests::unoptimised_in_dist(Tree::workspace()));
+    let release = "[profile.release.package]\na.opt-level = 0\nb.opt-level = 0\n";
+    let tree = Tree::from_file(
+        "Cargo.toml",
+        &format!("{release}[profile.dist.package]\na.opt-level = 3\n"),
+    );
+    assert_eq!(manifests::unoptimised_in_dist(&tree).len(), 1);
+}
+
+#[test]
 fn no_vague_name_is_used() {
-    assert_no_violations(names::vague_names(&Tree::load_workspace()));
+    assert_no_violations(names::vague_names(Tree::workspace()));
 }
 
 #[test]
@@ -308,7 +338,7 @@ fn vague_name_is_caught() {
 
 #[test]
 fn no_retired_name_is_used() {
-    assert_no_violations(names::retired_names(&Tree::load_workspace()));
+    assert_no_violations(names::retired_names(Tree::workspace()));
 }
 
 #[test]
@@ -331,7 +361,7 @@ fn retired_name_is_caught_but_kafka_names_are_allowed() {
 
 #[test]
 fn public_types_and_functions_have_doc_comments() {
-    assert_no_violations(names::undocumented_items(&Tree::load_workspace()));
+    assert_no_violations(names::undocumented_items(Tree::workspace()));
 }
 
 #[test]
@@ -348,7 +378,7 @@ fn missing_doc_comment_is_caught_but_fields_need_none() {
 
 #[test]
 fn no_banned_word_is_used() {
-    assert_no_violations(words::banned_words(&Tree::load_workspace()));
+    assert_no_violations(words::banned_words(Tree::workspace()));
 }
 
 #[test]
@@ -365,7 +395,7 @@ fn banned_word_is_caught() {
 #[test]
 fn every_top_level_directory_has_a_readme() {
     assert_no_violations(words::missing_readmes(
-        &Tree::load_workspace(),
+        Tree::workspace(),
         words::MISSING_READMES_ALLOWED,
     ));
 }
@@ -381,7 +411,7 @@ fn missing_readme_is_caught() {
 
 #[test]
 fn every_cited_rule_is_defined() {
-    assert_no_violations(rules::undefined_rules(&Tree::load_workspace()));
+    assert_no_violations(rules::undefined_rules(Tree::workspace()));
 }
 
 #[test]
@@ -398,7 +428,7 @@ fn undefined_rule_is_caught() {
 
 #[test]
 fn every_defined_rule_is_cited() {
-    assert_no_violations(rules::uncited_rules(&Tree::load_workspace()));
+    assert_no_violations(rules::uncited_rules(Tree::workspace()));
     let idle = Tree::from_file("broker/RULES.md", "- **F-27** A leader, by F\u{2d}27.\n");
     assert_eq!(rules::uncited_rules(&idle).len(), 1);
     let unplayed = Tree::from_file("tests/README.md", "| BC\u{2d}005 | a case | `a.rs` |\n");
@@ -407,8 +437,8 @@ fn every_defined_rule_is_cited() {
 
 #[test]
 fn no_dangling_section_references_or_unexplained_marks() {
-    assert_no_violations(rules::dangling_section_references(&Tree::load_workspace()));
-    assert_no_violations(rules::unexplained_marks(&Tree::load_workspace()));
+    assert_no_violations(rules::dangling_section_references(Tree::workspace()));
+    assert_no_violations(rules::unexplained_marks(Tree::workspace()));
     let section = Tree::from_file("broker/src/a.rs", "//! As the design says (\u{a7}3.6).\n");
     assert_eq!(rules::dangling_section_references(&section).len(), 1);
     let mark = Tree::from_file("broker/RULES.md", "- **F\u{2d}27** A leader `` [L, 4.4].\n");
@@ -417,7 +447,7 @@ fn no_dangling_section_references_or_unexplained_marks() {
 
 #[test]
 fn no_markdown_link_is_broken() {
-    assert_no_violations(links::broken(&Tree::load_workspace()));
+    assert_no_violations(links::broken(Tree::workspace()));
 }
 
 #[test]
@@ -459,7 +489,7 @@ fn broken_link_is_caught() {
 
 #[test]
 fn readme_links_to_every_manual_page() {
-    assert_no_violations(links::pages_without_a_link(&Tree::load_workspace()));
+    assert_no_violations(links::pages_without_a_link(Tree::workspace()));
 }
 
 #[test]

@@ -44,7 +44,7 @@ const OUTSIDE_HOST: &[&str] = &[
     "broker/remote/src",
     "broker/mirror/src",
     "broker/store/src/s3",
-    "deploy/cli/src",
+    "deploy/cli/",
 ];
 
 /// Names that would make a result depend on the machine, its clock or randomness.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 /// A file in the workspace.
 pub struct File {
@@ -62,8 +63,13 @@ pub struct Tree {
 }
 
 impl Tree {
-    /// Loads the workspace that this test was built from.
-    pub fn load_workspace() -> Tree {
+    /// Returns the workspace that this test was built from, which is read once for all rules.
+    pub fn workspace() -> &'static Tree {
+        static WORKSPACE: LazyLock<Tree> = LazyLock::new(Tree::load_workspace);
+        &WORKSPACE
+    }
+
+    fn load_workspace() -> Tree {
         let root = Path::new(env!("CARGO_MANIFEST_DIR"))
             .parent()
             .unwrap()

@@ -1,39 +1,37 @@
 //! The command line.
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-
-use crate::address::Address;
-use crate::commands::acl::AclCommand;
-use crate::commands::bench::args::BenchArgs;
-use crate::commands::broker::BrokerCommand;
-use crate::commands::certificates::args::CertificatesCommand;
-use crate::commands::clients::ClientsArgs;
-use crate::commands::cluster_file::ApplyArgs;
-use crate::commands::config::ConfigCommand;
-use crate::commands::console::args::ConsoleArgs;
-use crate::commands::consume::args::ConsumeArgs;
-use crate::commands::controller::ControllerCommand;
-use crate::commands::drill::args::DrillArgs;
-use crate::commands::explain::ExplainArgs;
-use crate::commands::features::FeaturesCommand;
-use crate::commands::group::GroupCommand;
-use crate::commands::kubernetes::KubernetesCommand;
-use crate::commands::metadata::MetadataCommand;
-use crate::commands::metadata::restore::cluster::ClusterCommand;
-use crate::commands::mirror::MirrorCommand;
-use crate::commands::options::{BootstrapArgs, with_lenient_options};
-use crate::commands::partition::PartitionCommand;
-use crate::commands::produce::args::ProduceArgs;
-use crate::commands::quota::QuotaCommand;
-use crate::commands::roll::RollCommand;
-use crate::commands::status::args::StatusArgs;
-use crate::commands::store::StoreCommand;
-use crate::commands::topic::TopicCommand;
-use crate::commands::transaction::TransactionCommand;
-use crate::commands::up::args::UpArgs;
-use crate::commands::user::UserCommand;
-
-pub use crate::commands::log_dump::LogCommand;
+use cli_admin::acl::AclCommand;
+use cli_admin::clients::ClientsArgs;
+use cli_admin::cluster_file::ApplyArgs;
+use cli_admin::config::ConfigCommand;
+use cli_admin::controller::ControllerCommand;
+use cli_admin::explain::ExplainArgs;
+use cli_admin::features::FeaturesCommand;
+use cli_admin::group::GroupCommand;
+use cli_admin::log_dump::LogCommand;
+use cli_admin::metadata::MetadataCommand;
+use cli_admin::metadata::restore::cluster::ClusterCommand;
+use cli_admin::mirror::MirrorCommand;
+use cli_admin::partition::PartitionCommand;
+use cli_admin::quota::QuotaCommand;
+use cli_admin::status::args::StatusArgs;
+use cli_admin::store::StoreCommand;
+use cli_admin::topic::TopicCommand;
+use cli_admin::transaction::TransactionCommand;
+use cli_admin::user::UserCommand;
+use cli_bench::bench::args::BenchArgs;
+use cli_bench::drill::args::DrillArgs;
+use cli_client::options::{BootstrapArgs, with_lenient_options};
+use cli_console::args::ConsoleArgs;
+use cli_io::address::Address;
+use cli_nodes::broker::BrokerCommand;
+use cli_nodes::certificates::args::CertificatesCommand;
+use cli_nodes::kubernetes::KubernetesCommand;
+use cli_nodes::roll::RollCommand;
+use cli_nodes::up::args::UpArgs;
+use cli_records::consume::args::ConsumeArgs;
+use cli_records::produce::args::ProduceArgs;
 
 /// Manage Millrace, a Kafka-compatible event-streaming platform.
 #[derive(Debug, Parser)]
@@ -204,8 +202,8 @@ pub enum Command {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::offsets::OffsetSpec;
-    use crate::commands::config::target::ConfigTarget;
+    use cli_admin::config::target::ConfigTarget;
+    use cli_client::offsets::OffsetSpec;
     use std::path::PathBuf;
 
     #[test]
@@ -250,7 +248,7 @@ mod tests {
             panic!("list is list")
         };
         assert_eq!(
-            crate::parse::flatten_lists(&at.bootstrap)
+            cli_io::parse::flatten_lists(&at.bootstrap)
                 .iter()
                 .map(ToString::to_string)
                 .collect::<Vec<_>>(),

@@ -4,15 +4,18 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 use clap::CommandFactory as _;
-
-use crate::args::{Cli, Command, LogCommand};
-use crate::commands::{
-    acl, bench, broker, certificates, clients, cluster_file, config, console, consume, controller, drill,
-    explain, features, group, keys, kubernetes, log_dump, metadata, mirror, partition, produce, quota, ready,
-    roll, status, store, topic, transaction, up, user,
+use cli_admin::log_dump::LogCommand;
+use cli_admin::{
+    acl, clients, cluster_file, config, controller, explain, features, group, keys, log_dump, metadata,
+    mirror, partition, quota, ready, status, store, topic, transaction, user,
 };
-use crate::error::CliError;
-use crate::terminal::{self, Style, TrackedStdout, eprint};
+use cli_bench::{bench, drill};
+use cli_io::error::CliError;
+use cli_io::terminal::{self, Style, TrackedStdout, eprint};
+use cli_nodes::{broker, certificates, kubernetes, roll, up};
+use cli_records::{consume, produce};
+
+use crate::args::{Cli, Command};
 
 /// Runs the command and prints any error.
 pub fn run(cli: &Cli) -> ExitCode {
@@ -61,7 +64,7 @@ async fn run_to_completion(command: &Command, style: Style) -> Result<(), CliErr
 async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
     match command {
         Command::Up(args) => up::run(args, style).await,
-        Command::Console(args) => console::run(args, style).await,
+        Command::Console(args) => cli_console::run(args, style).await,
         Command::Topic { command } => topic::run(command, style).await,
         Command::Produce(args) => produce::run(args, style).await,
         Command::Consume(args) => consume::run(args, style).await,

@@ -4,26 +4,13 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, NodeId, broker, controller};
-use tests::raw::requests::NewTopic;
+use tests::cluster::{broker, controller};
+use tests::fixtures::diagnosis::{addresses, create_topic, wait_for};
+use tests::fixtures::session::{RunningCommand, brokers, run, run_with_input};
 use tests::scenarios::versions::Cli;
-use tests::{clients, queries, quorum, wait};
-
-use super::session::{RunningCommand, brokers, run, run_with_input};
+use tests::{quorum, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(90);
-
-/// Waits until a command, which is given only the brokers, exits with `code` and prints all `parts`.
-fn wait_for(cluster: &Cluster, line: &str, code: i32, parts: &[&str]) -> String {
-    let attempt = || {
-        let output = clients::millrace_command(&cluster.bootstrap(), line)?.output()?;
-        let text = String::from_utf8([output.stdout, output.stderr].concat())?;
-        let is_expected = output.status.code() == Some(code) && parts.iter().all(|part| text.contains(part));
-        ensure!(is_expected, "{}:\n{text}", output.status);
-        Ok(text)
-    };
-    wait::until(line, TIMEOUT, attempt).unwrap()
-}
 
 /// Returns the first JSON document in a command's output.
 fn document(text: &str) -> Value {
@@ -35,16 +22,6 @@ fn document(text: &str) -> Value {
 fn advised(text: &str) -> &str {
     let (_, rest) = text.split_once("`millrace ").expect(text);
     rest.split_once('`').expect(text).0
-}
-
-fn addresses(cluster: &Cluster, ids: &[NodeId]) -> String {
-    let all: Vec<String> = ids.iter().map(|id| cluster.address(*id).unwrap()).collect();
-    all.join(",")
-}
-
-fn create_topic(cluster: &Cluster, name: &str, replicas: &[i32]) {
-    let topic = NewTopic::new(name, 1, 1).assigned(&[(0, replicas)]);
-    queries::create_topic(&cluster.bootstrap(), topic).unwrap();
 }
 
 #[test]
@@ -102,6 +79,8 @@ fn controller_that_bootstrapped_the_same_cluster_id_again_is_not_believed() {
     cluster
         .configure(stray, &[("controller.quorum.voters", &alone)])
         .unwrap();
+    // The broker may find the stray while the others are paused, and is then rejected.
+    cluster.expect_in_logs("has seen metadata that these controllers do not have");
     // A running quorum would take the controller back.
     others.iter().for_each(|id| cluster.pause(*id).unwrap());
     cluster.start(stray).unwrap();
@@ -262,25 +241,6 @@ fn interrupted_drain_is_shown_even_when_all_brokers_are_down() {
         "no broker responds",
     ];
     cli.expect_exit("status", 1, &parts).unwrap();
-}
-
-#[test]
-fn controllers_that_replaced_the_brokers_cluster_are_not_believed() {
-    let mut cluster = brokers(1).start().unwrap();
-    cluster.expect_in_logs("has seen metadata that these controllers do not have");
-    // A broker without logs has nothing to lose, and would join the new controllers.
-    create_topic(&cluster, "events", &[1]);
-    tests::clients::kcat_produce(&cluster.bootstrap(), "events", "none", b"one\n").unwrap();
-    cluster.kill(controller(1)).unwrap();
-    cluster.wipe(controller(1)).unwrap();
-    cluster.start(controller(1)).unwrap();
-
-    let parts = ["belongs to another cluster", "`millrace metadata restore FILE`"];
-    let given = format!("--controllers {}", addresses(&cluster, &[controller(1)]));
-    for line in ["status --check", "explain", "metadata show"] {
-        wait_for(&cluster, line, 1, &parts);
-        wait_for(&cluster, &format!("{line} {given}"), 1, &parts);
-    }
 }
 
 #[test]

@@ -5,8 +5,7 @@ use std::process::Command;
 use tests::binaries::binary;
 use tests::clients::{self, millrace_command};
 use tests::cluster::{Cluster, Role, broker};
-
-use super::session::{RunningCommand, cluster_with_records, run, run_with_input};
+use tests::fixtures::session::{RunningCommand, cluster_with_records, run, run_with_input};
 
 /// Encodes text as Notepad and PowerShell save it.
 fn encode_with_bom(text: &str) -> [Vec<u8>; 2] {

@@ -5,10 +5,9 @@ use std::time::Duration;
 use anyhow::ensure;
 use tests::clients::millrace;
 use tests::cluster::{Cluster, controller};
+use tests::fixtures::session::{RunningCommand, cluster_with_records, numbers, run, run_with_input};
 use tests::raw::requests::NewTopic;
 use tests::{queries, quorum, wait};
-
-use super::session::{RunningCommand, cluster_with_records, numbers, run, run_with_input};
 
 const TIMEOUT: Duration = Duration::from_secs(90);
 

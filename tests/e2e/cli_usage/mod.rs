@@ -5,8 +5,6 @@ mod files;
 mod managing;
 mod reading;
 mod reassignments;
-pub mod session;
-mod tool_output;
 mod transactions;
 mod unresponsive;
 mod writing;

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use tests::cluster::broker;
+use tests::fixtures::session::{RunningCommand, brokers, cluster_with_records, numbers, run, run_with_input};
 use tests::raw::requests::NewTopic;
 use tests::{queries, wait};
-
-use super::session::{RunningCommand, brokers, cluster_with_records, numbers, run, run_with_input};
 
 #[test]
 fn a_member_outlives_the_restart_of_every_broker_and_reads_each_record_once() {

@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, broker};
+use tests::fixtures::session::{RunningCommand, brokers, run, run_with_input};
 use tests::raw::Connection;
 use tests::raw::requests::NewTopic;
 use tests::{queries, wait};
-
-use super::session::{RunningCommand, brokers, run, run_with_input};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 

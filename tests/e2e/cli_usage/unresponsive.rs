@@ -1,10 +1,9 @@
 //! Commands that ask several brokers, while the broker with the lowest ID is unresponsive but not fenced.
 
 use tests::cluster::broker;
+use tests::fixtures::session::{brokers, run, run_with_input};
 use tests::queries;
 use tests::raw::requests::NewTopic;
-
-use super::session::{brokers, run, run_with_input};
 
 #[test]
 fn commands_use_the_brokers_that_respond() {

@@ -1,13 +1,12 @@
 //! Records that are too large, and leaders that hang or change.
 
 use tests::cluster::broker;
+use tests::fixtures::session::{RunningCommand, brokers, numbers, run, run_with_input};
 use tests::queries;
 use tests::raw::Connection;
 use tests::raw::batch::Batch;
 use tests::raw::requests::NewTopic;
 use wire::messages::ApiVersionsRequest;
-
-use super::session::{RunningCommand, brokers, numbers, run, run_with_input};
 
 const NOT_LEADER: i16 = 6;
 const OUT_OF_ORDER: i16 = 45;

@@ -1,8 +1,6 @@
-//! The web console, in headless Chromium and over plain HTTP.
+//! The web console over plain HTTP.
 
-mod access;
 mod changes;
-pub mod fixture;
 mod groups;
 mod guard;
 mod outages;

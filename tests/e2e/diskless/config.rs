@@ -1,108 +1,19 @@
 //! The placement of leaders, the topic and broker keys, and the feature level.
 
 use tests::clients::millrace;
-use tests::cluster::broker;
-use tests::diskless::{diskless_topic, led_by};
-use tests::raw::requests::NewTopic;
+use tests::diskless::diskless_topic;
+use tests::fixtures::diskless::{
+    EVICTED, FLUSHED, UNFLUSHED, assert_rejected, leader, start, try_write, write,
+};
+use tests::fixtures::tiered::{self, ORDERS, TIMEOUT};
 use tests::scenarios::transactions::brokers;
-use tests::tiered::TieredCluster;
-use tests::tiered::partition::{OffsetSpec, offset, reassign, wait_for_offset};
+use tests::tiered::partition::{OffsetSpec, offset, wait_for_offset};
 use tests::{queries, wait};
 use wire::ErrorCode;
 
-use super::fixture::*;
-use crate::tiered::fixture as tiering;
-
-#[track_caller]
-fn assert_rejected(tiered: &TieredCluster, topic: NewTopic, part: &str) {
-    let error = queries::create_topic(&tiered.bootstrap, topic).unwrap_err();
-    assert!(error.to_string().contains(part), "{error}");
-}
-
-#[test]
-fn leaders_follow_a_new_broker_a_reassignment_maintenance_and_the_rack_key() {
-    let mut tiered = tiering::on_directory(brokers(2));
-    let first = tiered.cluster.address(broker(1)).unwrap();
-    let second_leads = |count: usize| {
-        wait::until_equal("the partitions of broker 2", TIMEOUT, count, || {
-            Ok(led_by(&first, "orders", broker(2))?.len())
-        })
-    };
-    tiered.cluster.terminate(broker(2)).unwrap();
-    tiered.cluster.wipe(broker(2)).unwrap();
-    queries::create_topic(&first, diskless_topic("orders", 4)).unwrap();
-    write(&first, 0..10);
-
-    tiered
-        .cluster
-        .configure(broker(2), &[("broker.rack", "east")])
-        .unwrap();
-    tiered.cluster.start_all().unwrap();
-    second_leads(2).unwrap();
-    write(&first, 10..20);
-
-    let other = 3 - leader(&tiered).0.0.cast_signed();
-    reassign(&first, "orders", &[other]).unwrap();
-    write(&first, 20..30);
-
-    tiered.cli.run("broker maintenance on 2").unwrap();
-    second_leads(0).unwrap();
-    write(&first, 30..40);
-    tiered.cli.run("broker maintenance off 2").unwrap();
-    second_leads(2).unwrap();
-
-    tiering::set_topic_key(&tiered, "orders", "diskless.leader.rack", "east");
-    second_leads(4).unwrap();
-    assert_reads(&tiered, "orders", 0..40);
-}
-
-#[test]
-fn three_kinds_of_topic_coexist_and_an_ephemeral_broker_hosts_only_diskless_ones() {
-    let mut tiered = tiering::on_directory(brokers(2));
-    tiered.cluster.terminate(broker(2)).unwrap();
-    tiered
-        .cluster
-        .configure(broker(2), &[("log.dirs.ephemeral", "true")])
-        .unwrap();
-    tiered.cluster.start_all().unwrap();
-
-    queries::create_topic(&tiered.bootstrap, NewTopic::new("classic", 4, 1)).unwrap();
-    tiering::create(&tiered, "history", 1, &[1]);
-    queries::create_topic(
-        &tiered.bootstrap,
-        diskless_topic("orders", 1).assigned(&[(0, &[2, 1])]),
-    )
-    .unwrap();
-    tiering::write(&tiered, ("classic", 0), 0..20);
-    tiering::write_remote(&tiered, ("history", 0), 0..20);
-    write(&tiered.bootstrap, 0..20);
-
-    for topic in ["classic", "history", "orders"] {
-        assert_reads(&tiered, topic, 0..20);
-    }
-    assert_eq!(led_by(&tiered.bootstrap, "classic", broker(1)).unwrap().len(), 4);
-    assert_eq!(
-        queries::partitions(&tiered.bootstrap, "orders").unwrap()[0].replicas,
-        [2]
-    );
-    assert_rejected(&tiered, NewTopic::new("wide", 1, 2), "ephemeral");
-    assert_rejected(&tiered, tiering::small_segments("pinned", 1, &[2]), "ephemeral");
-    assert_rejected(
-        &tiered,
-        diskless_topic("both", 1).with("remote.storage.enable", "true"),
-        "diskless",
-    );
-    for change in ["orders diskless.enable=false", "classic diskless.enable=true"] {
-        tiered
-            .cli
-            .expect_exit(&format!("config set topic:{change}"), 1, &["cannot be changed"])
-            .unwrap();
-    }
-}
-
 #[test]
 fn diskless_topics_need_feature_level_6_which_cannot_be_lowered_while_they_exist() {
-    let tiered = tiering::on_directory(brokers(1).set("initial.feature.levels", "millrace.version=5"));
+    let tiered = tiered::on_directory(brokers(1).set("initial.feature.levels", "millrace.version=5"));
     let cli = &tiered.cli;
     assert_rejected(&tiered, diskless_topic("orders", 1), "features upgrade");
 

@@ -1,9 +1,4 @@
-//! Diskless topics on real brokers, with a directory as the store unless a test injects store faults.
+//! Diskless topics on real brokers, with a directory as the store.
 
-mod cleanup;
 mod config;
-mod fixture;
-mod packs;
-mod restore;
-mod store_faults;
 mod takeover;

@@ -1,8 +1,9 @@
 //! `millrace consume --share-group`, `group`, `explain group` and `features`.
 
+use tests::clients::millrace;
+use tests::cluster::Cluster;
+use tests::fixtures::share_groups::{builder, join, run, start};
 use tests::share_member::{self, ACCEPT, REJECT, RELEASE};
-
-use super::*;
 
 fn consume(cluster: &Cluster, count: usize) -> String {
     run(

@@ -1,9 +1,10 @@
 //! Dead-letter topics.
 
-use tests::cluster::broker;
+use tests::cluster::{Cluster, broker};
+use tests::fixtures::share_groups::{builder, join, produce, run, start, wait_for};
+use tests::queries;
+use tests::raw::requests::NewTopic;
 use tests::share_member::{ACCEPT, REJECT, RELEASE};
-
-use super::*;
 
 const TO_DEAD_LETTERS: &str = "errors.deadletterqueue.topic.name=dlq.jobs";
 

@@ -1,10 +1,9 @@
 //! Which records a fetch gets, and when.
 
-use tests::load::keyed::{self, KeyedProducer};
+use tests::clients::millrace;
+use tests::fixtures::share_groups::{builder, join, produce, run, start, wait_for};
 use tests::share_member::{ACCEPT, RELEASE, ShareMember};
 use wire::ErrorCode;
-
-use super::*;
 
 #[test]
 fn the_offset_reset_decides_where_a_new_group_starts() {
@@ -80,24 +79,6 @@ fn a_fetch_waits_for_its_minimum_size() {
     produce(&cluster, [&[b'x'; 1_000][..]]);
 
     assert_eq!(fetch.join().unwrap(), [(0..11, 1)]);
-}
-
-#[test]
-fn read_committed_skips_aborted_and_deleted_records() {
-    let cluster = start(builder(1), "share.isolation.level=read_committed");
-    let producer = KeyedProducer::new(&cluster.bootstrap(), &[("transactional.id", "t")]).unwrap();
-    producer.write_in_txn("jobs", keyed::round(3, 0), false).unwrap();
-    producer.write_in_txn("jobs", keyed::round(2, 1), true).unwrap();
-    let mut leader = queries::leader(&cluster.bootstrap(), "jobs", 0).unwrap();
-    assert_eq!(leader.delete_records("jobs", 0, 8).unwrap(), (0, 8));
-
-    let mut member = join(&cluster, "a");
-    let mut acquired = member.wait_for_records().unwrap();
-    if acquired.len() == 1 {
-        acquired.extend(member.wait_for_records().unwrap());
-    }
-
-    assert_eq!(acquired, [(8..10, 1), (14..16, 1)]);
 }
 
 #[test]

@@ -1,10 +1,14 @@
 //! Share groups while brokers fail and topics go.
 
+use std::time::Duration;
+
 use tests::cluster::broker;
+use tests::fixtures::share_groups::{builder, join, run, start, wait_for};
 use tests::share_member::{ACCEPT, RELEASE};
+use tests::{queries, wait};
 use wire::ErrorCode;
 
-use super::*;
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 const STATE_TOPIC: &str = "__share_group_state";
 

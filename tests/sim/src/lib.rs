@@ -20,7 +20,6 @@ pub mod mutants;
 pub mod network;
 pub mod node;
 pub mod observation;
-pub mod oracle;
 pub mod plan;
 pub mod quorum;
 pub mod rng;

@@ -79,23 +79,3 @@ pub fn with_hosts_file(hosts: &Path, command: &Command) -> Command {
         .args(command.get_args());
     wrapped
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_resolve_only_inside_the_namespace() {
-        let dir = tempfile::tempdir().unwrap();
-        let hosts = HostsFile::create_in(dir.path()).unwrap();
-        hosts.resolve(&hostname(NodeId(7)), "127.0.0.7").unwrap();
-        let mut ask = Command::new("getent");
-        ask.args(["hosts", &hostname(NodeId(7))]);
-        let inside = with_hosts_file(hosts.file(), &ask).output().unwrap();
-        assert!(
-            String::from_utf8_lossy(&inside.stdout).starts_with("127.0.0.7"),
-            "{inside:?}"
-        );
-        assert!(ask.output().unwrap().stdout.is_empty());
-    }
-}

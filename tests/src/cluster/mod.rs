@@ -4,7 +4,7 @@
 //! unexpected ERROR line or panic in any log fails the test that owns the cluster. Nothing here decides anything about
 //! Kafka: it starts, breaks, queries, and cleans up.
 
-mod hosts_file;
+pub mod hosts_file;
 mod id;
 pub mod node;
 pub mod ports;
@@ -24,7 +24,7 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::certificates::CertificateAuthority;
 use crate::client_config::{ConnectionConfig, SaslCredentials};
 use crate::process::{Process, ProcessStats};
-use crate::{kafka, queries, wait};
+use crate::{apache_kafka, queries, wait};
 pub use id::{NodeId, Role, broker, controller};
 use node::{Node, NodeDefaults, Program};
 use proxy::Links;
@@ -72,6 +72,12 @@ impl ClusterBuilder {
     pub fn environment(mut self, role: Role, name: &str, value: &str) -> ClusterBuilder {
         let variable = (role, name.to_owned(), value.to_owned());
         self.defaults.environment.push(variable);
+        self
+    }
+
+    /// Keeps the default election and fencing timers, for a test whose subject is their timing.
+    pub fn production_timers(mut self) -> ClusterBuilder {
+        self.defaults.slow_timers = false;
         self
     }
 
@@ -202,7 +208,7 @@ impl ClusterBuilder {
     fn program(&self, id: NodeId) -> Result<Program> {
         if self.apache_kafka {
             return Ok(Program::ApacheKafka(
-                self.binaries.clone().map_or_else(kafka::jars, Ok)?,
+                self.binaries.clone().map_or_else(apache_kafka::jars, Ok)?,
             ));
         }
         let name = if id.0 > 100 {
@@ -239,6 +245,8 @@ impl Cluster {
                 settings: Vec::new(),
                 environment: Vec::new(),
                 directories: 1,
+                // The acceptance suites are optimised, and measure the product as it is configured by default.
+                slow_timers: cfg!(debug_assertions),
                 tls: false,
                 listeners: Vec::new(),
             },

@@ -11,11 +11,19 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use super::{NodeId, Role, hosts_file, ports, store_guard};
-use crate::kafka;
+use crate::apache_kafka;
 use crate::process::Process;
 
 /// Lines of a log that are shown when a test fails.
 const TAIL_LINES: usize = 25;
+
+/// Timers that a busy machine does not trip. With the defaults, a debug build that waits a few hundred milliseconds for a core
+/// loses an election, and one that waits a few seconds is fenced.
+pub const SLOW_TIMERS: [(&str, &str); 3] = [
+    ("controller.quorum.election.timeout.ms", "1000"),
+    ("controller.quorum.fetch.timeout.ms", "2000"),
+    ("broker.session.silence.ms", "6000"),
+];
 
 /// The program that a node runs.
 #[derive(Clone)]
@@ -36,6 +44,8 @@ pub struct NodeDefaults {
     pub environment: Vec<(Role, String, String)>,
     /// The number of log directories per broker.
     pub directories: u32,
+    /// Gives Millrace's controllers `SLOW_TIMERS`.
+    pub slow_timers: bool,
     /// Enables TLS between nodes and for clients.
     pub tls: bool,
     /// Additional broker listeners, named after their protocol.
@@ -163,8 +173,8 @@ impl Node {
                 command
             }
             Program::ApacheKafka(jars) => {
-                kafka::format(jars, properties, data)?;
-                kafka::node_command(jars, properties)
+                apache_kafka::format(jars, properties, data)?;
+                apache_kafka::node_command(jars, properties)
             }
         };
         let inner = with_launcher(&self.launcher, inner);
@@ -320,11 +330,14 @@ fn program_settings(
     if !apache {
         pairs.push(("metrics.listener".to_owned(), format!("127.0.0.1:{metrics_port}")));
     }
+    if is_controller && !apache && defaults.slow_timers {
+        pairs.extend(SLOW_TIMERS.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    }
     if is_controller || apache || defaults.tls {
         pairs.push(("controller.listener.names".to_owned(), "CONTROLLER".to_owned()));
     }
     if apache {
-        pairs.extend(kafka::extra_settings(defaults.brokers));
+        pairs.extend(apache_kafka::extra_settings(defaults.brokers));
     }
     pairs
 }

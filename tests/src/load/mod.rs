@@ -1,14 +1,7 @@
-//! Load and reading through librdkafka, with everything recorded for the oracle.
+//! A transactional producer on raw requests, and the measurements of a load.
 
 pub mod gaps;
-pub mod java;
-pub mod keyed;
 pub mod perf;
-pub mod read;
 pub mod transactional;
-pub mod under_load;
-pub mod write;
 
 pub use gaps::Acknowledgements;
-pub use read::{TailReader, for_each_record, read_all};
-pub use write::{Load, LoadConfig};

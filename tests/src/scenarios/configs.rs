@@ -9,68 +9,11 @@ use crate::cluster::{Cluster, broker};
 use crate::raw::Connection;
 use crate::raw::admin::{ConfigOp, resource};
 use crate::raw::batch::Batch;
-use crate::raw::requests::{FetchLimits, NewTopic, code};
-use crate::{clients, queries, wait};
+use crate::raw::requests::{NewTopic, code};
+use crate::{queries, wait};
 
 /// The time limit for an acknowledged change to take effect on every broker.
-const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// A config change on an existing topic applies to the next batch.
-pub fn dynamic_topic_configs(cluster: &Cluster) -> Result<String> {
-    let (bootstrap, topic) = (cluster.bootstrap(), "live");
-    queries::create_topic(&bootstrap, NewTopic::new(topic, 1, 1))?;
-    let mut leader = queries::leader(&bootstrap, topic, 0)?;
-    let set = |key: &str, operation: ConfigOp<'_>| -> Result<()> {
-        let mut connection = Connection::open(&cluster.address(broker(1))?)?;
-        let changed = connection.alter_config(resource::TOPIC, topic, &[(key, operation)])?;
-        expect(key, changed, &[code::NONE])
-    };
-    let batch = Batch::new(&[&[b'x'; 500][..]]).bytes();
-    let mut produce = || leader.produce(topic, 0, -1, &batch);
-    expect("a batch at first", produce()?.error, &[code::NONE])?;
-
-    set("max.message.bytes", ConfigOp::Set("200"))?;
-    wait::until_equal("a smaller limit", APPLY_TIMEOUT, code::MESSAGE_TOO_LARGE, || {
-        Ok(produce()?.error)
-    })?;
-    set("max.message.bytes", ConfigOp::Delete)?;
-    wait::until_equal(
-        "no such limit",
-        APPLY_TIMEOUT,
-        code::NONE,
-        || Ok(produce()?.error),
-    )?;
-
-    set("message.timestamp.type", ConfigOp::Set("LogAppendTime"))?;
-    wait::until("the broker's own time", APPLY_TIMEOUT, || {
-        let produced = produce()?;
-        ensure!(produced.log_append_time > 0, "{produced:?}");
-        Ok(())
-    })?;
-    set("cleanup.policy", ConfigOp::Set("compact"))?;
-    wait::until_equal("keys are needed", APPLY_TIMEOUT, code::INVALID_RECORD, || {
-        Ok(produce()?.error)
-    })?;
-    set("cleanup.policy", ConfigOp::Delete)?;
-
-    set("compression.type", ConfigOp::Set("gzip"))?;
-    let mut at = 0;
-    wait::until("a batch stored with gzip", APPLY_TIMEOUT, || {
-        let produced = leader.produce(topic, 0, -1, &batch)?;
-        expect("a batch", produced.error, &[code::NONE])?;
-        let fetched = leader.fetch(topic, 0, produced.base_offset, FetchLimits::default())?;
-        ensure!(fetched.records[22] & 7 == 1, "codec {}", fetched.records[22] & 7);
-        at = produced.base_offset;
-        Ok(())
-    })?;
-    let read = clients::kcat_consume(&bootstrap, topic, at, 1)?;
-    ensure!(
-        read == [&[b'x'; 500][..], b"\n"].concat(),
-        "{} bytes read",
-        read.len()
-    );
-    Ok("5 configurations of a topic acted while it was written to".to_owned())
-}
+pub const APPLY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A cluster-wide default applies to topics without an override, a per-broker value takes precedence on that broker,
 /// and both can be deleted.

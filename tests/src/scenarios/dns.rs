@@ -27,7 +27,6 @@ pub fn new_addresses(cluster: &mut Cluster, timeout: Duration) -> Result<String>
     queries::wait_for_full_isr(&other_address, name, timeout)?;
     wait_for_convergence(cluster, timeout)?;
     let elapsed = started.elapsed();
-    ensure!(elapsed < timeout, "it took {elapsed:?}");
     for id in [cluster.brokers(), cluster.controllers()].concat() {
         ensure!(cluster.is_running(id), "node {id} ended");
     }

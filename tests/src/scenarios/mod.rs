@@ -30,7 +30,7 @@ pub mod voters;
 use anyhow::{Result, ensure};
 
 /// Fails unless `actual` is one of `allowed`.
-fn expect(what: &str, actual: i16, allowed: &[i16]) -> Result<()> {
+pub fn expect(what: &str, actual: i16, allowed: &[i16]) -> Result<()> {
     ensure!(
         allowed.contains(&actual),
         "{what}: error {actual} instead of {allowed:?}"
@@ -39,7 +39,7 @@ fn expect(what: &str, actual: i16, allowed: &[i16]) -> Result<()> {
 }
 
 /// Fails unless `outcome` is an error that contains `message`.
-fn expect_failure(outcome: Result<String>, message: &str) -> Result<()> {
+pub fn expect_failure(outcome: Result<String>, message: &str) -> Result<()> {
     let output = format!("{outcome:?}");
     ensure!(
         outcome.is_err() && output.contains(message),

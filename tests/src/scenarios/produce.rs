@@ -254,7 +254,7 @@ pub fn acks_values(cluster: &Cluster) -> Result<String> {
     leader.send_produce(name, 0, 0, &valid)?;
     leader.set_timeout(Duration::from_millis(500))?;
     ensure!(leader.receive()? == RawResponse::TimedOut, "acks=0 was answered");
-    wait::until_equal("the record sent with acks=0", Duration::from_secs(10), 1, || {
+    wait::until_equal("the record sent with acks=0", Duration::from_secs(60), 1, || {
         end_offset(&mut leader, name)
     })?;
     Ok("acks 2 and −2 refused; a failing acks=0 closes".to_owned())

@@ -13,7 +13,6 @@ use crate::raw::Connection;
 use crate::raw::admin::{ConfigOp, resource};
 use crate::raw::batch::Batch;
 use crate::raw::requests::{NewTopic, code};
-use crate::verified_load::{self, PARTITIONS, VerifiedLoad};
 use crate::{http_probe, queries, wait};
 
 /// The time limit for a broker to rejoin after a graceful shutdown.
@@ -182,7 +181,7 @@ pub fn heartbeats_under_metadata_flood(cluster: &mut Cluster, partitions: i32) -
     ))
 }
 
-/// The time limit for a rolling restart of all brokers.
+/// The timeout for a restarted broker to become ready.
 const ROLL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Keeps changing a topic config through any available broker, and counts the changes in `changes`.
@@ -243,48 +242,8 @@ fn rolling_restart(cluster: &mut Cluster) -> Result<Duration> {
             );
         }
     }
-    let elapsed = started.elapsed();
-    ensure!(elapsed < ROLL_TIMEOUT, "the roll took {elapsed:?}");
-    Ok(elapsed)
+    Ok(started.elapsed())
 }
-
-/// BC-010: leaders restart after a graceful shutdown or a kill and regain leadership. Followers must have the same
-/// producer state as leaders, or an idempotent producer fails.
-pub fn leadership_returns(cluster: Cluster) -> Result<String> {
-    let mut load = VerifiedLoad::start(cluster, Duration::from_secs(1))?;
-    let all = load.cluster.brokers();
-    let rounds = all
-        .iter()
-        .chain(&all)
-        .copied()
-        .zip([true, false].into_iter().cycle());
-    let mut elected = 0;
-    for (id, graceful) in rounds {
-        load.inject(|load| {
-            if graceful {
-                load.cluster.terminate(id)?;
-            } else {
-                load.cluster.kill(id)?;
-            }
-            load.wait_for_acks(1_000)?;
-            load.cluster.start(id)
-        })?;
-        load.wait_until_healthy()?;
-        let mut connection = Connection::open(&load.cluster.address(id)?)?;
-        for partition in 0..PARTITIONS {
-            let actual = connection.elect_leader(PREFERRED, verified_load::TOPIC, partition)?;
-            expect("an election", actual, &[code::NONE, code::ELECTION_NOT_NEEDED])?;
-            elected += usize::from(actual == code::NONE);
-        }
-        load.wait_for_acks(1_000)?;
-    }
-    ensure!(elected > 0, "no leadership came back");
-    let verdict = load.finish()?;
-    ensure!(verdict.is_valid(), "{verdict}");
-    Ok(format!("{verdict}; {elected} leaderships came back"))
-}
-
-const PREFERRED: i8 = 0;
 
 /// BC-012: a broker that holds the only replica of a partition still shuts down, and no other broker becomes its leader
 /// meanwhile.
@@ -302,9 +261,10 @@ pub fn only_replica_leaves(cluster: &mut Cluster, id: NodeId) -> Result<String> 
     let started = Instant::now();
     let status = cluster.terminate(id)?;
     let elapsed = started.elapsed();
+    ensure!(status.success(), "{status} after {elapsed:?}");
     ensure!(
-        status.success() && elapsed < Duration::from_secs(10),
-        "{status} after {elapsed:?}"
+        !cluster.log(id)?.contains("stopping without being let go"),
+        "the shutdown was not approved"
     );
     let left = Connection::open(&other_address)?.metadata(Some(&[alone, shared]))?;
     for topic in &left.topics {

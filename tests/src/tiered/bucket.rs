@@ -1,4 +1,4 @@
-//! The object store of a test. Brokers reach MinIO through the proxy; the test reads it directly.
+//! The object store of a test. Brokers reach an S3 server through the proxy; the test reads it directly.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -10,20 +10,26 @@ use store::Store;
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
-use super::minio::{ACCESS_KEY_ID, BUCKET, Minio, SECRET_ACCESS_KEY};
 use super::proxy::StoreProxy;
+use crate::process::Process;
+
+/// The bucket that an S3 server must have.
+pub const BUCKET: &str = "millrace";
+/// The credentials that an S3 server must accept.
+pub const ACCESS_KEY_ID: &str = "millracetest";
+pub const SECRET_ACCESS_KEY: &str = "millracetestsecret";
 
 const REGION: &str = "us-east-1";
 
 /// More keys than any test creates.
 const KEYS_MAX: usize = 1_000_000;
 
-/// A directory or a MinIO bucket, which is removed when this is dropped.
+/// A directory or an S3 bucket, which is removed when this is dropped.
 pub struct Bucket {
     url: String,
     store: Store,
     runtime: Runtime,
-    server: Option<(StoreProxy, Minio)>,
+    server: Option<(StoreProxy, Process)>,
     dir: TempDir,
 }
 
@@ -39,14 +45,12 @@ impl Bucket {
         Bucket::open(&StoreLocation::Directory(dir.path().to_owned()), dir, None)
     }
 
-    /// Starts MinIO with an empty bucket, and a proxy in front of it.
-    pub fn minio() -> Result<Bucket> {
-        let dir = TempDir::with_prefix("millrace-minio-")?;
-        let minio = Minio::start(dir.path())?;
+    /// Takes over an S3 server on loopback that keeps its files in `dir`, and starts a proxy in front of it.
+    pub fn s3(server: Process, port: u16, dir: TempDir) -> Result<Bucket> {
         let location = StoreLocation::S3(S3Location {
             bucket: BUCKET.to_owned(),
             prefix: "cluster".to_owned(),
-            endpoint: Some(endpoint(minio.port)),
+            endpoint: Some(endpoint(port)),
             region: REGION.to_owned(),
             credentials: StoreCredentials::Static {
                 access_key_id: ACCESS_KEY_ID.to_owned(),
@@ -54,10 +58,10 @@ impl Bucket {
                 session_token: None,
             },
         });
-        Bucket::open(&location, dir, Some((StoreProxy::start(minio.port)?, minio)))
+        Bucket::open(&location, dir, Some((StoreProxy::start(port)?, server)))
     }
 
-    fn open(location: &StoreLocation, dir: TempDir, server: Option<(StoreProxy, Minio)>) -> Result<Bucket> {
+    fn open(location: &StoreLocation, dir: TempDir, server: Option<(StoreProxy, Process)>) -> Result<Bucket> {
         Ok(Bucket {
             url: location.to_string(),
             store: Store::open(location)?,
@@ -85,12 +89,12 @@ impl Bucket {
         keys
     }
 
-    /// Returns the proxy in front of MinIO. Panics if the bucket is a directory.
+    /// Returns the proxy in front of the S3 server. Panics if the bucket is a directory.
     pub fn proxy(&self) -> &StoreProxy {
         &self
             .server
             .as_ref()
-            .expect("a test that needs the proxy starts MinIO")
+            .expect("a test that needs the proxy starts an S3 server")
             .0
     }
 

@@ -10,8 +10,8 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use host::{Entropy as _, SeededEntropy};
 use parking_lot::{Condvar, Mutex, MutexGuard};
-use sim::rng::Rng;
 
 use super::request::{Operation, StoreRequest};
 use crate::cluster::ports;
@@ -62,7 +62,7 @@ struct State {
     /// The requests that are held or delayed now.
     waiting: usize,
     waiting_peak: usize,
-    rng: Rng,
+    rng: SeededEntropy,
     is_stopped: bool,
 }
 
@@ -82,7 +82,7 @@ impl StoreProxy {
             failed: 0,
             waiting: 0,
             waiting_peak: 0,
-            rng: Rng::new(1, "store proxy"),
+            rng: SeededEntropy::new(1),
             is_stopped: false,
         });
         let shared = Arc::new(Shared {
@@ -172,8 +172,8 @@ impl Shared {
             .wait_while(&mut state, |state| fault(state) == Some(StoreFault::Hold));
         let (delay, action) = match fault(&state) {
             Some(StoreFault::Delay(delay)) => (delay, Action::Forward),
-            Some(StoreFault::S3Latency) => (s3_latency(&mut state.rng, request.operation), Action::Forward),
-            Some(StoreFault::ThrottleHalf) if state.rng.per_mille(500) => {
+            Some(StoreFault::S3Latency) => (s3_latency(&state.rng, request.operation), Action::Forward),
+            Some(StoreFault::ThrottleHalf) if state.rng.below(2) == 0 => {
                 (Duration::ZERO, Action::Respond(SLOW_DOWN))
             }
             Some(StoreFault::FakeSuccess) => (Duration::ZERO, Action::Respond(STORED)),
@@ -243,12 +243,12 @@ fn copy(from: &mut impl BufRead, mut to: impl Write, mut bytes: usize) -> Result
     Ok(())
 }
 
-fn s3_latency(rng: &mut Rng, operation: Operation) -> Duration {
+fn s3_latency(rng: &SeededEntropy, operation: Operation) -> Duration {
     let (median, p99): (f64, f64) = match operation {
         Operation::Put => (0.1, 0.4),
         _ => (0.03, 0.15),
     };
-    let mut uniform = || (rng.below(1 << 32) + 1) as f64 / (1u64 << 32) as f64;
+    let uniform = || (rng.below(1 << 32) + 1) as f64 / (1u64 << 32) as f64;
     // The Box-Muller transform turns two uniform samples into a normal one.
     let normal = (-2.0 * uniform().ln()).sqrt() * (std::f64::consts::TAU * uniform()).cos();
     Duration::from_secs_f64(median * (p99 / median).powf(normal / NORMAL_P99))
@@ -260,13 +260,13 @@ mod tests {
 
     #[test]
     fn latencies_have_the_stated_median_and_p99() {
-        let mut rng = Rng::new(1, "test");
+        let rng = SeededEntropy::new(1);
         for (operation, median, p99) in [
             (Operation::Put, 95..105, 380..420),
             (Operation::Get, 28..32, 140..160),
         ] {
             let mut samples: Vec<_> = (0..50_000)
-                .map(|_| s3_latency(&mut rng, operation).as_millis())
+                .map(|_| s3_latency(&rng, operation).as_millis())
                 .collect();
             samples.sort_unstable();
             assert!(median.contains(&samples[25_000]), "{}", samples[25_000]);

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use broker::run::run;
 use clap::Parser;
-use millrace::node::NodeArgs;
+use cli_io::node::NodeArgs;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 

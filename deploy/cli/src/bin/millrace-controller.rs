@@ -6,8 +6,8 @@
 use std::process::ExitCode;
 
 use clap::Parser;
+use cli_io::node::NodeArgs;
 use controller::run::run;
-use millrace::node::NodeArgs;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 

@@ -4,8 +4,8 @@ use std::process::Output;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use cli_records::consume::protocol;
 use metadata::config::{Scope, catalogue};
-use millrace::commands::consume::protocol;
 use net::Stream;
 use tls::Tls;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

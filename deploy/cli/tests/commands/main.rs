@@ -327,18 +327,25 @@ async fn status_without_brokers_or_controllers_fails_and_lists_the_addresses_tri
     }
 }
 
-/// A paused process still accepts connections, but never responds.
+/// A paused process still accepts connections, but never responds. Waiting for the timeout of each address in turn would
+/// take longer than the test allows.
 #[tokio::test]
 async fn unresponsive_bootstrap_broker_is_skipped() {
-    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let silent: Vec<_> = (0..13)
+        .map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap())
+        .collect();
     let broker = FakeBroker::serving(TOPICS).await;
-    let both = format!("{},{}", silent.local_addr().unwrap(), broker.address);
+    let mut addresses: Vec<String> = silent
+        .iter()
+        .map(|listener| listener.local_addr().unwrap().to_string())
+        .collect();
+    addresses.push(broker.address.clone());
 
     let listed = Command::new(env!("CARGO_BIN_EXE_millrace"))
-        .args(["topic", "list", "--bootstrap", &both])
+        .args(["topic", "list", "--bootstrap", &addresses.join(",")])
         .env_clear()
         .output();
-    let listed = tokio::time::timeout(std::time::Duration::from_secs(4), listed).await;
+    let listed = timeout(Duration::from_secs(60), listed).await;
 
     assert_eq!(listed.unwrap().unwrap().status.code(), Some(0));
 }

@@ -108,18 +108,6 @@ impl Client {
         command.output().await.unwrap()
     }
 
-    /// Runs another program in the directory.
-    async fn run(&self, line: &str) {
-        let args: Vec<&str> = line.split_whitespace().collect();
-        let exited = Command::new(args[0])
-            .args(&args[1..])
-            .current_dir(self.dir())
-            .output()
-            .await;
-        let exited = exited.unwrap();
-        assert!(exited.status.success(), "{line}: {exited:?}");
-    }
-
     /// Returns the exit code and standard error of a command.
     async fn run_failing(&self, line: &[&str]) -> (Option<i32>, String) {
         let refused = self.command(line).await;
@@ -174,55 +162,6 @@ async fn bootstrap_servers_and_tls_from_the_file_apply_to_every_connection() {
     let (code, reason) = client.run_failing(&["group", "describe", "g"]).await;
     assert_eq!(code, Some(1));
     assert!(reason.contains("there is no such group"), "{reason}");
-}
-
-/// Uses stores created with keytool and openssl, as users of the Kafka tools have them.
-#[tokio::test]
-async fn pkcs12_and_jks_stores_are_read_with_their_passwords() {
-    let ca = TestCa::new("ca");
-    let identity = ca.issue("alice", "localhost", 4000);
-    let broker =
-        FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), Some(&ca))).await;
-    let both = format!("{}{}", identity.key, identity.chain);
-    for kind in ["PKCS12", "JKS"] {
-        let text = tls_properties(&format!(
-            "bootstrap.servers={}\nssl.truststore.type={kind}\nssl.truststore.location=trusted\n\
-             ssl.truststore.password=geheim\nssl.keystore.type={kind}\nssl.keystore.location=own\n\
-             ssl.keystore.password=geheim\nssl.key.password=geheim\n",
-            broker.address
-        ));
-        let client = Client::with_files(&[
-            ("ca.pem", &ca.pem),
-            ("own.pem", &both),
-            ("client.properties", &text),
-        ]);
-        for line in [
-            format!(
-                "keytool -importcert -noprompt -alias ca -file ca.pem -keystore trusted -storetype {kind} -storepass geheim"
-            ),
-            "openssl pkcs12 -export -in own.pem -name me -passout pass:geheim -out own.p12".to_owned(),
-            format!(
-                "keytool -importkeystore -noprompt -srckeystore own.p12 -srcstorepass geheim -destkeystore own \
-                 -deststoretype {kind} -deststorepass geheim"
-            ),
-        ] {
-            client.run(&line).await;
-        }
-        let listed = client.command(&["topic", "list"]).await;
-        assert_eq!(listed.status.code(), Some(0), "{kind}: {}", err(&listed));
-
-        std::fs::write(
-            client.dir().join("client.properties"),
-            text.replace("geheim", "falsch"),
-        )
-        .unwrap();
-        let (code, reason) = client.run_failing(&["topic", "list"]).await;
-        assert_eq!(code, Some(2), "{reason}");
-        assert!(
-            reason.contains("store.password") && !reason.contains("falsch"),
-            "{reason}"
-        );
-    }
 }
 
 #[tokio::test]

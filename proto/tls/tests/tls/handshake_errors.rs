@@ -1,62 +1,12 @@
 //! Tests for the messages that an operator sees when a handshake fails.
 
 use std::io;
-use std::sync::Arc;
 
 use metadata::config::{ClientAuth, TlsSettings, TlsVersion};
-use rustls::crypto::ring;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
-use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConnection};
+use rustls::ServerConnection;
 use tls::{Tls, describe_error};
 
-use crate::pki::{IssuedCertificate, TestCa, cert_params, handshake, inline, open_endpoint, settings};
-
-/// Returns a client configuration with session resumption enabled.
-pub fn resuming_client(ca: &TestCa, presented: &IssuedCertificate) -> Arc<ClientConfig> {
-    let chain = CertificateDer::pem_slice_iter(presented.certificate.as_bytes());
-    let key = PrivateKeyDer::from_pem_slice(presented.key.as_bytes()).unwrap();
-    let key = ring::sign::any_supported_type(&key).unwrap();
-    client_presenting(ca, chain.map(Result::unwrap).collect(), key)
-}
-
-/// Returns a client configuration that presents any chain, without validating it.
-pub fn client_presenting(
-    ca: &TestCa,
-    chain: Vec<CertificateDer<'static>>,
-    key: Arc<dyn SigningKey>,
-) -> Arc<ClientConfig> {
-    let mut roots = RootCertStore::empty();
-    let root = CertificateDer::from_pem_slice(ca.pem().as_bytes()).unwrap();
-    roots.add(root).unwrap();
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_root_certificates(roots)
-        .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain, key))));
-    Arc::new(config)
-}
-
-/// Runs a handshake, and returns `connected` or the server's error.
-pub fn connect(client: &Arc<ClientConfig>, server: &Tls) -> String {
-    let name = ServerName::try_from("localhost").unwrap();
-    let mut client = ClientConnection::new(client.clone(), name).unwrap();
-    let mut server = ServerConnection::new(server.server().unwrap()).unwrap();
-    while client.is_handshaking() || server.is_handshaking() || server.wants_write() {
-        let mut bytes = Vec::new();
-        client.write_tls(&mut bytes).unwrap();
-        server.read_tls(&mut bytes.as_slice()).unwrap();
-        if let Err(error) = server.process_new_packets() {
-            return describe_error(&io::Error::new(io::ErrorKind::InvalidData, error));
-        }
-        let mut bytes = Vec::new();
-        server.write_tls(&mut bytes).unwrap();
-        client.read_tls(&mut bytes.as_slice()).unwrap();
-        client.process_new_packets().unwrap();
-    }
-    "connected".to_owned()
-}
+use crate::pki::{TestCa, cert_params, handshake, inline, open_endpoint, settings};
 
 #[test]
 fn untrusted_certificate_is_reported_on_both_sides() {

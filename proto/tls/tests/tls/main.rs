@@ -1,7 +1,6 @@
-//! Integration tests with files made by `openssl` and `keytool`, and with in-memory handshakes.
+//! Integration tests with in-memory handshakes.
 
 mod handshake_errors;
-mod java;
 mod pki;
 mod reload;
 mod self_check;

@@ -1,4 +1,5 @@
-//! Test helpers: CAs, certificates, settings and in-memory handshakes.
+//! Test helpers: CAs, certificates, settings and in-memory handshakes. The tests in `tests/interop` share them.
+#![allow(dead_code, reason = "each tier of tests uses its part")]
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -7,8 +8,11 @@ use std::sync::Arc;
 
 use metadata::config::{ClientAuth, Secret, Store, StoreType, TlsSettings, TlsVersion};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, SanType};
-use rustls::pki_types::ServerName;
-use rustls::{ClientConnection, ServerConnection};
+use rustls::crypto::ring;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
+use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConnection};
 use tempfile::TempDir;
 use tls::{Peer, Tls, TlsError, describe_error};
 
@@ -216,4 +220,66 @@ impl WorkDir {
         assert!(done.status.success(), "{command}: {output}");
         output.into_owned()
     }
+}
+
+/// Returns a client configuration with session resumption enabled.
+pub fn resuming_client(ca: &TestCa, presented: &IssuedCertificate) -> Arc<ClientConfig> {
+    let chain = CertificateDer::pem_slice_iter(presented.certificate.as_bytes());
+    let key = PrivateKeyDer::from_pem_slice(presented.key.as_bytes()).unwrap();
+    let key = ring::sign::any_supported_type(&key).unwrap();
+    client_presenting(ca, chain.map(Result::unwrap).collect(), key)
+}
+
+/// Returns a client configuration that presents any chain, without validating it.
+pub fn client_presenting(
+    ca: &TestCa,
+    chain: Vec<CertificateDer<'static>>,
+    key: Arc<dyn SigningKey>,
+) -> Arc<ClientConfig> {
+    let mut roots = RootCertStore::empty();
+    let root = CertificateDer::from_pem_slice(ca.pem().as_bytes()).unwrap();
+    roots.add(root).unwrap();
+    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(roots)
+        .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain, key))));
+    Arc::new(config)
+}
+
+/// Runs a handshake, and returns `connected` or the server's error.
+pub fn connect(client: &Arc<ClientConfig>, server: &Tls) -> String {
+    let name = ServerName::try_from("localhost").unwrap();
+    let mut client = ClientConnection::new(client.clone(), name).unwrap();
+    let mut server = ServerConnection::new(server.server().unwrap()).unwrap();
+    while client.is_handshaking() || server.is_handshaking() || server.wants_write() {
+        let mut bytes = Vec::new();
+        client.write_tls(&mut bytes).unwrap();
+        server.read_tls(&mut bytes.as_slice()).unwrap();
+        if let Err(error) = server.process_new_packets() {
+            return describe_error(&io::Error::new(io::ErrorKind::InvalidData, error));
+        }
+        let mut bytes = Vec::new();
+        server.write_tls(&mut bytes).unwrap();
+        client.read_tls(&mut bytes.as_slice()).unwrap();
+        client.process_new_packets().unwrap();
+    }
+    "connected".to_owned()
+}
+
+/// Returns the default settings with these stores.
+pub fn stores(key: Option<Store>, trust: Option<Store>) -> TlsSettings {
+    TlsSettings {
+        key_store: key,
+        trust_store: trust,
+        ..settings()
+    }
+}
+
+/// Returns true if an endpoint with these settings can connect to itself.
+pub fn self_connects(settings: &TlsSettings) -> bool {
+    let end: Arc<Tls> = Tls::open(settings).unwrap();
+    let handshake_result = handshake(&end, &end, "localhost");
+    assert!(handshake_result.is_connected(), "{handshake_result:?}");
+    end.local_principal().is_some()
 }

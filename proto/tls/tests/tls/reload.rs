@@ -8,7 +8,10 @@ use std::sync::Arc;
 use metadata::config::{StoreType, TlsSettings};
 use tls::Tls;
 
-use crate::pki::{IssuedCertificate, TestCa, WorkDir, cert_params, file, handshake, open_endpoint, settings};
+use crate::pki::{
+    IssuedCertificate, TestCa, WorkDir, cert_params, connect, file, handshake, open_endpoint,
+    resuming_client, settings,
+};
 
 fn file_settings(identity: &Path, trusted: &Path) -> TlsSettings {
     TlsSettings {
@@ -226,13 +229,13 @@ fn session_resumption_does_not_bypass_a_changed_trust_store() {
         let mut settings = file_settings(&identity, &trusted);
         settings.versions = vec![version];
         let node = Tls::open(&settings).unwrap();
-        let client = crate::handshake_errors::resuming_client(&old, &server(&old));
-        assert_eq!(crate::handshake_errors::connect(&client, &node), "connected");
+        let client = resuming_client(&old, &server(&old));
+        assert_eq!(connect(&client, &node), "connected");
 
         dir.write("trusted.pem", new.pem());
         node.refresh();
 
-        assert!(crate::handshake_errors::connect(&client, &node).contains("not issued by a trusted CA"));
+        assert!(connect(&client, &node).contains("not issued by a trusted CA"));
     }
 }
 

@@ -5,10 +5,9 @@ use metadata::principal::Principal;
 use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, date_time_ymd};
 use tls::Tls;
 
-use crate::handshake_errors::{connect, resuming_client};
 use crate::pki::{
-    IssuedCertificate, TestCa, ca_params, cert_params, handshake, inline, open_endpoint, self_signed,
-    settings,
+    IssuedCertificate, TestCa, ca_params, cert_params, connect, handshake, inline, open_endpoint,
+    resuming_client, self_signed, settings,
 };
 
 #[test]

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ids::{BrokerId, Offset, PartitionId, ProducerId};
+use oracle::Outcome;
 use wire::batch::{BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
@@ -12,7 +13,6 @@ use super::connections::Connections;
 use crate::message::{ClientError, NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage};
 use crate::node::{ClientCommand, Input, Output, Process, SimTime};
 use crate::observation::Observation;
-use crate::oracle::Outcome;
 use crate::rng::Rng;
 
 /// Maximum batches in flight per partition. Brokers remember five.

@@ -30,7 +30,7 @@ impl Invariant for GracefulRestartsKeepMinIsr {
     }
 
     fn source(&self) -> &'static str {
-        "restarts.md, the restart lease"
+        "upgrades.md, the restart lease"
     }
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {

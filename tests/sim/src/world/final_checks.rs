@@ -8,6 +8,7 @@ use controller_core::driver::event::Entry;
 use ids::{BrokerId, Offset, PartitionId};
 use metadata::batch::MetadataBatch;
 use metadata::image::Image;
+use oracle::{AnomalyClass, History, Partition, Read, Send};
 
 use crate::broker::Broker;
 use crate::client::{self, ProducerKind};
@@ -15,7 +16,6 @@ use crate::message::NodeId;
 use crate::network::LinkProfile;
 use crate::node::{ClientCommand, Input};
 use crate::observation::Observation;
-use crate::oracle::{self, AnomalyClass, History, Partition, Read, Send};
 use crate::setup;
 use crate::streams::Address;
 

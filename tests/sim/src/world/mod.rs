@@ -178,7 +178,7 @@ pub struct World {
     mirror: Option<MirrorLinks>,
     healed: bool,
     done: bool,
-    verdict: Option<crate::oracle::Verdict>,
+    verdict: Option<oracle::Verdict>,
     violation: Option<Violation>,
     digest: Digest,
     stats: RunStats,
@@ -357,7 +357,7 @@ impl World {
 
     /// Returns the oracle's final verdict.
     #[must_use]
-    pub fn verdict(&self) -> Option<&crate::oracle::Verdict> {
+    pub fn verdict(&self) -> Option<&oracle::Verdict> {
         self.verdict.as_ref()
     }
 

@@ -1,6 +1,5 @@
 //! Log compaction scenarios on real processes. Each starts its own cluster.
 
-pub mod cleaner;
 pub mod topics;
 
 use std::fs;
@@ -10,10 +9,10 @@ use std::time::Duration;
 use anyhow::Result;
 
 use crate::cluster::{Cluster, ClusterBuilder, NodeId};
+use crate::http_probe;
 use crate::raw::requests::NewTopic;
-use crate::{http_probe, wait};
 
-const TIMEOUT: Duration = Duration::from_secs(120);
+pub const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Returns a builder for brokers with a short cleaner backoff.
 pub fn fast_cleaner() -> ClusterBuilder {
@@ -36,15 +35,7 @@ pub fn file_sizes(dir: &Path, suffix: &str) -> Result<Vec<u64>> {
         .collect())
 }
 
-fn metric(cluster: &Cluster, id: NodeId, series: &str) -> Result<f64> {
+/// Returns the value of one series of a node.
+pub fn metric(cluster: &Cluster, id: NodeId, series: &str) -> Result<f64> {
     http_probe::value(&http_probe::scrape(&cluster.metrics_address(id)?)?.body, series)
-}
-
-/// Waits for a node to log a line that contains all `words`, and returns the first such line.
-pub fn wait_for_log_line(cluster: &Cluster, id: NodeId, words: &[&str]) -> Result<String> {
-    wait::until(&format!("{id} logs {words:?}"), TIMEOUT, || {
-        let log = cluster.log(id)?;
-        let line = log.lines().find(|line| words.iter().all(|it| line.contains(it)));
-        line.map(str::to_owned).ok_or_else(|| anyhow::anyhow!("not yet"))
-    })
 }

@@ -169,7 +169,11 @@ pub fn detects_lost_records() -> Result<String> {
 /// A broker is not fenced while one peer can still reach it, even if the other peer and the controller cannot for much
 /// longer than the detection time.
 pub fn partial_partition() -> Result<String> {
-    let cluster = long_sessions().controllers(1).partitionable().start()?;
+    let cluster = long_sessions()
+        .production_timers()
+        .controllers(1)
+        .partitionable()
+        .start()?;
     let active = quorum::active(&cluster)?;
     let suspected = || Ok(quorum::status(&cluster.address(active)?)?.doubted.contains(&1));
     // A peer that never responded is not reported, so the first partition may be too early.

@@ -10,28 +10,27 @@ use wire::messages::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
 use wire::messages::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
 
 use super::{ORDERS, TIMEOUT, TOPIC, brokers, expect, start_with_topic};
-use crate::cluster::Cluster;
 use crate::load::transactional::{LONG_TIMEOUT_MS, TxnProducer, TxnVersion, stable_offset};
 use crate::raw::Connection;
 use crate::raw::transactions::{PreparedTxn, TxnIdentity, TxnResult};
 use crate::wait;
 
-pub(super) const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+pub const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 // Kafka's codes for resource types, operations and permissions.
 const TOPICS: i8 = 2;
 const GROUPS: i8 = 3;
-const CLUSTER: i8 = 4;
+pub const CLUSTER: i8 = 4;
 const TRANSACTIONAL_IDS: i8 = 5;
 const ANY: i8 = 1;
-const ALL: i8 = 2;
+pub const ALL: i8 = 2;
 const READ: i8 = 3;
 const WRITE: i8 = 4;
 const ALTER: i8 = 7;
 const DESCRIBE: i8 = 8;
 const CLUSTER_ACTION: i8 = 9;
 const TWO_PHASE_COMMIT: i8 = 15;
-const DENY: i8 = 2;
+pub const DENY: i8 = 2;
 const ALLOW: i8 = 3;
 
 /// A denied resource type and operation, with the requests then rejected (and their error codes) or the results then
@@ -57,7 +56,7 @@ const DENIED: [(i8, i8, &str); 8] = [
 ];
 
 /// Creates ACLs for the anonymous user on all resources of each given type.
-fn create_acls(connection: &mut Connection, acls: &[(i8, i8, i8)]) -> Result<()> {
+pub fn create_acls(connection: &mut Connection, acls: &[(i8, i8, i8)]) -> Result<()> {
     let creations = acls.iter().map(|(kind, operation, permission)| AclCreation {
         resource_type: *kind,
         resource_name: if *kind == CLUSTER { "kafka-cluster" } else { "*" }.to_owned(),
@@ -96,7 +95,7 @@ fn delete_deny_acls(connection: &mut Connection) -> Result<()> {
 }
 
 /// Sends a verify-only AddPartitionsToTxn, as a partition leader does.
-fn verify(connection: &mut Connection, identity: &TxnIdentity) -> Result<ErrorCode> {
+pub fn verify(connection: &mut Connection, identity: &TxnIdentity) -> Result<ErrorCode> {
     let transactions = vec![AddPartitionsToTxnTransaction {
         transactional_id: identity.transactional_id.clone(),
         producer_id: identity.producer_id,
@@ -225,21 +224,4 @@ pub fn each_request_needs_its_acl() -> Result<String> {
     wait_for_denied(connection, "verify 31, mark 31")?;
     producer.complete(TxnResult::Commit)?;
     Ok(format!("{} rights, 13 requests", DENIED.len() + 1))
-}
-
-/// Denies the anonymous user all operations on the cluster resource.
-pub(super) fn deny_cluster_operations(cluster: &Cluster) -> Result<()> {
-    create_acls(
-        &mut Connection::open(&cluster.address(cluster.brokers()[0])?)?,
-        &[(CLUSTER, ALL, DENY)],
-    )?;
-    cluster.brokers().into_iter().try_for_each(|id| {
-        let connection = &mut Connection::open(&cluster.address(id)?)?;
-        wait::until_equal(
-            "a client that verifies",
-            TIMEOUT,
-            ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
-            || verify(connection, &TxnIdentity::named("any")),
-        )
-    })
 }

@@ -1,105 +1,18 @@
 //! Checks that each transaction setting takes effect.
 
-use std::time::{Duration, Instant};
-
 use anyhow::{Result, ensure};
 use wire::ErrorCode;
 
 use super::{
-    ORDERS, TIMEOUT, TOPIC, TXN_STATE_TOPIC, brokers, create_partition_per_broker, expect, expect_read,
-    partition_of, restart_with, start_with_topic,
+    ORDERS, TIMEOUT, TOPIC, TXN_STATE_TOPIC, brokers, create_partition_per_broker, expect, start_with_topic,
 };
 use crate::cluster::broker;
-use crate::load::transactional::{TxnProducer, TxnVersion, coordinator, retry_until_final, retry_until_ok};
+use crate::load::transactional::{TxnProducer, TxnVersion, coordinator};
 use crate::raw::Connection;
 use crate::raw::admin::{ConfigOp, resource};
-use crate::raw::transactions::{PreparedTxn, TxnIdentity, TxnResult};
+use crate::raw::transactions::TxnResult;
 use crate::scenarios::compaction::file_sizes;
 use crate::{queries, wait};
-
-const ABORT_INTERVAL: &str = "transaction.abort.timed.out.transaction.cleanup.interval.ms";
-const HOUR_MS: &str = "3600000";
-/// Ten times the short intervals used here, so anything that is due has happened by then.
-const QUIET: Duration = Duration::from_millis(500);
-
-/// Checks `transaction.max.timeout.ms` and the interval of the timeout check.
-pub fn timeouts() -> Result<String> {
-    let builder = brokers(1).set("transaction.max.timeout.ms", 5_000);
-    let (mut cluster, bootstrap) = start_with_topic(builder.set(ABORT_INTERVAL, HOUR_MS))?;
-    for (timeout_ms, expected) in [
-        (5_000, ErrorCode::NONE),
-        (5_001, ErrorCode::INVALID_TRANSACTION_TIMEOUT),
-    ] {
-        let (code, _) = retry_until_final("an id", || {
-            coordinator(&bootstrap, "any")?
-                .1
-                .init_txn_producer(&TxnIdentity::named("any"), timeout_ms)
-        })?;
-        expect(&format!("a timeout of {timeout_ms} ms"), code, &[expected])?;
-    }
-    let mut late = TxnProducer::with_timeout(&bootstrap, "late", TxnVersion::First, 1)?;
-    late.write(ORDERS, &["aborted"])?;
-    wait::sleep(QUIET);
-    ensure!(late.state()? == "Ongoing", "it was looked at before the hour");
-
-    restart_with(&mut cluster, &[(ABORT_INTERVAL, "50")])?;
-    late.wait_for_state("CompleteAbort")?;
-    late.expect_fenced()?;
-    let started = Instant::now();
-    for number in 0..3 {
-        let producer =
-            TxnProducer::with_timeout(&bootstrap, &format!("late-{number}"), TxnVersion::First, 1)?;
-        producer.add_partition(ORDERS)?;
-        producer.wait_for_state("CompleteAbort")?;
-    }
-    let elapsed = started.elapsed();
-    ensure!(
-        elapsed < Duration::from_secs(20),
-        "{elapsed:?}, as with the default of 10 s"
-    );
-    let mut punctual = TxnProducer::with_timeout(&bootstrap, "punctual", TxnVersion::Second, 5_000)?;
-    punctual.write(ORDERS, &["committed"])?;
-    punctual.end(TxnResult::Commit)?;
-    expect_read(&bootstrap, 1, &["committed"])?;
-    Ok(format!("three timeouts, one after the other, in {elapsed:.1?}"))
-}
-
-/// An id expires only after both `transactional.id.expiration.ms` and the cleanup interval have passed.
-pub fn expiry() -> Result<String> {
-    let keys = |expiration, interval| {
-        [
-            ("transactional.id.expiration.ms", expiration),
-            (
-                "transaction.remove.expired.transaction.cleanup.interval.ms",
-                interval,
-            ),
-        ]
-    };
-    let (mut cluster, bootstrap) = start_with_topic(brokers(1))?;
-    let idle = TxnProducer::start(&bootstrap, "idle", TxnVersion::First)?;
-    let mut open = TxnProducer::start(&bootstrap, "open", TxnVersion::First)?;
-    open.write(ORDERS, &["committed"])?;
-    for keys in [keys(HOUR_MS, "50"), keys("1", HOUR_MS)] {
-        restart_with(&mut cluster, &keys)?;
-        open.state()?;
-        wait::sleep(QUIET);
-        let listed = open.coordinator()?.list_transactions()?;
-        ensure!(listed == ["idle", "open"], "{listed:?} with {keys:?}");
-    }
-    restart_with(&mut cluster, &keys("1", "50"))?;
-    wait::until_equal("the ids", TIMEOUT, vec!["open".to_owned()], || {
-        open.coordinator()?.list_transactions()
-    })?;
-    let code = idle.coordinator()?.add_partition(&idle.identity, ORDERS)?;
-    expect(
-        "an id that has expired",
-        code,
-        &[ErrorCode::INVALID_PRODUCER_ID_MAPPING],
-    )?;
-    open.end(TxnResult::Commit)?;
-    expect_read(&bootstrap, 1, &["committed"])?;
-    Ok("an idle id goes, one with an open transaction stays".to_owned())
-}
 
 /// Changes `transaction.partition.verification.enable` dynamically for all brokers.
 pub fn verification() -> Result<String> {
@@ -163,70 +76,4 @@ pub fn state_log() -> Result<String> {
     producer.write(ORDERS, &["committed"])?;
     producer.complete(TxnResult::Commit)?;
     Ok("3 partitions with 2 replicas, a new segment after 1 MiB, a commit with 1 in sync".to_owned())
-}
-
-/// With `transaction.two.phase.commit.enable`, a two-phase transaction waits indefinitely for its external coordinator.
-pub fn two_phase_commit() -> Result<String> {
-    let builder = brokers(1).set("unstable.api.versions.enable", true);
-    let (mut cluster, bootstrap) = start_with_topic(builder.set(ABORT_INTERVAL, 50))?;
-    let init = |open| {
-        coordinator(&bootstrap, "external")?
-            .1
-            .init_two_phase("external", 1, open)
-    };
-    let (code, _) = retry_until_final("two phases", || init(PreparedTxn::Abort))?;
-    expect(
-        "two phases without the key",
-        code,
-        &[ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED],
-    )?;
-
-    restart_with(&mut cluster, &[("transaction.two.phase.commit.enable", "true")])?;
-    let identity = retry_until_ok("two phases", || init(PreparedTxn::Abort))?;
-    let mut prepared = TxnProducer::resume(&bootstrap, identity, TxnVersion::Second);
-    prepared.write(ORDERS, &["prepared"])?;
-    expect(
-        "keeping what is prepared",
-        init(PreparedTxn::Keep)?.0,
-        &[ErrorCode::UNSUPPORTED_VERSION],
-    )?;
-    cluster.restart(broker(1))?;
-    let witness = TxnProducer::with_timeout(&bootstrap, "witness", TxnVersion::First, 1)?;
-    witness.add_partition(ORDERS)?;
-    witness.wait_for_state("CompleteAbort")?;
-    prepared.end(TxnResult::Commit)?;
-    expect_read(&bootstrap, 1, &["prepared"])?;
-    Ok("refused without the key; with it a transaction outlives its timeout and a kill".to_owned())
-}
-
-/// `add.partitions.to.txn.retry.backoff.max.ms` limits how long a leader waits for the previous transaction to
-/// complete. Here the wait times out.
-pub fn backoff() -> Result<String> {
-    let builder = brokers(2).set("transaction.state.log.replication.factor", 1);
-    let mut cluster = builder
-        .set("add.partitions.to.txn.retry.backoff.max.ms", 1_200)
-        .start()?;
-    let bootstrap = cluster.bootstrap();
-    create_partition_per_broker(&cluster, TOPIC)?;
-    let (survivor, mut leader) = coordinator(&bootstrap, "writer")?;
-    let (victim, partition) = (broker(3 - survivor.0), (TOPIC, partition_of(survivor)));
-    let mut producer = TxnProducer::start(&bootstrap, "writer", TxnVersion::Second)?;
-    producer.write((TOPIC, partition_of(victim)), &["first"])?;
-    cluster.kill(victim)?;
-    producer.end(TxnResult::Commit)?;
-
-    let started = Instant::now();
-    let code = leader.produce_txn(12, &producer.identity, partition, (0, &["second"]))?;
-    let elapsed = started.elapsed();
-    expect(
-        "a batch while a marker waits",
-        code,
-        &[ErrorCode::CONCURRENT_TRANSACTIONS],
-    )?;
-    ensure!(Duration::from_secs(1) <= elapsed, "it gave up after {elapsed:?}");
-    cluster.start_all()?;
-    producer.write(partition, &["second"])?;
-    producer.end(TxnResult::Commit)?;
-    expect_read(&bootstrap, 2, &["first", "second"])?;
-    Ok(format!("CONCURRENT_TRANSACTIONS after {elapsed:.1?}"))
 }

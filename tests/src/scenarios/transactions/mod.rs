@@ -2,14 +2,10 @@
 
 pub mod acls;
 pub mod coordinator;
-pub mod epochs;
-pub mod hanging;
 pub mod keys;
 pub mod limits;
 pub mod metrics;
 pub mod offsets;
-pub mod peers;
-pub mod reading;
 pub mod stalls;
 
 use std::time::Duration;
@@ -17,15 +13,14 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use wire::ErrorCode;
 
-use crate::cluster::{Cluster, ClusterBuilder, NodeId};
-use crate::load::read::for_each_record_with;
+use crate::cluster::{Cluster, ClusterBuilder};
 use crate::raw::Connection;
 use crate::raw::admin::{ConfigOp, resource};
 use crate::raw::requests::{NewTopic, code};
 use crate::raw::transactions::TopicPartition;
 use crate::{queries, wait};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The transaction coordinator's state topic.
 pub const TXN_STATE_TOPIC: &str = "__transaction_state";
@@ -60,7 +55,7 @@ pub fn start_with_topic(builder: ClusterBuilder) -> Result<(Cluster, String)> {
 }
 
 /// Creates a topic with one partition per broker: broker n has partition n − 1.
-fn create_partition_per_broker(cluster: &Cluster, topic: &str) -> Result<()> {
+pub fn create_partition_per_broker(cluster: &Cluster, topic: &str) -> Result<()> {
     let mut new = NewTopic::new(topic, -1, -1);
     new.assignment = (0..)
         .zip(cluster.brokers())
@@ -69,11 +64,8 @@ fn create_partition_per_broker(cluster: &Cluster, topic: &str) -> Result<()> {
     queries::create_topic(&cluster.bootstrap(), new)
 }
 
-fn partition_of(id: NodeId) -> i32 {
-    id.0.cast_signed() - 1
-}
-
-fn expect(what: &str, actual: ErrorCode, allowed: &[ErrorCode]) -> Result<()> {
+/// Fails unless `actual` is one of `allowed`.
+pub fn expect(what: &str, actual: ErrorCode, allowed: &[ErrorCode]) -> Result<()> {
     ensure!(
         allowed.contains(&actual),
         "{what}: {actual} instead of {allowed:?}"
@@ -81,36 +73,8 @@ fn expect(what: &str, actual: ErrorCode, allowed: &[ErrorCode]) -> Result<()> {
     Ok(())
 }
 
-/// Waits until librdkafka with `read_committed` reads exactly `expected` from the first `partitions` partitions of the
-/// topic. Any other value fails immediately.
-fn expect_read(bootstrap: &str, partitions: i32, expected: &[&str]) -> Result<()> {
-    let settings = [("isolation.level", "read_committed")];
-    let mut expected = expected.to_vec();
-    expected.sort_unstable();
-    let read = wait::until("what was committed", TIMEOUT, || {
-        let mut read = Vec::new();
-        for_each_record_with(
-            &bootstrap.into(),
-            &settings,
-            (TOPIC, partitions),
-            TIMEOUT,
-            |message| {
-                let value = rdkafka::Message::payload(message).unwrap_or_default();
-                read.push(String::from_utf8_lossy(value).into_owned());
-                Ok(())
-            },
-        )?;
-        let has_other = read.iter().any(|value| !expected.contains(&value.as_str()));
-        ensure!(has_other || expected.len() <= read.len(), "only {read:?}");
-        read.sort();
-        Ok(read)
-    })?;
-    ensure!(read == expected, "read {read:?} instead of {expected:?}");
-    Ok(())
-}
-
 /// Sets topic configs and waits until every broker has applied them.
-fn configure_topic(cluster: &Cluster, topic: &str, keys: &[(&str, &str)]) -> Result<()> {
+pub fn configure_topic(cluster: &Cluster, topic: &str, keys: &[(&str, &str)]) -> Result<()> {
     let changes: Vec<_> = keys
         .iter()
         .map(|(key, value)| (*key, ConfigOp::Set(value)))
@@ -130,7 +94,7 @@ fn configure_topic(cluster: &Cluster, topic: &str, keys: &[(&str, &str)]) -> Res
 }
 
 /// Shuts down every broker gracefully and restarts it with these settings.
-fn restart_with(cluster: &mut Cluster, keys: &[(&str, &str)]) -> Result<()> {
+pub fn restart_with(cluster: &mut Cluster, keys: &[(&str, &str)]) -> Result<()> {
     for id in cluster.brokers() {
         cluster.terminate(id)?;
         cluster.configure(id, keys)?;

@@ -18,7 +18,7 @@ use crate::raw::batch::Batch;
 use crate::raw::requests::code;
 use crate::{clients, http_probe, queries, wait};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs `millrace` with the addresses of all nodes of a cluster.
 #[derive(Clone)]

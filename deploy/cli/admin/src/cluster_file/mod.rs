@@ -1,0 +1,169 @@
+//! `millrace apply` and `millrace export`: topics, users, ACLs and quotas, declared in one YAML file.
+//!
+//! From the top layer down: the commands; `requests` talks to the cluster; `plan` computes the difference; `read`,
+//! `read_acls` and `write` convert between text and `model`; `fields` and `yaml` know the syntax.
+
+mod fields;
+mod model;
+mod plan;
+mod read;
+mod read_acls;
+mod requests;
+#[cfg(test)]
+mod tests;
+mod write;
+mod yaml;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use cli_client::client::Client;
+use cli_client::options::BootstrapArgs;
+use cli_io::command::CommandFuture;
+use cli_io::config_files::read_argument;
+use cli_io::error::CliError;
+use cli_io::terminal::progress::WaitReporter;
+use cli_io::terminal::table::pluralize;
+use cli_io::terminal::{self, Style, eprint, print, print_json};
+use metadata::config::Secret;
+use serde_json::json;
+
+use self::model::{ClusterSpec, PasswordSource};
+use self::plan::{Change, Plan};
+use self::yaml::Mistake;
+use crate::user::{password_from_file, password_from_variable};
+
+/// Options of `apply`.
+#[derive(Debug, Args)]
+pub struct ApplyArgs {
+    #[command(flatten)]
+    at: BootstrapArgs,
+    /// The cluster file, as `millrace export` writes it; - reads standard input.
+    #[arg(short, long, value_name = "FILE")]
+    file: PathBuf,
+    /// Show the difference without changing anything.
+    #[arg(long)]
+    dry_run: bool,
+    /// Also delete what the file does not list, in the sections that it has.
+    #[arg(long)]
+    prune: bool,
+    /// Set the passwords of existing users again. A changed password cannot be detected.
+    #[arg(long)]
+    reset_passwords: bool,
+}
+
+/// Prints the cluster as a file.
+///
+/// # Errors
+/// Fails if the cluster is unreachable or rejects a request.
+pub fn export(at: &BootstrapArgs, style: Style) -> CommandFuture<'_> {
+    Box::pin(export_file(at, style))
+}
+
+async fn export_file(at: &BootstrapArgs, style: Style) -> Result<(), CliError> {
+    let mut client = Client::connect(&at.conn_config()?).await?;
+    let text = write::write(&requests::read_state(&mut client, None).await?);
+    match style {
+        Style::Text => text.lines().for_each(print),
+        Style::Json => print_json(&json!({ "yaml": text })),
+    }
+    Ok(())
+}
+
+/// Shows the difference between the file and the cluster, and then removes it.
+///
+/// # Errors
+/// Returns a usage error (exit code 2) before any change if the file has a mistake or cannot be reached from the
+/// cluster's state. Fails if the cluster is unreachable or rejects a change.
+pub fn apply(args: &ApplyArgs, style: Style) -> CommandFuture<'_> {
+    Box::pin(apply_file(args, style))
+}
+
+async fn apply_file(args: &ApplyArgs, style: Style) -> Result<(), CliError> {
+    let wanted = read_file(&args.file)?;
+    let mut client = Client::connect(&args.at.conn_config()?).await?;
+    let current = requests::read_state(&mut client, Some(&wanted)).await?;
+    let Plan {
+        mut changes,
+        deletions: mut kept,
+        mut conflicts,
+    } = Plan::new(&current, &wanted, args.reset_passwords);
+    if current.acls.is_none() && wanted.acls.is_some_and(|acls| !acls.is_empty()) {
+        conflicts.push("the file has ACLs, but the cluster does not enforce any; set authorizer.class.name on every node".to_owned());
+    }
+    if args.prune {
+        changes.append(&mut kept);
+    }
+    let passwords = read_passwords(&changes, &args.file, &mut conflicts);
+    if !conflicts.is_empty() {
+        return Err(CliError::Usage(conflicts));
+    }
+    let [lines, kept] = [&changes, &kept].map(|list| list.iter().flat_map(Change::lines).collect::<Vec<_>>());
+    if style == Style::Text {
+        lines.iter().for_each(|line| print(line));
+        kept.iter()
+            .for_each(|line| print(&format!("only with --prune: {line}")));
+        terminal::check_stdout()?;
+    }
+    if !args.dry_run {
+        execute_all(&mut client, &changes, &passwords).await?;
+    }
+    match style {
+        Style::Json => print_json(&json!({ "changes": lines, "not_pruned": kept, "applied": !args.dry_run })),
+        Style::Text if lines.is_empty() => print("no changes"),
+        Style::Text if args.dry_run => print(&format!("{} would be made", pluralize(lines.len(), "change"))),
+        Style::Text => print(&format!("{} made", pluralize(lines.len(), "change"))),
+    }
+    Ok(())
+}
+
+fn read_file(path: &Path) -> Result<ClusterSpec, CliError> {
+    let text = read_argument(if path == "-" {
+        Path::new("/dev/stdin")
+    } else {
+        path
+    })?;
+    let locate =
+        |mistake: &Mistake| format!("{}, line {}: {}", path.display(), mistake.line, mistake.message);
+    let (spec, warnings) =
+        read::read(&text).map_err(|all| CliError::Usage(all.iter().map(locate).collect()))?;
+    warnings
+        .iter()
+        .for_each(|warning| eprint(&format!("warning: {}", locate(warning))));
+    Ok(spec)
+}
+
+/// Reads the passwords that the changes need, so that a missing one is found before the first change.
+fn read_passwords(changes: &[Change], file: &Path, problems: &mut Vec<String>) -> BTreeMap<String, Secret> {
+    let mut passwords = BTreeMap::new();
+    for change in changes {
+        let Change::SetUser(name, _, Some(source)) = change else {
+            continue;
+        };
+        let password = match source {
+            PasswordSource::File(path) => password_from_file(&file.parent().unwrap_or(file).join(path)),
+            PasswordSource::Variable(variable) => password_from_variable(variable),
+        };
+        match password {
+            Ok(password) => drop(passwords.insert(name.clone(), password)),
+            Err(reason) => problems.push(format!("user {name}: {reason}")),
+        }
+    }
+    passwords
+}
+
+async fn execute_all(
+    client: &mut Client,
+    changes: &[Change],
+    passwords: &BTreeMap<String, Secret>,
+) -> Result<(), CliError> {
+    let mut progress = WaitReporter::start();
+    for (done, change) in changes.iter().enumerate() {
+        progress.maybe_report(&format!("step {} of {}", done + 1, changes.len()));
+        requests::execute(client, change, passwords).await.map_err(|error| {
+            CliError::Failed(format!("{error}\nthe changes before this one were made; correct the cause and apply the file again"))
+        })?;
+    }
+    Ok(())
+}

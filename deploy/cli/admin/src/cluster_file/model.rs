@@ -1,0 +1,41 @@
+//! The content of a cluster file, which is also the shape in which the state of a cluster is compared with it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use cli_client::quotas::Limits;
+use cli_client::users::Credentials;
+use metadata::security::{Acl, QuotaEntity};
+
+/// A section is `None` if the file omits it. Such a section is neither read from the cluster nor pruned.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ClusterSpec {
+    pub topics: Option<BTreeMap<String, TopicSpec>>,
+    pub users: Option<BTreeMap<String, UserSpec>>,
+    pub acls: Option<BTreeSet<Acl>>,
+    pub quotas: Option<BTreeMap<QuotaEntity, Limits>>,
+}
+
+/// A topic. A number that is not given is the cluster's default for a new topic, and stays as it is otherwise.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TopicSpec {
+    pub partitions: Option<i32>,
+    pub replication_factor: Option<i16>,
+    pub configs: BTreeMap<String, String>,
+}
+
+/// A SCRAM user.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct UserSpec {
+    /// If empty, a new user gets both mechanisms and an existing user keeps its own.
+    pub credentials: Credentials,
+    pub password: Option<PasswordSource>,
+}
+
+/// The place where a password is kept. A cluster file never contains one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PasswordSource {
+    /// Relative to the cluster file.
+    File(PathBuf),
+    Variable(String),
+}

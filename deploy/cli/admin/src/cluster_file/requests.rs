@@ -1,0 +1,237 @@
+//! Reads the state of a cluster, and sends the request for each change.
+
+use std::collections::BTreeMap;
+
+use cli_client::client::Client;
+use cli_client::describe::{self, CHANGE_TIMEOUT_MS};
+use cli_client::errors::{check_write_error, collect_errors};
+use cli_client::{acls, quotas, users};
+use cli_io::error::CliError;
+use host::OsEntropy;
+use metadata::config::Secret;
+use metadata::security::AclFilter;
+use wire::messages::create_partitions::CreatePartitionsTopic;
+use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
+use wire::messages::delete_topics::DeleteTopicState;
+use wire::messages::incremental_alter_configs::{AlterConfigsResource, AlterableConfig};
+use wire::messages::{
+    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, IncrementalAlterConfigsRequest,
+};
+
+use super::model::{ClusterSpec, TopicSpec, UserSpec};
+use super::plan::Change;
+use crate::acl::args::exact_filter;
+use crate::config::target::{ConfigTarget, wire_resource};
+
+/// The number of topics or ACLs in one request, far below the limits of brokers.
+const ITEMS_PER_REQUEST: usize = 500;
+
+/// Reads the sections that `wanted` has, or all of them. The ACLs are `None` if the cluster has no authorizer.
+///
+/// # Errors
+/// The broker does not respond or returns an error.
+pub async fn read_state(client: &mut Client, wanted: Option<&ClusterSpec>) -> Result<ClusterSpec, CliError> {
+    let mut state = ClusterSpec::default();
+    if wanted.is_none_or(|it| it.topics.is_some()) {
+        state.topics = Some(read_topics(client).await?);
+    }
+    if wanted.is_none_or(|it| it.users.is_some()) {
+        let all = users::describe(client).await?.into_iter();
+        state.users = Some(
+            all.map(|(name, credentials)| {
+                (
+                    name,
+                    UserSpec {
+                        credentials,
+                        password: None,
+                    },
+                )
+            })
+            .collect(),
+        );
+    }
+    if wanted.is_none_or(|it| it.acls.is_some()) {
+        let found = acls::describe_if_enabled(client, &AclFilter::default()).await?;
+        state.acls = found.map(|found| found.acls.into_iter().collect());
+    }
+    if wanted.is_none_or(|it| it.quotas.is_some()) {
+        state.quotas = Some(quotas::describe(client).await?);
+    }
+    Ok(state)
+}
+
+async fn read_topics(client: &mut Client) -> Result<BTreeMap<String, TopicSpec>, CliError> {
+    let mut topics = describe::describe_all_topics(client).await?;
+    topics.retain(|topic| !topic.internal);
+    let mut found = BTreeMap::new();
+    for chunk in topics.chunks(ITEMS_PER_REQUEST) {
+        let names: Vec<String> = chunk.iter().map(|topic| topic.name.clone()).collect();
+        let mut configs = describe::topic_configs(client, &names, None).await?;
+        for topic in chunk {
+            let own = configs
+                .remove(&topic.name)
+                .into_iter()
+                .flatten()
+                .filter(|(_, config)| config.overridden);
+            // A partition has additional replicas while it is reassigned.
+            let factor = topic
+                .partitions
+                .iter()
+                .map(|partition| partition.replicas.len())
+                .min();
+            let spec = TopicSpec {
+                partitions: topic.partitions.len().try_into().ok(),
+                replication_factor: factor.and_then(|factor| factor.try_into().ok()),
+                configs: own
+                    .filter_map(|(key, config)| Some((key, config.value?)))
+                    .collect(),
+            };
+            found.insert(topic.name.clone(), spec);
+        }
+    }
+    Ok(found)
+}
+
+/// Makes one change.
+///
+/// # Errors
+/// The broker does not respond or returns an error.
+pub async fn execute(
+    client: &mut Client,
+    change: &Change,
+    passwords: &BTreeMap<String, Secret>,
+) -> Result<(), CliError> {
+    match change {
+        Change::CreateTopic(name, topic) => create_topic(client, name, topic).await,
+        Change::AddPartitions { topic, to, .. } => add_partitions(client, topic, *to).await,
+        Change::AlterConfigs(name, configs) => alter_configs(client, name, configs).await,
+        Change::DeleteTopic(name) => delete_topic(client, name).await,
+        Change::SetUser(name, credentials, _) => {
+            let random = || Secret::new(String::from_utf8_lossy(&sasl::generate_salt(&OsEntropy)));
+            users::set(
+                client,
+                name,
+                credentials,
+                &passwords.get(name).cloned().unwrap_or_else(random),
+            )
+            .await
+        }
+        Change::DeleteCredentials(name, mechanisms) => users::delete(client, name, mechanisms).await,
+        Change::AlterQuota { entity, key, to, .. } => quotas::alter(client, entity, &[(*key, *to)]).await,
+        Change::AddAcls(all) => {
+            for chunk in all.chunks(ITEMS_PER_REQUEST) {
+                acls::create(client, chunk)
+                    .await?
+                    .into_iter()
+                    .collect::<Result<(), _>>()?;
+            }
+            Ok(())
+        }
+        Change::DeleteAcls(all) => {
+            for chunk in all.chunks(ITEMS_PER_REQUEST) {
+                let filters: Vec<AclFilter> = chunk.iter().map(exact_filter).collect();
+                acls::delete(client, &filters)
+                    .await?
+                    .into_iter()
+                    .try_for_each(|result| result.map(drop))?;
+            }
+            Ok(())
+        }
+    }
+}
+
+async fn create_topic(client: &mut Client, name: &str, spec: &TopicSpec) -> Result<(), CliError> {
+    let configs = spec.configs.iter().map(|(key, value)| CreatableTopicConfig {
+        name: key.clone(),
+        value: Some(value.clone()),
+    });
+    let topic = CreatableTopic {
+        name: name.to_owned(),
+        num_partitions: spec.partitions.unwrap_or(-1),
+        replication_factor: spec.replication_factor.unwrap_or(-1),
+        assignments: Vec::new(),
+        configs: configs.collect(),
+    };
+    let request = CreateTopicsRequest {
+        topics: vec![topic],
+        timeout_ms: CHANGE_TIMEOUT_MS,
+        validate_only: false,
+    };
+    let (_, response) = client.call(7, &request).await?;
+    collect_errors(
+        response
+            .topics
+            .iter()
+            .map(|it| check_write_error(it.error_code, it.error_message.as_deref(), name)),
+    )
+}
+
+async fn add_partitions(client: &mut Client, name: &str, count: i32) -> Result<(), CliError> {
+    let topic = CreatePartitionsTopic {
+        name: name.to_owned(),
+        count,
+        assignments: None,
+    };
+    let request = CreatePartitionsRequest {
+        topics: vec![topic],
+        timeout_ms: CHANGE_TIMEOUT_MS,
+        validate_only: false,
+    };
+    let (_, response) = client.call(3, &request).await?;
+    collect_errors(
+        response
+            .results
+            .iter()
+            .map(|it| check_write_error(it.error_code, it.error_message.as_deref(), name)),
+    )
+}
+
+async fn alter_configs(
+    client: &mut Client,
+    name: &str,
+    configs: &BTreeMap<String, (Option<String>, Option<String>)>,
+) -> Result<(), CliError> {
+    const SET: i8 = 0;
+    const DELETE: i8 = 1;
+    let configs = configs.iter().map(|(key, (_, value))| AlterableConfig {
+        name: key.clone(),
+        config_operation: if value.is_some() { SET } else { DELETE },
+        value: value.clone(),
+    });
+    let (resource_type, resource_name) = wire_resource(&ConfigTarget::Topic(name.to_owned()));
+    let resource = AlterConfigsResource {
+        resource_type,
+        resource_name,
+        configs: configs.collect(),
+    };
+    let request = IncrementalAlterConfigsRequest {
+        resources: vec![resource],
+        validate_only: false,
+        ..Default::default()
+    };
+    let (_, response) = client.call(1, &request).await?;
+    collect_errors(
+        response
+            .responses
+            .iter()
+            .map(|it| check_write_error(it.error_code, it.error_message.as_deref(), name)),
+    )
+}
+
+async fn delete_topic(client: &mut Client, name: &str) -> Result<(), CliError> {
+    let request = DeleteTopicsRequest {
+        topics: vec![DeleteTopicState {
+            name: Some(name.to_owned()),
+            ..Default::default()
+        }],
+        topic_names: vec![name.to_owned()],
+        timeout_ms: CHANGE_TIMEOUT_MS,
+    };
+    let (_, response) = client.call(6, &request).await?;
+    collect_errors(
+        response
+            .responses
+            .iter()
+            .map(|it| check_write_error(it.error_code, it.error_message.as_deref(), name)),
+    )
+}

@@ -1,0 +1,108 @@
+//! The resource whose configuration is read or changed, and the broker to contact for it.
+
+use std::collections::BTreeMap;
+
+use cli_client::Cluster;
+use cli_client::client::Client;
+use cli_io::error::CliError;
+use ids::BrokerId;
+use metadata::record::ConfigResource;
+
+/// A configuration resource.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(alias = "ConfigResource")]
+pub enum ConfigTarget {
+    Topic(String),
+    Broker(i32),
+    /// The cluster-wide defaults for all brokers.
+    AllBrokers,
+    Group(String),
+    /// A client metrics subscription.
+    ClientMetrics(String),
+}
+
+impl ConfigTarget {
+    /// Returns the resource as the metadata names it.
+    pub fn resource(&self) -> ConfigResource {
+        match self.clone() {
+            Self::Topic(name) => ConfigResource::Topic(name),
+            Self::Broker(id) => ConfigResource::Broker(BrokerId(id)),
+            Self::AllBrokers => ConfigResource::ClusterDefault,
+            Self::Group(name) => ConfigResource::Group(name),
+            Self::ClientMetrics(name) => ConfigResource::ClientMetrics(name),
+        }
+    }
+}
+
+impl std::str::FromStr for ConfigTarget {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let bad = || {
+            format!(
+                "invalid target {text:?}; expected topic:NAME, broker:ID, brokers, group:NAME or \
+             client-metrics:NAME"
+            )
+        };
+        match text.split_once(':') {
+            Some(("topic", name)) if !name.is_empty() => Ok(Self::Topic(name.to_owned())),
+            Some(("group", name)) if !name.is_empty() => Ok(Self::Group(name.to_owned())),
+            Some(("client-metrics", name)) if !name.is_empty() => Ok(Self::ClientMetrics(name.to_owned())),
+            Some(("broker", id)) => id.parse().map(Self::Broker).map_err(|_| bad()),
+            None if text == "brokers" => Ok(Self::AllBrokers),
+            _ => Err(bad()),
+        }
+    }
+}
+
+impl std::fmt::Display for ConfigTarget {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Topic(name) => write!(f, "topic:{name}"),
+            Self::Broker(id) => write!(f, "broker:{id}"),
+            Self::AllBrokers => f.write_str("brokers"),
+            Self::Group(name) => write!(f, "group:{name}"),
+            Self::ClientMetrics(name) => write!(f, "client-metrics:{name}"),
+        }
+    }
+}
+
+/// Returns the resource's type code and name on the wire.
+pub fn wire_resource(target: &ConfigTarget) -> (i8, String) {
+    const TOPIC: i8 = 2;
+    const BROKER: i8 = 4;
+    const CLIENT_METRICS: i8 = 16;
+    const GROUP: i8 = 32;
+    match target {
+        ConfigTarget::Topic(name) => (TOPIC, name.clone()),
+        ConfigTarget::Broker(id) => (BROKER, id.to_string()),
+        ConfigTarget::AllBrokers => (BROKER, String::new()),
+        ConfigTarget::Group(name) => (GROUP, name.clone()),
+        ConfigTarget::ClientMetrics(name) => (CLIENT_METRICS, name.clone()),
+    }
+}
+
+/// Returns the only result of a response about one resource.
+pub fn single_result<'a, R>(target: &ConfigTarget, results: &'a [R]) -> Result<&'a R, CliError> {
+    let first = results.first();
+    first.ok_or_else(|| CliError::Failed(format!("{target}: the broker returned an empty response")))
+}
+
+/// Connects to the right broker: a broker's own configuration needs that broker, and any broker serves the rest.
+pub async fn client_for(cluster: &mut Cluster, target: &ConfigTarget) -> Result<Client, CliError> {
+    cluster.metadata(&[]).await?;
+    let known: BTreeMap<_, _> = cluster.brokers().clone();
+    match target {
+        ConfigTarget::Broker(id) => cluster.checkout(*id).await,
+        _ => {
+            let mut addresses = vec![cluster.any().address().clone()];
+            addresses.extend(
+                known
+                    .into_values()
+                    .filter(|item| *item != addresses[0])
+                    .collect::<Vec<_>>(),
+            );
+            Ok(Client::connect(&cluster.conn_config().with_brokers(addresses)).await?)
+        }
+    }
+}

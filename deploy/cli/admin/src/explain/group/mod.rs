@@ -1,0 +1,161 @@
+//! The coordinator's part of `millrace explain group`: the group's state, and why it is not stable.
+
+mod causes;
+mod sentences;
+mod share;
+mod streams;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use cli_client::Cluster;
+use cli_client::connection_config::ConnectionConfig;
+use cli_client::groups::{self, GroupDescription};
+use cli_client::share_groups::{self, SharePartition};
+use cli_io::address::Address;
+use cli_io::error::CliError;
+use metadata::explain::{Explanation, Finding, Health};
+use serde::Serialize;
+use wire::messages::share_group_describe::DescribedGroup;
+
+use causes::RebalanceCause;
+
+/// Timeout for describing a group.
+const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The number of causes that are put into words. A rebalance of a large group has one for nearly every member.
+const SENTENCES_MAX: usize = 20;
+
+/// A group's state and all causes of its rebalance, for `--json`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct GroupReport {
+    #[serde(rename = "type")]
+    kind: &'static str,
+    state: String,
+    causes: Vec<RebalanceCause>,
+    /// Present for a share group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    partitions: Option<Vec<SharePartition>>,
+}
+
+/// Adds what the coordinator reports to an explanation, or else why it reports nothing.
+pub async fn add_state(
+    explanation: &mut Explanation,
+    conn_config: &ConnectionConfig,
+    name: &str,
+) -> Option<GroupReport> {
+    match describe(conn_config, name).await {
+        Ok((description, _)) => Some(add_report(explanation, conn_config, name, &description).await),
+        Err(reason) => {
+            explanation.causes.push(finding(reason.to_string()));
+            None
+        }
+    }
+}
+
+/// Explains a group without the metadata history, which Apache Kafka's controllers do not serve.
+///
+/// # Errors
+/// Fails if the coordinator does not describe the group.
+pub async fn explain_without_controllers(
+    conn_config: &ConnectionConfig,
+    name: &str,
+) -> Result<(Explanation, GroupReport), CliError> {
+    let (description, coordinator) = describe(conn_config, name).await?;
+    let mut explanation = Explanation {
+        health: Health::Healthy,
+        state: finding(format!(
+            "group {name} is coordinated by the broker at {coordinator}"
+        )),
+        causes: Vec::new(),
+        next_step: None,
+    };
+    let report = add_report(&mut explanation, conn_config, name, &description).await;
+    Ok((explanation, report))
+}
+
+async fn describe(
+    conn_config: &ConnectionConfig,
+    name: &str,
+) -> Result<(GroupDescription, Address), CliError> {
+    let query = async {
+        let (description, coordinator) =
+            groups::describe(&mut Cluster::connect(conn_config).await?, name).await?;
+        description.check(name).map(|()| (description, coordinator))
+    };
+    let described = tokio::time::timeout(COORDINATOR_TIMEOUT, query).await;
+    described.map_err(|_| CliError::Failed("the group coordinator is not responding".to_owned()))?
+}
+
+async fn add_report(
+    explanation: &mut Explanation,
+    conn_config: &ConnectionConfig,
+    name: &str,
+    description: &GroupDescription,
+) -> GroupReport {
+    let mut report = add_description(explanation, name, description);
+    let GroupDescription::Share(group) = description else {
+        return report;
+    };
+    let query = async { share_groups::partitions(&mut Cluster::connect(conn_config).await?, name).await };
+    let (lines, next_step) = match tokio::time::timeout(COORDINATOR_TIMEOUT, query).await {
+        Ok(Ok(partitions)) => {
+            add_share_partitions(explanation, group, report.partitions.insert(partitions));
+            return report;
+        }
+        Ok(Err(reason)) => (vec![reason.to_string()], None),
+        Err(_) => (
+            vec!["the group's offsets cannot be read, so a share coordinator or a partition leader is not responding".to_owned()],
+            Some("run `millrace explain topic __share_group_state`".to_owned()),
+        ),
+    };
+    explanation.causes.extend(lines.into_iter().map(finding));
+    explanation.next_step = explanation.next_step.take().or(next_step);
+    report
+}
+
+/// Adds the records that hold back the partitions of a share group.
+pub fn add_share_partitions(
+    explanation: &mut Explanation,
+    group: &DescribedGroup,
+    partitions: &[SharePartition],
+) {
+    let (lines, next_step) = share::explain(group, partitions, SENTENCES_MAX);
+    explanation.causes.extend(lines.into_iter().map(finding));
+    explanation.next_step = explanation.next_step.take().or(next_step);
+}
+
+/// Adds the group's state, and the causes of its rebalance.
+pub fn add_description(
+    explanation: &mut Explanation,
+    name: &str,
+    description: &GroupDescription,
+) -> GroupReport {
+    let causes = causes::causes(description);
+    let (state, default_step) = sentences::state(name, description);
+    let mut lines = vec![state];
+    lines.extend(causes.iter().take(SENTENCES_MAX).map(sentences::cause));
+    if SENTENCES_MAX < causes.len() {
+        lines.push(format!(
+            "and {} more; --json lists all causes",
+            causes.len() - SENTENCES_MAX
+        ));
+    }
+    explanation.causes.extend(lines.into_iter().map(finding));
+    // A problem of the coordinator's partition comes first, because the group cannot rebalance until it is solved.
+    explanation.next_step = (explanation.next_step.take())
+        .or_else(|| causes.iter().find_map(sentences::next_step))
+        .or_else(|| default_step.map(str::to_owned));
+    GroupReport {
+        kind: description.kind(),
+        state: description.state().to_owned(),
+        causes,
+        partitions: None,
+    }
+}
+
+/// Returns a finding that no metadata change has caused.
+pub const fn finding(text: String) -> Finding {
+    Finding { text, origin: None }
+}

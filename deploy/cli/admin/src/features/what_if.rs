@@ -1,0 +1,147 @@
+//! `millrace features upgrade --what-if`. It needs only information that every release provides, so it works during a
+//! rolling restart. It names the affected clients of those brokers that list them.
+
+use std::collections::BTreeMap;
+
+use cli_client::connected_clients::{self, ConnectedClient};
+use cli_client::metadata_history::{HistoryDepth, MetadataHistory};
+use cli_client::options::ControllerArgs;
+use cli_io::error::CliError;
+use cli_io::terminal::{Style, eprint, print, print_json};
+use metadata::feature::{MIN_ISR_CONFIG, format_level};
+use metadata::what_if::UpgradePreview;
+use serde_json::{Value, json};
+
+use super::affected_clients::{self, affected, is_visible_to_clients};
+use super::groups;
+
+/// Simulates each upgrade to a level above the finalised one.
+///
+/// # Errors
+/// Returns [`CliError::Negative`] if a node blocks an upgrade.
+pub async fn run(at: &ControllerArgs, levels: &BTreeMap<&str, i16>, style: Style) -> Result<(), CliError> {
+    let quorum = &at.quorum().await?;
+    let image = MetadataHistory::open(quorum, HistoryDepth::Latest)
+        .await?
+        .replay(|_| {})
+        .await?;
+    if let Some((name, _)) = levels.iter().find(|(name, to)| **to < image.feature_level(name)) {
+        let now = format_level(name, image.feature_level(name));
+        return Err(CliError::Failed(format!(
+            "{name} is already at {now}; use `millrace features downgrade --dry-run` to test a lower level"
+        )));
+    }
+    let (controllers, raised) = (
+        quorum.supported_features(),
+        levels
+            .iter()
+            .filter(|(name, to)| image.feature_level(name) < **to),
+    );
+    // The first member is the active controller, if there is one.
+    let controller_min_isr = quorum.members[0].1.min_insync_replicas;
+    let results: Vec<UpgradePreview> = raised
+        .map(|(name, to)| UpgradePreview::new(&image, &controllers, controller_min_isr, name, *to))
+        .map(with_groups)
+        .collect();
+    let clients = match results.iter().any(is_visible_to_clients) {
+        true => list_clients(at).await,
+        false => Vec::new(),
+    };
+    let is_blocked = results.iter().any(|it| !it.blockers.is_empty());
+    match style {
+        Style::Json => print_json(&results.iter().map(|it| to_json(it, &clients)).collect::<Vec<_>>()),
+        Style::Text => {
+            results
+                .iter()
+                .flat_map(|it| lines(it, &clients))
+                .for_each(|line| print(&line));
+            print(match (results.is_empty(), is_blocked) {
+                (true, _) => "All features are already finalised at the requested levels.",
+                (_, true) => {
+                    "Nothing was changed. The upgrade is blocked until the problems above are resolved."
+                }
+                (_, false) => {
+                    "Nothing was changed; run the command without --what-if to finalise the upgrade."
+                }
+            });
+        }
+    }
+    if is_blocked {
+        Err(CliError::Negative)
+    } else {
+        Ok(())
+    }
+}
+
+/// Returns the clients that can be listed, and warns if those are not all.
+async fn list_clients(at: &ControllerArgs) -> Vec<ConnectedClient> {
+    let listed = match at.bootstrap.conn_config() {
+        Ok(conn_config) if at.names_brokers(&conn_config) => connected_clients::list(&conn_config).await,
+        _ => Err(CliError::Failed("no broker is named; add --bootstrap".to_owned())),
+    };
+    let (clients, failures) = listed.unwrap_or_else(|error| (Vec::new(), vec![error.to_string()]));
+    if let Some(reason) = failures.first() {
+        eprint(&format!("warning: affected clients may be missing: {reason}"));
+    }
+    clients
+}
+
+/// The preview knows only the metadata, and groups are not part of it.
+fn with_groups(mut preview: UpgradePreview) -> UpgradePreview {
+    let feature = groups::find_feature(&preview.feature).filter(|_| preview.from == 0);
+    preview.enables.extend(feature.map(|feature| feature.allows));
+    preview
+}
+
+fn turns_on(it: &UpgradePreview) -> Option<&'static str> {
+    groups::find_feature(&it.feature).map(|feature| feature.turns_on)
+}
+
+fn to_json(it: &UpgradePreview, clients: &[ConnectedClient]) -> Value {
+    let blockers: Vec<Value> = it
+        .blockers
+        .iter()
+        .map(|it| json!({ "node": it.node, "why": it.reason }))
+        .collect();
+    json!({
+        "feature": it.feature, "from": it.from, "to": it.to, "blockers": blockers, "reversible": it.downgrade_blockers.is_empty(),
+        "barred_by": it.downgrade_blockers, "left_changed": it.irreversible_changes, "allows": it.enables,
+        "min_insync_replicas": it.min_isr_written, "turns_on": turns_on(it), "clients": affected(it, clients),
+    })
+}
+
+fn lines(it: &UpgradePreview, clients: &[ConnectedClient]) -> Vec<String> {
+    let name = &it.feature;
+    let mut lines = vec![format!(
+        "{name}: from {} to {}",
+        format_level(name, it.from),
+        format_level(name, it.to)
+    )];
+    lines.extend(it.blockers.iter().map(|blocker| format!("  blocked: {blocker}")));
+    lines.extend(turns_on(it).map(|what| format!("  turns on {what}")));
+    lines.extend(affected_clients::lines(&affected(it, clients)));
+    lines.extend(it.min_isr_written.map(|value| {
+        format!("  sets {MIN_ISR_CONFIG}={value} for all brokers, the highest value that any node has")
+    }));
+    lines.extend(
+        it.downgrade_blockers
+            .iter()
+            .map(|reason| format!("  cannot be undone: {reason}")),
+    );
+    lines.extend(
+        it.irreversible_changes
+            .iter()
+            .map(|change| format!("  not reverted by a downgrade: {change}")),
+    );
+    if it.downgrade_blockers.is_empty() {
+        let until = match it.enables.is_empty() {
+            true => String::new(),
+            false => format!(", unless the cluster by then has {}", it.enables.join(", ")),
+        };
+        lines.push(format!(
+            "  can be undone with `millrace features downgrade --feature {name}={}`{until}",
+            format_level(name, it.from)
+        ));
+    }
+    lines
+}

@@ -1,0 +1,44 @@
+//! `millrace group list`: queries every broker for the groups that it coordinates.
+
+use cli_client::connection_config::ConnectionConfig;
+use cli_client::fan_out::BrokerFanOut;
+use cli_client::groups::{self, GroupListing, LIST_TIMEOUT};
+use cli_io::error::CliError;
+use cli_io::terminal::table::table;
+use cli_io::terminal::{Style, print, print_json};
+
+/// Lists the groups of all brokers that respond.
+///
+/// # Errors
+/// Fails after printing the list if a broker does not respond, because its groups are missing.
+pub async fn run(conn_config: &ConnectionConfig, style: Style) -> Result<(), CliError> {
+    let mut brokers = BrokerFanOut::connect(conn_config, LIST_TIMEOUT).await?;
+    let (groups, failures) = groups::list(&mut brokers).await;
+    let incomplete = |reason: &String| format!("the list may be incomplete: {reason}");
+    let missing: Vec<String> = failures.iter().map(incomplete).collect();
+    match style {
+        Style::Json => print_json(&groups),
+        Style::Text if groups.is_empty() && !missing.is_empty() => {}
+        Style::Text if groups.is_empty() => print("no groups"),
+        Style::Text => lines(&groups).iter().for_each(|line| print(line)),
+    }
+    match missing.is_empty() {
+        true => Ok(()),
+        false => Err(CliError::Failed(missing.join("\n"))),
+    }
+}
+
+fn lines(groups: &[GroupListing]) -> Vec<String> {
+    let dash = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".to_owned());
+    let row = |item: &GroupListing| {
+        vec![
+            item.group.clone(),
+            dash(&item.state),
+            dash(&item.kind),
+            item.protocol_type.clone(),
+            item.coordinator.to_string(),
+        ]
+    };
+    let rows: Vec<_> = groups.iter().map(row).collect();
+    table(&["group", "state", "type", "protocol", "coordinator"], &rows)
+}

@@ -1,0 +1,64 @@
+//! `millrace group`: lists, describes and deletes groups of all types, and resets their offsets.
+
+mod delete;
+pub mod describe;
+mod describe_share;
+mod list;
+pub mod members;
+pub mod reset;
+mod scope;
+
+use clap::Subcommand;
+use cli_client::Cluster;
+use cli_client::options::BootstrapArgs;
+use cli_io::command::CommandFuture;
+use cli_io::error::CliError;
+use cli_io::terminal::Style;
+
+/// Group subcommands.
+#[derive(Debug, Subcommand)]
+pub enum GroupCommand {
+    /// List the groups of all brokers.
+    List {
+        /// Connection options.
+        #[command(flatten)]
+        at: BootstrapArgs,
+    },
+    /// Show members and their assignments, committed offsets, log end offsets and lag. For a share group, show the
+    /// in-flight, redelivered and archived records.
+    Describe {
+        /// Connection options.
+        #[command(flatten)]
+        at: BootstrapArgs,
+        /// The groups to describe.
+        #[arg(required = true)]
+        groups: Vec<String>,
+    },
+    /// Reset the offsets of a group that has no members; without --execute, only show the plan.
+    ResetOffsets(reset::ResetArgs),
+    /// Delete groups that have no members, including their offsets.
+    Delete(delete::DeleteArgs),
+    /// Delete a group's offsets for topics that it no longer consumes.
+    DeleteOffsets(delete::DeleteOffsetsArgs),
+}
+
+/// Runs a `group` subcommand.
+///
+/// # Errors
+/// Fails if the cluster is unreachable or rejects the request.
+pub fn run(command: &GroupCommand, style: Style) -> CommandFuture<'_> {
+    Box::pin(execute(command, style))
+}
+
+async fn execute(command: &GroupCommand, style: Style) -> Result<(), CliError> {
+    match command {
+        GroupCommand::List { at } => list::run(&at.conn_config()?, style).await,
+        GroupCommand::Describe { at, groups } => {
+            let mut cluster = Cluster::connect(&at.conn_config()?).await?;
+            describe::run(&mut cluster, groups, style).await
+        }
+        GroupCommand::ResetOffsets(args) => reset::run(args, style).await,
+        GroupCommand::Delete(args) => delete::delete_groups(args, style).await,
+        GroupCommand::DeleteOffsets(args) => delete::delete_offsets(args, style).await,
+    }
+}

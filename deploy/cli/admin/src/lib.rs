@@ -1,0 +1,25 @@
+//! The commands that inspect and change a running cluster, each in its own module with its arguments.
+//! [`reassignment`] moves replicas for several of them.
+#![deny(clippy::unwrap_used)]
+
+pub mod acl;
+pub mod clients;
+pub mod cluster_file;
+pub mod config;
+pub mod controller;
+pub mod explain;
+pub mod features;
+pub mod group;
+pub mod keys;
+pub mod log_dump;
+pub mod metadata;
+pub mod mirror;
+pub mod partition;
+pub mod quota;
+pub mod ready;
+pub mod reassignment;
+pub mod status;
+pub mod store;
+pub mod topic;
+pub mod transaction;
+pub mod user;

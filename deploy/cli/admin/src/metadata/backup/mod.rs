@@ -1,0 +1,92 @@
+//! `millrace metadata backup`: `fetch` gets the metadata from the active controller, and `destination` stores it.
+
+mod destination;
+mod fetch;
+
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use cli_client::options::ControllerArgs;
+use cli_io::error::CliError;
+use cli_io::parse::parse_duration;
+use cli_io::terminal::table::{format_bytes, pluralize};
+use cli_io::terminal::{Style, eprint, print};
+use serde::Serialize;
+
+use super::backup_file::BackupSummary;
+use destination::{Destination, Stored};
+
+/// Options of `backup`.
+#[derive(Debug, Args)]
+pub struct BackupArgs {
+    /// The file to write, a directory for files with time-stamped names, or - for standard output.
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    #[command(flatten)]
+    cluster: ControllerArgs,
+    /// When FILE is a directory: keep the newest N backups of this cluster there, and delete the older ones.
+    #[arg(long, value_name = "N")]
+    keep: Option<NonZeroUsize>,
+    /// Maximum time to wait for an active controller.
+    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = parse_duration)]
+    timeout: Duration,
+}
+
+#[derive(Serialize)]
+struct Report {
+    #[serde(flatten)]
+    stored: Stored,
+    #[serde(flatten)]
+    backup: BackupSummary,
+}
+
+/// Takes a backup.
+///
+/// # Errors
+/// Fails if no controller is active, or the file cannot be written.
+pub async fn run(args: &BackupArgs, style: Style) -> Result<(), CliError> {
+    let destination = Destination::new(&args.file, args.keep)?;
+    let backup = fetch::fetch_backup(&args.cluster, args.timeout).await?;
+    let report = Report {
+        stored: destination.store(&backup)?,
+        backup: BackupSummary::new(&backup, backup.image().ok().as_ref()),
+    };
+    let output = if destination == Destination::Stdout {
+        eprint
+    } else {
+        print
+    };
+    match style {
+        Style::Json => output(&format!("{:#}", serde_json::json!(report))),
+        Style::Text => describe(&report).iter().for_each(|line| output(line)),
+    }
+    Ok(())
+}
+
+fn describe(Report { stored, backup }: &Report) -> Vec<String> {
+    let mut lines = vec![
+        format!("Backed up {}.", backup.origin()),
+        format!(
+            "Wrote {} to {}: {}.",
+            format_bytes(stored.size_bytes),
+            stored.file.as_deref().unwrap_or("standard output"),
+            backup.contents()
+        ),
+    ];
+    if !stored.deleted.is_empty() {
+        lines.push(format!(
+            "Deleted {}.",
+            pluralize(stored.deleted.len(), "older backup")
+        ));
+    }
+    if !stored.not_superseded.is_empty() {
+        lines.push(format!(
+            "Kept {} that this one does not supersede (unreadable, newer, or of another cluster), such as {}.",
+            pluralize(stored.not_superseded.len(), "backup"),
+            stored.not_superseded[0]
+        ));
+    }
+    lines
+}

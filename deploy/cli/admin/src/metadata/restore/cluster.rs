@@ -1,0 +1,71 @@
+//! `millrace cluster restore`: restores a cluster from the newest metadata copy in its object store.
+//!
+//! This module must not write to the store. The brokers seal and replay the WALs themselves.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use cli_io::command::CommandFuture;
+use cli_io::error::CliError;
+use cli_io::node::load_config;
+use cli_io::parse::parse_duration;
+use cli_io::terminal::{Style, print};
+
+use super::{RestoreOptions, restore, store_copy};
+use crate::store::open_store;
+
+/// The subcommands of `cluster`.
+#[derive(Debug, Subcommand)]
+pub enum ClusterCommand {
+    /// Restore the metadata and the diskless topics from the object store, after all nodes are lost.
+    ///
+    /// First stop every node of the old cluster, and start all controllers with empty directories. Start the brokers once
+    /// the controllers are restored. Without --execute, this only shows the plan.
+    Restore(ClusterRestoreArgs),
+}
+
+/// Options of `cluster restore`.
+#[derive(Debug, Args)]
+pub struct ClusterRestoreArgs {
+    /// A broker's configuration file, whose object.store.* keys name the store. MILLRACE_CONF_* variables override it.
+    #[arg(long, value_name = "FILE", requires = "controllers")]
+    store_config: PathBuf,
+    /// Time to watch the store for writes of the old cluster.
+    #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = parse_duration)]
+    observe: Duration,
+    #[command(flatten)]
+    options: RestoreOptions,
+}
+
+/// Shows the plan of a restore, and executes it if requested.
+///
+/// # Errors
+/// Fails if the store has no usable copy, a cluster still writes to it, or the restore fails.
+pub fn run(command: &ClusterCommand, style: Style) -> CommandFuture<'_> {
+    Box::pin(execute(command, style))
+}
+
+async fn execute(command: &ClusterCommand, style: Style) -> Result<(), CliError> {
+    let ClusterCommand::Restore(args) = command;
+    let path = &args.store_config;
+    let text = host::read_config_file(path)
+        .map_err(|error| CliError::Usage(vec![format!("--store-config {}: {error}", path.display())]))?;
+    let config = load_config(&text, &[]).map_err(CliError::Usage)?;
+    let (store, _) = open_store(&config, "pass a broker's file with --store-config")?;
+    let copy = store_copy::download(&store, async { tokio::time::sleep(args.observe).await }).await?;
+    restore(&args.options, Some(copy), style).await?;
+    if style == Style::Text {
+        print(match args.options.execute {
+            true => {
+                "Diskless partitions get leaders once every registered broker has started. Remove a broker that will not \
+                 return with `millrace broker drain ID`, and check the cluster with `millrace status`."
+            }
+            false => {
+                "An idle cluster writes nothing to the store, so make sure that every old node has stopped. Then add \
+                 --execute, and start the brokers once the controllers are restored."
+            }
+        });
+    }
+    Ok(())
+}

@@ -1,0 +1,260 @@
+//! `millrace metadata restore`: continues a cluster from older metadata, which is either a backup or what the controllers
+//! already have.
+//!
+//! `source` loads a backup, `targets` finds the controllers for it, and `seed` sends it to them. `losses` compares the
+//! metadata with what the brokers have, and `brokers` lets them rejoin. `cluster` is `millrace cluster restore`, for which
+//! `store_copy` downloads the backup.
+
+mod brokers;
+pub mod cluster;
+mod losses;
+mod older_metadata;
+mod seed;
+mod source;
+mod store_copy;
+mod targets;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use cli_client::options::BootstrapArgs;
+use cli_io::address::Address;
+use cli_io::error::CliError;
+use cli_io::parse::{CommaList, flatten_lists, parse_duration};
+use cli_io::terminal::table::{format_ids, pluralize};
+use cli_io::terminal::{Style, escape_control, print, print_json};
+use ids::BrokerId;
+use metadata::image::Image;
+use millrace_proto::backup::Backup;
+use millrace_proto::v1::{AcceptRequest, Inventory};
+use serde_json::json;
+
+use losses::{Losses, UnknownTopic};
+use older_metadata::OlderMetadata;
+
+/// Running brokers report within this time.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time to wait for elections if brokers are missing, some of which may then never take place.
+const PARTIAL_REJOIN_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Options of `restore`.
+#[derive(Debug, Args)]
+pub struct RestoreArgs {
+    /// The backup, or - for standard input. Without it, the cluster continues from the metadata that the controllers have.
+    #[arg(value_name = "FILE", requires = "controllers")]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    options: RestoreOptions,
+}
+
+/// The options that `metadata restore` and `cluster restore` share.
+#[derive(Debug, Args)]
+struct RestoreOptions {
+    /// The controllers: comma-separated HOST:PORT. The other voters are discovered.
+    #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS")]
+    controllers: Vec<CommaList<Address>>,
+    #[command(flatten)]
+    bootstrap: BootstrapArgs,
+    /// Set aside the topics that only the brokers know, and keep the older topic configurations and replica assignments.
+    #[arg(long)]
+    no_adopt: bool,
+    /// Also adopt these topics from logs that the brokers have set aside: comma-separated names.
+    #[arg(long, value_name = "TOPIC", value_delimiter = ',')]
+    adopt_set_aside: Vec<String>,
+    /// Continue without the brokers that do not report. Topics that only they have are set aside when they return.
+    #[arg(long)]
+    without_missing_brokers: bool,
+    /// Perform the restore; without this flag, only show the plan.
+    #[arg(long)]
+    execute: bool,
+    /// Maximum time to wait at each step: for the controllers, for the brokers' reports, and for the brokers to serve.
+    #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = parse_duration)]
+    timeout: Duration,
+}
+
+impl RestoreOptions {
+    fn adopts(&self, topic: &UnknownTopic) -> bool {
+        match topic.is_set_aside {
+            true => self.adopt_set_aside.contains(&topic.name),
+            false => !self.no_adopt,
+        }
+    }
+}
+
+/// Shows the plan of a restore, and executes it if requested.
+///
+/// # Errors
+/// Fails if the file is not a usable backup, a controller cannot take it, or the cluster does not serve afterwards.
+pub async fn run(args: &RestoreArgs, style: Style) -> Result<(), CliError> {
+    let backup = args.file.as_deref().map(source::load).transpose()?;
+    restore(&args.options, backup, style).await
+}
+
+async fn restore(
+    args: &RestoreOptions,
+    backup: Option<(Backup, Image)>,
+    style: Style,
+) -> Result<(), CliError> {
+    let say = |line: &str| {
+        if style == Style::Text {
+            print(line);
+        }
+    };
+    let (config, addresses) = (args.bootstrap.conn_config()?, flatten_lists(&args.controllers));
+    let mut older = match backup {
+        Some(backup) => {
+            OlderMetadata::from_backup(backup, config.with_brokers(addresses), args.timeout, &say).await?
+        }
+        None => OlderMetadata::from_quorum(&config, addresses).await?,
+    };
+    let (mut inventories, mut losses) = older.compare(REPORT_TIMEOUT).await?;
+    losses
+        .lines(|topic| args.adopts(topic))
+        .iter()
+        .for_each(|line| say(line));
+    check_selection(args, &losses)?;
+    let mut outcome = Ok(());
+    if args.execute {
+        older.seed(args.timeout, &say).await?;
+        if !losses.missing.is_empty() && !args.without_missing_brokers {
+            say(&format!(
+                "Waiting for the brokers ({}); start them now.",
+                format_ids(&losses.missing)
+            ));
+            // A broker that was started against the empty controllers has exited, and may be back by now.
+            (inventories, losses) = older.compare(args.timeout).await?;
+            check_none_missing(&losses)?;
+            losses
+                .lines(|topic| args.adopts(topic))
+                .iter()
+                .for_each(|line| say(line));
+        }
+        if !args.without_missing_brokers {
+            check_none_unreadable(&losses)?;
+        }
+        let image = accept(args, &older, inventories, &losses).await?;
+        outcome = report(args, &image, &losses, &say);
+    } else {
+        plan_lines(args, &older, &losses)
+            .iter()
+            .for_each(|line| say(line));
+    }
+    if style == Style::Json {
+        let mut value = older.to_json();
+        (value["brokers"], value["executed"]) = (json!(losses), json!(args.execute));
+        print_json(&value);
+    }
+    outcome
+}
+
+fn check_selection(args: &RestoreOptions, losses: &Losses) -> Result<(), CliError> {
+    let is_found = |name: &&String| losses.topics.iter().any(|topic| topic.name == **name);
+    match args.adopt_set_aside.iter().find(|name| !is_found(name)) {
+        Some(name) if losses.missing.is_empty() => Err(CliError::Failed(format!(
+            "no broker has set aside a partition of {} that the metadata lacks; nothing was changed",
+            escape_control(name)
+        ))),
+        _ => Ok(()),
+    }
+}
+
+fn check_none_missing(losses: &Losses) -> Result<(), CliError> {
+    match losses.missing.is_empty() {
+        true => Ok(()),
+        false => Err(CliError::Failed(format!(
+            "the brokers are still rejected, because these have not reported: {}. Start them, and run \
+             `millrace metadata restore --execute` without a file. If they are lost, add --without-missing-brokers",
+            format_ids(&losses.missing)
+        ))),
+    }
+}
+
+fn check_none_unreadable(losses: &Losses) -> Result<(), CliError> {
+    match losses.unreadable.is_empty() {
+        true => Ok(()),
+        false => Err(CliError::Failed(format!(
+            "the brokers are still rejected, because these cannot read all of their logs: {}. Repair their disks, restart them, \
+             and run `millrace metadata restore --execute` without a file. If the disks are lost, \
+             add --without-missing-brokers",
+            format_ids(&losses.unreadable)
+        ))),
+    }
+}
+
+fn plan_lines(args: &RestoreOptions, older: &OlderMetadata, losses: &Losses) -> Vec<String> {
+    let mut lines: Vec<String> = older.seed_plan().into_iter().collect();
+    if !losses.diverged.is_empty() {
+        lines.push(format!(
+            "With --execute, the brokers ({}) restart and rejoin, and each partition continues from its best log.",
+            format_ids(&losses.diverged)
+        ));
+    } else if losses.topics.iter().any(|topic| args.adopts(topic)) {
+        lines.push("With --execute, the topics are adopted.".to_owned());
+    }
+    lines
+}
+
+async fn accept(
+    args: &RestoreOptions,
+    older: &OlderMetadata,
+    inventories: Vec<Inventory>,
+    losses: &Losses,
+) -> Result<Image, CliError> {
+    let request = AcceptRequest {
+        inventories,
+        adopt_served: !args.no_adopt,
+        adopt_set_aside: args.adopt_set_aside.clone(),
+    };
+    brokers::accept(&older.controllers, &request, args.timeout).await?;
+    let timeout = match (losses.missing.is_empty(), losses.reported.is_empty()) {
+        (true, _) => args.timeout,
+        (false, false) => args.timeout.min(PARTIAL_REJOIN_TIMEOUT),
+        (false, true) => Duration::ZERO,
+    };
+    brokers::wait_until_serving(&older.controllers, &reporters(losses), timeout).await
+}
+
+fn reporters(losses: &Losses) -> BTreeSet<BrokerId> {
+    losses.reported.iter().copied().map(BrokerId).collect()
+}
+
+fn report(
+    args: &RestoreOptions,
+    image: &Image,
+    losses: &Losses,
+    say: &impl Fn(&str),
+) -> Result<(), CliError> {
+    let mut problems = Vec::new();
+    for topic in losses.topics.iter().filter(|topic| args.adopts(topic)) {
+        let name = escape_control(&topic.name);
+        match image.topics.contains_key(&topic.id) {
+            true => say(&format!("Adopted {name}.")),
+            false => problems.push(format!(
+                "{name} ({}) stays set aside, because another topic has its name; delete that topic, and run this command \
+                 with --adopt-set-aside {name}",
+                topic.id
+            )),
+        }
+    }
+    if !brokers::is_serving(image, &reporters(losses)) {
+        let waiting = format!(
+            "The rollback is accepted, and the election still waits for brokers in {}; `millrace explain` names the next step.",
+            pluralize(image.rollback.deferred.len(), "partition")
+        );
+        match losses.missing.is_empty() {
+            true => problems.push(waiting),
+            false => say(&waiting),
+        }
+    } else if !losses.reported.is_empty() {
+        say(&format!(
+            "The brokers ({}) are serving.",
+            format_ids(&losses.reported)
+        ));
+    }
+    match problems.is_empty() {
+        true => Ok(()),
+        false => Err(CliError::Failed(problems.join("\n"))),
+    }
+}

@@ -1,0 +1,162 @@
+//! The metadata that a restore continues from: a backup, or what the controllers have.
+
+use std::time::Duration;
+
+use cli_client::connection_config::ConnectionConfig;
+use cli_client::metadata_history::{HistoryDepth, MetadataHistory};
+use cli_client::quorum::Quorum;
+use cli_io::address::Address;
+use cli_io::error::CliError;
+use cli_io::terminal::table::format_ids;
+use cli_io::terminal::times::format_duration;
+use host::{Clock as _, OsClock};
+use metadata::image::Image;
+use millrace_proto::backup::Backup;
+use millrace_proto::v1::Inventory;
+use serde_json::{Value, json};
+
+use super::brokers;
+use super::losses::{Losses, expected_brokers};
+use super::seed::SeedPlan;
+use crate::metadata::backup_file::BackupSummary;
+
+/// The metadata, and the controllers that have it or will get it.
+pub struct OlderMetadata {
+    /// Its `brokers` are the addresses of the controllers.
+    pub controllers: ConnectionConfig,
+    image: Image,
+    cluster_id: String,
+    founding_id: String,
+    /// The controller that collects the inventories. Only the active one reaches brokers that have a session.
+    collector: Address,
+    backup: Option<PendingBackup>,
+}
+
+struct PendingBackup {
+    plan: SeedPlan,
+    summary: BackupSummary,
+    age_ms: i64,
+    /// The active controller, once the backup is restored.
+    active: Option<i32>,
+}
+
+impl OlderMetadata {
+    /// Checks that the controllers can take a backup.
+    ///
+    /// # Errors
+    /// Fails if a controller cannot take it.
+    pub async fn from_backup(
+        (backup, image): (Backup, Image),
+        controllers: ConnectionConfig,
+        timeout: Duration,
+        say: &impl Fn(&str),
+    ) -> Result<Self, CliError> {
+        let summary = BackupSummary::new(&backup, Some(&image));
+        let age_ms = OsClock::new().wall().0.saturating_sub(backup.created_ms).max(0);
+        say(&format!(
+            "The backup is of {}, and {} old.",
+            summary.origin(),
+            format_duration(age_ms)
+        ));
+        say(&format!("It has {}.", summary.contents()));
+        let plan = SeedPlan::prepare(&controllers, &backup, timeout).await?;
+        Ok(OlderMetadata {
+            controllers: controllers.with_brokers(plan.addresses()),
+            image,
+            cluster_id: backup.cluster_id.clone(),
+            founding_id: plan.founding_id().to_owned(),
+            collector: plan.addresses().swap_remove(0),
+            backup: Some(PendingBackup {
+                plan,
+                summary,
+                age_ms,
+                active: None,
+            }),
+        })
+    }
+
+    /// Loads the metadata of a running quorum.
+    ///
+    /// # Errors
+    /// Fails if no controller is active.
+    pub async fn from_quorum(config: &ConnectionConfig, addresses: Vec<Address>) -> Result<Self, CliError> {
+        let quorum = Quorum::discover(config, addresses).await?;
+        let (collector, status) = quorum.members[0].clone();
+        if !status.active {
+            return Err(CliError::Failed(
+                "no controller is active; `millrace explain` names the next step".to_owned(),
+            ));
+        }
+        let history = MetadataHistory::open(&quorum, HistoryDepth::Latest).await?;
+        Ok(OlderMetadata {
+            controllers: config.with_brokers(
+                quorum
+                    .members
+                    .iter()
+                    .map(|(address, _)| address.clone())
+                    .collect(),
+            ),
+            image: history.replay(|_| {}).await?,
+            cluster_id: status.cluster_id,
+            founding_id: status.founding.unwrap_or_default(),
+            collector,
+            backup: None,
+        })
+    }
+
+    /// Collects the brokers' inventories, and compares them with the metadata.
+    ///
+    /// # Errors
+    /// Fails if the controller does not respond.
+    pub async fn compare(&mut self, timeout: Duration) -> Result<(Vec<Inventory>, Losses), CliError> {
+        let (collector, expected) = (
+            (&self.collector, &self.controllers),
+            expected_brokers(&self.image, &[]),
+        );
+        let inventories = brokers::collect(collector, &self.cluster_id, &expected, timeout).await?;
+        if self.backup.is_none() {
+            // Brokers that follow these controllers have moved on meanwhile, and must not seem to be ahead.
+            *self = Self::from_quorum(&self.controllers, self.controllers.brokers.clone()).await?;
+        }
+        let decoded: Result<Vec<_>, _> = inventories
+            .iter()
+            .map(|it| it.decode_for(&self.founding_id))
+            .collect();
+        let decoded = decoded
+            .map_err(|problem| CliError::Failed(format!("a broker's report is invalid: {problem}")))?;
+        Ok((inventories, Losses::new(&self.image, &decoded)))
+    }
+
+    /// Describes what [`Self::seed`] would do, if anything.
+    pub fn seed_plan(&self) -> Option<String> {
+        let voters = format_ids(&self.backup.as_ref()?.plan.voter_ids());
+        Some(format!(
+            "With --execute, the controllers ({voters}) restart from the backup."
+        ))
+    }
+
+    /// Restarts the controllers from the backup, if there is one.
+    ///
+    /// # Errors
+    /// As [`SeedPlan::execute`].
+    pub async fn seed(&mut self, timeout: Duration, say: &impl Fn(&str)) -> Result<(), CliError> {
+        if let Some(backup) = &mut self.backup {
+            let active = backup.plan.execute(timeout).await?;
+            let voters = format_ids(&backup.plan.voter_ids());
+            say(&format!(
+                "Restored the controllers ({voters}); controller {} is active.",
+                active.state.id
+            ));
+            (backup.active, self.collector) = (Some(active.state.id), active.address);
+        }
+        Ok(())
+    }
+
+    /// Returns the fields of the JSON output that describe the backup.
+    pub fn to_json(&self) -> Value {
+        self.backup.as_ref().map_or_else(
+            || json!({}),
+            |it| json!({ "backup": it.summary, "age_ms": it.age_ms, "voters": it.plan.voter_ids(), "active": it.active }),
+        )
+    }
+}

@@ -1,0 +1,96 @@
+//! `millrace mirror create`, `update`, `pause`, `resume` and `delete`.
+
+use cli_client::mirrors;
+use cli_io::error::CliError;
+use cli_io::terminal::{Style, print, print_json};
+use metadata::mirror::{MirrorAction, MirrorSettings};
+
+use super::args::{MirrorArgs, SettingsArgs, UpdateArgs, connect};
+
+/// Returns the checked settings of a new mirror.
+pub(super) fn new_settings(args: &SettingsArgs) -> Result<MirrorSettings, CliError> {
+    if args.topic.is_empty() && args.include.is_none() {
+        return Err(CliError::Usage(vec![
+            "choose topics with --topic NAME, or with --include '.*' for all".to_owned(),
+        ]));
+    }
+    let settings = args.applied_to(MirrorSettings {
+        client: args.source.client_keys()?,
+        ..MirrorSettings::default()
+    });
+    settings
+        .validate()
+        .map_err(|reason| CliError::Usage(vec![reason]))?;
+    Ok(settings)
+}
+
+pub(super) async fn create(mirror: &MirrorArgs, args: &SettingsArgs, style: Style) -> Result<(), CliError> {
+    apply(
+        mirror,
+        MirrorAction::Create(new_settings(args)?),
+        "running",
+        style,
+    )
+    .await?;
+    if style == Style::Text {
+        print(&format!(
+            "`millrace mirror status {}` shows its progress",
+            mirror.name
+        ));
+    }
+    Ok(())
+}
+
+pub(super) async fn update(args: &UpdateArgs, style: Style) -> Result<(), CliError> {
+    let current = mirrors::describe_one(
+        &mut connect(&args.mirror.bootstrap).await?,
+        &args.mirror.name,
+        false,
+    )
+    .await?;
+    let (mut settings, source) = (
+        args.settings
+            .applied_to(MirrorSettings::clone(&current.mirror.settings)),
+        &args.settings.source,
+    );
+    // The client keys are replaced as a whole, and an address alone must not turn TLS off.
+    let protocol = settings
+        .client
+        .get("security.protocol")
+        .map(|it| it.reveal().trim().to_ascii_uppercase());
+    if let Some(protocol) =
+        protocol.filter(|it| it != "PLAINTEXT" && source.is_given() && source.source_config.is_none())
+    {
+        return Err(CliError::Usage(vec![format!(
+            "the source uses {protocol}, so --source needs --source-config too"
+        )]));
+    }
+    settings.client = source
+        .is_given()
+        .then(|| source.client_keys())
+        .transpose()?
+        .unwrap_or_default();
+    settings.throttle.take_if(|_| args.no_throttle);
+    settings.copies_acls &= !args.no_acls;
+    apply(&args.mirror, MirrorAction::Update(settings), current.state, style).await
+}
+
+/// Sends an action, and prints the state that the mirror has afterwards.
+pub(super) async fn apply(
+    mirror: &MirrorArgs,
+    action: MirrorAction,
+    state: &str,
+    style: Style,
+) -> Result<(), CliError> {
+    mirrors::alter(
+        connect(&mirror.bootstrap).await?.cluster.any(),
+        &mirror.name,
+        action,
+    )
+    .await?;
+    match style {
+        Style::Json => print_json(&serde_json::json!({ "name": mirror.name, "state": state })),
+        Style::Text => print(&format!("mirror {} is {state}", mirror.name)),
+    }
+    Ok(())
+}

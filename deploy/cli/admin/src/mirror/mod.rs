@@ -1,0 +1,60 @@
+//! `millrace mirror`: copies topics from another cluster at the same offsets, and makes them writable at the cutover.
+
+mod args;
+mod change;
+mod plan;
+mod promote;
+mod source;
+mod status;
+mod verify;
+
+use metadata::mirror::{MirrorAction, MirrorState};
+
+pub use self::args::MirrorCommand;
+use cli_io::command::CommandFuture;
+use cli_io::error::CliError;
+use cli_io::terminal::Style;
+
+/// Runs a subcommand.
+///
+/// # Errors
+/// Fails if a cluster is unreachable or rejects the command.
+pub fn run(command: &MirrorCommand, style: Style) -> CommandFuture<'_> {
+    Box::pin(execute(command, style))
+}
+
+async fn execute(command: &MirrorCommand, style: Style) -> Result<(), CliError> {
+    match command {
+        MirrorCommand::Plan { settings, bootstrap } => plan::run(settings, bootstrap, style).await,
+        MirrorCommand::Create { mirror, settings } => change::create(mirror, settings, style).await,
+        MirrorCommand::Update(args) => change::update(args, style).await,
+        MirrorCommand::Status(args) => status::run(args, style).await,
+        MirrorCommand::Pause(mirror) => {
+            change::apply(
+                mirror,
+                MirrorAction::SetState(MirrorState::Paused),
+                "paused",
+                style,
+            )
+            .await
+        }
+        MirrorCommand::Resume(mirror) => {
+            change::apply(
+                mirror,
+                MirrorAction::SetState(MirrorState::Running),
+                "running",
+                style,
+            )
+            .await
+        }
+        MirrorCommand::Verify(args) => verify::run(args, style).await,
+        MirrorCommand::Promote(args) => promote::run(args, style).await,
+        MirrorCommand::Delete {
+            mirror,
+            delete_topics,
+        } => {
+            let deletes_topics = *delete_topics;
+            change::apply(mirror, MirrorAction::Delete { deletes_topics }, "deleted", style).await
+        }
+    }
+}

@@ -1,0 +1,400 @@
+//! `millrace mirror plan`: what a mirror would copy, and what would not follow.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cli_client::describe::{self, TopicView};
+use cli_client::fan_out::BrokerFanOut;
+use cli_client::fetch::{FETCH_VERSION, FetchLimits, fetch_request};
+use cli_client::offsets::{self, IsolationLevel, OffsetSpec};
+use cli_client::options::BootstrapArgs;
+use cli_client::{Cluster, acls, groups, quotas, sizes, users};
+use cli_io::error::CliError;
+use cli_io::terminal::progress::WaitReporter;
+use cli_io::terminal::table::{format_bytes, pluralize, table};
+use cli_io::terminal::{Style, print, print_json};
+use metadata::feature::RequiredLevel;
+use metadata::mirror::MirrorSettings;
+use metadata::security::AclFilter;
+use mirror::configs::{ConfigLevel, SourceConfig};
+use serde::Serialize;
+use wire::batch::{BatchError, BatchHeader};
+use wire::messages::ApiVersionsRequest;
+use wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use wire::{ApiKey, ErrorCode};
+
+use super::args::{SettingsArgs, connect};
+use super::change::new_settings;
+use super::source::at_source;
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+const TOPIC_RESOURCE: i8 = 2;
+/// The first Fetch version that reports where two logs diverge.
+const FETCH_VERSION_MIN: i16 = 12;
+const ONE_BATCH: FetchLimits = FetchLimits {
+    max_wait_ms: 0,
+    partition_bytes: 1,
+    response_bytes: 1,
+};
+
+#[derive(Default, Serialize)]
+struct Plan {
+    topics: Vec<PlannedTopic>,
+    /// The number of groups whose offsets would follow.
+    groups: usize,
+    /// What does not follow, or differs afterwards.
+    warnings: Vec<String>,
+    /// What keeps the mirror from copying everything that is selected.
+    blockers: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct PlannedTopic {
+    topic: String,
+    partitions: usize,
+    /// Compaction and transaction markers make the number of records smaller.
+    offsets: i64,
+    /// The size of one replica on the source's disks. `None` if the source does not report it.
+    bytes: Option<u64>,
+}
+
+pub(super) async fn run(
+    args: &SettingsArgs,
+    bootstrap: &BootstrapArgs,
+    style: Style,
+) -> Result<(), CliError> {
+    let settings = new_settings(args)?;
+    let mut local = connect(bootstrap).await?;
+    let mut source = BrokerFanOut::connect(&args.source.conn_config("")?, REQUEST_TIMEOUT)
+        .await
+        .map_err(at_source)?;
+    let mut plan = Plan::default();
+    let topics = plan
+        .add_topics(&mut source.cluster, &settings)
+        .await
+        .map_err(at_source)?;
+    plan.check_configs(&mut source.cluster, &topics, &settings)
+        .await
+        .map_err(at_source)?;
+    plan.check_groups(&mut source, &settings).await;
+    plan.check_security(&mut source.cluster, &settings).await;
+    plan.check_this_cluster(&mut local.cluster, &topics, &settings)
+        .await?;
+    match style {
+        Style::Json => print_json(&plan),
+        Style::Text => plan.render().iter().for_each(|line| print(line)),
+    }
+    if plan.blockers.is_empty() {
+        Ok(())
+    } else {
+        Err(CliError::Negative)
+    }
+}
+
+impl Plan {
+    async fn add_topics(
+        &mut self,
+        source: &mut Cluster,
+        settings: &MirrorSettings,
+    ) -> Result<Vec<TopicView>, CliError> {
+        if source
+            .any()
+            .usable_version(ApiKey::Fetch, FETCH_VERSION)
+            .is_none_or(|it| it.0 < FETCH_VERSION_MIN)
+        {
+            self.blockers
+                .push("the source is older than Kafka 2.8; upgrade it first".to_owned());
+        }
+        let selection = settings.selection().map_err(CliError::Failed)?;
+        let mut topics = describe::describe_all_topics(source.any()).await?;
+        topics.retain(|it| selection.has_topic(&it.name));
+        let missing = settings
+            .topics
+            .iter()
+            .filter(|name| topics.iter().all(|it| it.name != **name));
+        self.blockers.extend(missing.map(|name| {
+            format!("the source has no topic {name}, or does not let this principal describe it")
+        }));
+        let sizes = sizes::query(source, &Vec::from_iter(&topics), None, None).await;
+        let mut progress = WaitReporter::start();
+        for topic in &topics {
+            progress.maybe_report(&format!(
+                "{} of {} topics are examined",
+                self.topics.len(),
+                topics.len()
+            ));
+            let replicas = topic
+                .partitions
+                .iter()
+                .map(|it| it.replicas.len() as u64)
+                .max()
+                .unwrap_or(1)
+                .max(1);
+            let bytes = sizes
+                .by_topic
+                .get(&topic.name)
+                .filter(|_| sizes.unreported_brokers.is_empty());
+            let offsets = self.count_offsets(source, topic).await?;
+            self.topics.push(PlannedTopic {
+                topic: topic.name.clone(),
+                partitions: topic.partitions.len(),
+                offsets,
+                bytes: bytes.map(|it| it / replicas),
+            });
+        }
+        Ok(topics)
+    }
+
+    /// Also reads the oldest batch of one partition, which shows a missing permission or an old message format.
+    async fn count_offsets(&mut self, source: &mut Cluster, topic: &TopicView) -> Result<i64, CliError> {
+        let (leaders, name) = (source.topic(&topic.name).await?, &topic.name);
+        let indexes: Vec<i32> = leaders.leaders.keys().copied().collect();
+        let bounds = offsets::resolve(source, &leaders, &indexes, OffsetSpec::Earliest).await?;
+        let sampled = bounds.iter().max_by_key(|(_, it)| it.start < it.end);
+        if let Some((leader, index, start)) =
+            sampled.and_then(|(index, it)| Some((leaders.leader(*index)?, *index, it.start)))
+        {
+            let mut client = source.checkout(leader).await?;
+            let request = fetch_request(
+                &leaders,
+                &[(index, start)].into(),
+                IsolationLevel::ReadUncommitted,
+                ONE_BATCH,
+            );
+            let (_, response) = client.call(FETCH_VERSION, &request).await?;
+            source.checkin(leader, client);
+            for data in response.responses.iter().flat_map(|it| &it.partitions) {
+                if data.error_code == ErrorCode::TOPIC_AUTHORIZATION_FAILED {
+                    self.blockers
+                        .push(format!("this principal needs Read on topic {name} at the source"));
+                } else if let Some(Err(BatchError::Magic(0 | 1))) =
+                    data.records.bytes().map(|it| BatchHeader::parse(it))
+                {
+                    self.blockers.push(format!("topic {name} has records in a format from before Kafka 0.11; delete those at the source first"));
+                }
+            }
+        }
+        Ok(bounds
+            .values()
+            .map(|it| it.end - it.start)
+            .fold(0, i64::saturating_add))
+    }
+
+    async fn check_configs(
+        &mut self,
+        source: &mut Cluster,
+        topics: &[TopicView],
+        settings: &MirrorSettings,
+    ) -> Result<(), CliError> {
+        let resources = topics.iter().map(|it| DescribeConfigsResource {
+            resource_type: TOPIC_RESOURCE,
+            resource_name: it.name.clone(),
+            configuration_keys: None,
+        });
+        let request = DescribeConfigsRequest {
+            resources: resources.collect(),
+            ..Default::default()
+        };
+        let mut by_warning: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for result in source.any().call(4, &request).await?.1.results {
+            if result.error_code.is_error() {
+                self.blockers.push(format!(
+                    "cannot read the configs of topic {}: {}; it needs DescribeConfigs",
+                    result.resource_name, result.error_code
+                ));
+            }
+            let configs = result.configs.into_iter().filter_map(|it| {
+                Some(SourceConfig {
+                    key: it.name,
+                    value: it.value?,
+                    level: ConfigLevel::from_number(it.config_source),
+                })
+            });
+            for warning in configs
+                .filter(|it| !settings.topic_configs.contains_key(&it.key))
+                .filter_map(|it| config_warning(&it))
+            {
+                by_warning
+                    .entry(warning)
+                    .or_default()
+                    .push(result.resource_name.clone());
+            }
+        }
+        self.warnings.extend(
+            by_warning
+                .into_iter()
+                .map(|(warning, names)| format!("{}: {warning}", summarize(&names))),
+        );
+        Ok(())
+    }
+
+    async fn check_groups(&mut self, source: &mut BrokerFanOut, settings: &MirrorSettings) {
+        let (mut listed, failures) = groups::list(source).await;
+        self.blockers.extend(
+            failures
+                .iter()
+                .map(|reason| format!("cannot list the source's groups: {reason}")),
+        );
+        if let Ok(selection) = settings.selection() {
+            listed.retain(|it| selection.has_group(&it.group));
+        }
+        let named = |protocol: &str| {
+            Vec::from_iter(
+                listed
+                    .iter()
+                    .filter(|it| it.protocol_type == protocol)
+                    .map(|it| it.group.clone()),
+            )
+        };
+        self.groups = mirror::GROUP_PROTOCOLS.iter().map(|it| named(it).len()).sum();
+        let shared = named("share");
+        self.warnings.extend((!shared.is_empty()).then(|| {
+            format!("{}: the delivery state of share groups does not follow; set their start offsets after the promotion", summarize(&shared))
+        }));
+    }
+
+    /// The principal may be unable to describe these, and a mirror does not need that.
+    async fn check_security(&mut self, source: &mut Cluster, settings: &MirrorSettings) {
+        match acls::describe(source.any(), &AclFilter::default()).await {
+            Err(error) if settings.copies_acls => self.blockers.push(format!("--acls: {error}")),
+            Ok(found) => {
+                let topics: BTreeSet<&str> = self.topics.iter().map(|it| it.topic.as_str()).collect();
+                let left = found
+                    .acls
+                    .iter()
+                    .filter(|acl| !settings.copies_acls || !mirror::changes::is_copied(acl, &topics))
+                    .count();
+                let reason = if settings.copies_acls {
+                    "they are about the cluster or other topics"
+                } else {
+                    "see --acls"
+                };
+                self.warnings.extend(
+                    (0 < left).then(|| format!("{} would not follow; {reason}", pluralize(left, "ACL"))),
+                );
+            }
+            Err(_) => {}
+        }
+        let counts = [
+            (
+                users::describe(source.any()).await.map_or(0, |it| it.len()),
+                "SCRAM user",
+                "user",
+            ),
+            (
+                quotas::describe(source.any()).await.map_or(0, |it| it.len()),
+                "quota",
+                "quota",
+            ),
+        ];
+        for (count, what, command) in counts.into_iter().filter(|(count, ..)| 0 < *count) {
+            self.warnings.push(format!(
+                "{} would not follow; create them with `millrace {command}`",
+                pluralize(count, what)
+            ));
+        }
+    }
+
+    async fn check_this_cluster(
+        &mut self,
+        local: &mut Cluster,
+        topics: &[TopicView],
+        settings: &MirrorSettings,
+    ) -> Result<(), CliError> {
+        let request = ApiVersionsRequest {
+            client_software_name: "millrace".to_owned(),
+            client_software_version: millrace_proto::RELEASE.to_owned(),
+            ..Default::default()
+        };
+        let (features, needed) = (
+            local.any().call(3, &request).await?.1.finalized_features,
+            RequiredLevel::FOR_MIRRORS,
+        );
+        if !features
+            .iter()
+            .any(|it| it.name == needed.feature && needed.level <= it.max_version_level)
+        {
+            self.blockers.push(format!(
+                "mirrors need {} {}; see `millrace features upgrade`",
+                needed.feature, needed.level
+            ));
+        }
+        let existing: BTreeSet<String> = describe::describe_all_topics(local.any())
+            .await?
+            .into_iter()
+            .map(|it| it.name)
+            .collect();
+        let taken: Vec<String> = topics
+            .iter()
+            .map(|it| it.name.clone())
+            .filter(|name| existing.contains(name))
+            .collect();
+        self.blockers.extend((!taken.is_empty()).then(|| {
+            format!(
+                "{}: this cluster has such a topic already; delete it, or use --exclude",
+                summarize(&taken)
+            )
+        }));
+        let (brokers, replicas) = (
+            local.brokers().len(),
+            topics
+                .iter()
+                .flat_map(|it| &it.partitions)
+                .map(|it| it.replicas.len())
+                .max(),
+        );
+        if let Some(replicas) = replicas.filter(|it| brokers < *it && settings.replication_factor.is_none()) {
+            self.warnings.push(format!(
+                "the source has up to {replicas} replicas, but this cluster has only {}",
+                pluralize(brokers, "broker")
+            ));
+        }
+        Ok(())
+    }
+
+    fn render(&self) -> Vec<String> {
+        let size = |bytes: Option<u64>| bytes.map_or_else(|| "unknown".to_owned(), format_bytes);
+        let row = |it: &PlannedTopic| {
+            vec![
+                it.topic.clone(),
+                it.partitions.to_string(),
+                it.offsets.to_string(),
+                size(it.bytes),
+            ]
+        };
+        let mut lines = table(
+            &["topic", "partitions", "offsets", "size"],
+            &Vec::from_iter(self.topics.iter().map(row)),
+        );
+        let total = size(self.topics.iter().map(|it| it.bytes).sum());
+        lines.push(format!(
+            "to copy: {} (size: {total}), and the offsets of {}",
+            pluralize(self.topics.len(), "topic"),
+            pluralize(self.groups, "group")
+        ));
+        lines.extend(self.warnings.iter().map(|it| format!("warning: {it}")));
+        lines.extend(self.blockers.iter().map(|it| format!("blocker: {it}")));
+        lines
+    }
+}
+
+fn config_warning(config: &SourceConfig) -> Option<String> {
+    let SourceConfig { key, value, level } = config;
+    match (config.follows(), *level) {
+        (true, _) if !config.is_supported() => Some(format!("Millrace does not support {key}={value}")),
+        (false, ConfigLevel::Topic) if key == "remote.storage.enable" && value == "true" => Some(format!(
+            "tiered at the source, so there is more to copy than its size; it all stays on disk here without --topic-config {key}=true"
+        )),
+        (false, ConfigLevel::Topic) => {
+            Some(format!("{key}={value} would not follow; --topic-config sets it"))
+        }
+        _ => None,
+    }
+}
+
+fn summarize(names: &[String]) -> String {
+    match names {
+        [first, second, _, _, ..] => format!("{first}, {second} and {} more", names.len() - 2),
+        few => few.join(", "),
+    }
+}

@@ -1,0 +1,262 @@
+//! `millrace mirror promote`.
+
+use std::time::Duration;
+
+use cli_client::fan_out::BrokerFanOut;
+use cli_client::mirrors::{self, MirrorLag, MirrorView, MirroredPartition};
+use cli_client::retry::Retry;
+use cli_io::error::CliError;
+use cli_io::terminal::table::pluralize;
+use cli_io::terminal::times::format_time;
+use cli_io::terminal::{Style, eprint, print, print_json};
+use host::{Clock as _, OsClock};
+use ids::Moment;
+use metadata::mirror::{MirrorAction, MirrorState};
+use serde::Serialize;
+
+use super::args::{PromoteArgs, connect};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// A forced promotion waits this long for the last committed offsets of a source that may be gone.
+const FORCED_SYNC_TIMEOUT: Duration = Duration::from_secs(3);
+const WRITABLE_TIMEOUT: Duration = Duration::from_secs(30);
+const LISTED_MAX: usize = 20;
+
+/// The result of the command.
+#[derive(Serialize)]
+struct Promotion {
+    name: String,
+    promoted: bool,
+    /// What a forced promotion has not waited for.
+    may_be_missing: Vec<String>,
+    /// The partitions in which open transactions are aborted.
+    aborted_transactions_in: Vec<String>,
+    active_source_groups: Vec<String>,
+    /// The state just before the promotion.
+    partitions: Vec<MirroredPartition>,
+}
+
+pub(super) async fn run(args: &PromoteArgs, style: Style) -> Result<(), CliError> {
+    let (name, mut brokers) = (&args.mirror.name, connect(&args.mirror.bootstrap).await?);
+    let mut view = mirrors::describe_one(&mut brokers, name, false).await?;
+    let mut may_be_missing = Vec::new();
+    if view.mirror.state != MirrorState::Promoted && args.force {
+        let synced = tokio::time::timeout(
+            FORCED_SYNC_TIMEOUT,
+            mirrors::describe_one(&mut brokers, name, true),
+        )
+        .await;
+        view = synced.unwrap_or(Ok(view))?;
+        may_be_missing = losses(&view, OsClock::new().wall().0);
+    } else if view.mirror.state != MirrorState::Promoted {
+        view = wait_until_ready(&mut brokers, args).await?;
+    }
+    if !args.dry_run {
+        mirrors::alter(
+            brokers.cluster.any(),
+            name,
+            MirrorAction::SetState(MirrorState::Promoted),
+        )
+        .await?;
+        wait_until_writable(&mut brokers, name).await?;
+    }
+    let open = view
+        .partitions
+        .iter()
+        .filter(|it| it.open_transaction && !it.writable);
+    let promotion = Promotion {
+        name: name.clone(),
+        promoted: !args.dry_run,
+        may_be_missing,
+        aborted_transactions_in: open.map(MirroredPartition::name).collect(),
+        active_source_groups: view.active_source_groups,
+        partitions: view.partitions,
+    };
+    match style {
+        Style::Json => print_json(&promotion),
+        Style::Text => promotion.render().iter().for_each(|line| print(line)),
+    }
+    Ok(())
+}
+
+/// Returns a view without lag that equals one from at least the quiet period before.
+async fn wait_until_ready(brokers: &mut BrokerFanOut, args: &PromoteArgs) -> Result<MirrorView, CliError> {
+    let (clock, name) = (OsClock::new(), &args.mirror.name);
+    let mut retry = Retry::every(POLL_INTERVAL)
+        .with_timeout(args.timeout)
+        .with_progress();
+    let mut first: Option<(Moment, MirrorView)> = None;
+    loop {
+        let started = clock.now();
+        let view = mirrors::describe_one(brokers, name, true).await?;
+        check_can_catch_up(&view)?;
+        let reason = match (blocker(&view), first.take()) {
+            (Some(reason), _) => reason,
+            (None, Some((since, before))) if args.quiet_period <= started.since(since) => {
+                match source_change(&before, &view) {
+                    Some(reason) => reason,
+                    None => return Ok(view),
+                }
+            }
+            (None, _) => {
+                first = Some((clock.now(), view));
+                tokio::time::sleep(args.quiet_period).await;
+                continue;
+            }
+        };
+        if retry.is_exhausted() {
+            return Err(CliError::Failed(format!(
+                "mirror {name} was not promoted: {reason}; if the source is lost, use --force"
+            )));
+        }
+        retry.report_waiting(&reason);
+        retry.backoff().await;
+    }
+}
+
+fn check_can_catch_up(view: &MirrorView) -> Result<(), CliError> {
+    let name = &view.name;
+    let reason = match view.partitions.iter().find(|it| it.stopped) {
+        _ if view.mirror.state != MirrorState::Running => format!(
+            "it is {}; `millrace mirror resume {name}` continues a paused mirror",
+            view.state
+        ),
+        Some(it) => format!(
+            "{} stopped: {}; {}",
+            it.name(),
+            it.problem.as_deref().unwrap_or_default(),
+            mirrors::next_step_after_stop(name, &it.topic)
+        ),
+        None => return Ok(()),
+    };
+    Err(CliError::Failed(format!(
+        "mirror {name} was not promoted: {reason}"
+    )))
+}
+
+fn blocker(view: &MirrorView) -> Option<String> {
+    let problem = view
+        .problems
+        .first()
+        .cloned()
+        .or_else(|| view.partition_problems().into_iter().next());
+    problem.or_else(|| match MirrorLag::of(&view.partitions).lag_records {
+        _ if view.offset_checksums.contains(&None) => Some(
+            "a broker has not compared the mirror with its source; a promotion needs Alter on the cluster"
+                .to_owned(),
+        ),
+        Some(0) => None,
+        Some(lag) => Some(format!(
+            "the mirror is {} behind; stop the producers at the source",
+            pluralize(lag, "record")
+        )),
+        None => Some("some partitions have not reached the source yet".to_owned()),
+    })
+}
+
+fn source_change(before: &MirrorView, after: &MirrorView) -> Option<String> {
+    let end = |it: &MirroredPartition| (it.name(), it.source_end);
+    let mut pairs = before.partitions.iter().zip(&after.partitions);
+    if before.partitions.len() != after.partitions.len() {
+        Some("the source has new partitions".to_owned())
+    } else if let Some((_, written)) = pairs.find(|(one, other)| end(one) != end(other)) {
+        Some(format!(
+            "the source still gets records in {}; stop its producers",
+            written.name()
+        ))
+    } else {
+        (before.offset_checksums != after.offset_checksums)
+            .then(|| "groups still commit new offsets at the source; stop their consumers".to_owned())
+    }
+}
+
+/// Describes what the mirror may lack, because the source could not confirm that it has everything.
+fn losses(view: &MirrorView, now_ms: i64) -> Vec<String> {
+    let is_synced = !view.offset_checksums.contains(&None) && view.problems.is_empty();
+    let uncertain = view
+        .partitions
+        .iter()
+        .filter(|it| !is_synced || it.problem.is_some() || it.lag_records != Some(0));
+    let describe = |it: &MirroredPartition| {
+        let from = it
+            .high_watermark
+            .map_or_else(|| "its log end".to_owned(), |end| format!("offset {end}"));
+        let known = it
+            .lag_records
+            .filter(|lag| 0 < *lag)
+            .map(|lag| format!(", at least {lag}"));
+        let since = it.lag_ms.map(|lag| {
+            format!(
+                ", written after {}",
+                format_time(now_ms.saturating_sub_unsigned(lag))
+            )
+        });
+        let stop = it
+            .problem
+            .as_ref()
+            .filter(|_| it.stopped)
+            .map(|cause| format!(" ({cause})"));
+        format!(
+            "{}: records from {from} on{}",
+            it.name(),
+            String::from_iter([known, since, stop].into_iter().flatten())
+        )
+    };
+    let others = (!is_synced)
+        .then(|| "the latest offset commits, topics and configs; consumers may repeat records".to_owned());
+    others.into_iter().chain(uncertain.map(describe)).collect()
+}
+
+async fn wait_until_writable(brokers: &mut BrokerFanOut, name: &str) -> Result<(), CliError> {
+    let is_pending = |view: &Result<MirrorView, CliError>| {
+        view.as_ref().is_ok_and(|view| {
+            view.partitions
+                .iter()
+                .any(|it| it.high_watermark.is_some() && !it.writable)
+        })
+    };
+    let retry = Retry::every(Duration::from_millis(20)).with_timeout(WRITABLE_TIMEOUT);
+    let view = retry
+        .poll_while(
+            async || mirrors::describe_one(brokers, name, false).await,
+            is_pending,
+        )
+        .await?;
+    if let Some(it) = view.partitions.iter().find(|it| !it.writable) {
+        eprint(&format!(
+            "{} is not writable yet; `millrace status` shows the state of its leader",
+            it.name()
+        ));
+    }
+    Ok(())
+}
+
+impl Promotion {
+    fn render(&self) -> Vec<String> {
+        let partitions = pluralize(self.partitions.len(), "partition");
+        let mut lines = vec![match self.promoted {
+            true => format!(
+                "mirror {} is promoted, with {partitions}; its topics are writable",
+                self.name
+            ),
+            false => format!("mirror {} would be promoted, with {partitions}", self.name),
+        }];
+        let lists = [
+            ("may be missing", &self.may_be_missing),
+            ("open transactions are aborted in", &self.aborted_transactions_in),
+            (
+                "these groups still have members at the source, whose further commits are not copied",
+                &self.active_source_groups,
+            ),
+        ];
+        for (heading, items) in lists.into_iter().filter(|(_, items)| !items.is_empty()) {
+            lines.push(format!("{heading}:"));
+            lines.extend(items.iter().take(LISTED_MAX).map(|it| format!("  {it}")));
+            lines.extend(
+                (LISTED_MAX < items.len())
+                    .then(|| format!("  and {} more; --json lists all", items.len() - LISTED_MAX)),
+            );
+        }
+        lines
+    }
+}

@@ -1,0 +1,102 @@
+//! Reads the client settings for a source cluster.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
+use cli_client::connection_config::ConnectionConfig;
+use cli_client::options::config_from_file;
+use cli_io::config_files::local_sources;
+use cli_io::error::CliError;
+use cli_io::parse::flatten_lists;
+use metadata::config::{ClientSettings, Secret};
+
+use super::args::SourceArgs;
+
+const BOOTSTRAP: &str = "bootstrap.servers";
+/// The keys that the inline stores replace.
+const STORE_PREFIXES: [&str; 3] = ["ssl.keystore.", "ssl.truststore.", "ssl.key.password"];
+
+impl SourceArgs {
+    /// Returns true if the user has named a source.
+    pub(super) fn is_given(&self) -> bool {
+        !self.source.is_empty() || self.source_config.is_some()
+    }
+
+    /// Returns the client keys for the brokers. Placeholders are resolved and stores are read here, because brokers read no
+    /// files for a mirror.
+    pub(super) fn client_keys(&self) -> Result<BTreeMap<String, Secret>, CliError> {
+        let mut keys = BTreeMap::new();
+        if let Some(path) = &self.source_config {
+            let text = host::read_config_file(path).map_err(|error| self.invalid([error]))?;
+            let properties = ClientSettings::properties(&text, local_sources(&host::env_vars()))
+                .map_err(|errors| self.invalid(errors))?;
+            let settings =
+                ClientSettings::from_properties(&properties).map_err(|errors| self.invalid(errors))?;
+            let is_kept = |key: &String| {
+                !key.starts_with("config.providers") && !STORE_PREFIXES.iter().any(|it| key.starts_with(it))
+            };
+            keys.extend(
+                properties
+                    .into_iter()
+                    .filter(|(key, _)| is_kept(key))
+                    .map(|(key, value)| (key, Secret::new(value))),
+            );
+            let stores = settings
+                .tls
+                .as_ref()
+                .map(tls::inline_stores)
+                .transpose()
+                .map_err(|error| self.invalid([error]))?;
+            keys.extend(
+                stores
+                    .into_iter()
+                    .flatten()
+                    .map(|(key, value)| (key.to_owned(), value)),
+            );
+        }
+        let addresses: Vec<String> = flatten_lists(&self.source)
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        if !addresses.is_empty() {
+            keys.insert(BOOTSTRAP.to_owned(), Secret::new(addresses.join(",")));
+        }
+        match keys.contains_key(BOOTSTRAP) {
+            true => Ok(keys),
+            false => Err(CliError::Usage(vec![format!(
+                "name the source with --source, or with {BOOTSTRAP} in --source-config"
+            )])),
+        }
+    }
+
+    /// Returns the settings with which this command connects. `default` is the address if the user has given none.
+    pub(super) fn conn_config(&self, default: &str) -> Result<ConnectionConfig, CliError> {
+        let mut config = config_from_file(self.source_config.as_deref())?;
+        if !self.source.is_empty() {
+            config.brokers = flatten_lists(&self.source);
+        }
+        if config.brokers.is_empty() {
+            config.brokers = default.split(',').filter_map(|it| it.parse().ok()).collect();
+        }
+        Ok(config)
+    }
+
+    fn invalid(&self, errors: impl IntoIterator<Item = impl Display>) -> CliError {
+        let path = self
+            .source_config
+            .as_ref()
+            .map(|it| it.display().to_string())
+            .unwrap_or_default();
+        CliError::Usage(
+            errors
+                .into_iter()
+                .map(|error| format!("{path}: {error}"))
+                .collect(),
+        )
+    }
+}
+
+/// Says which of the two clusters an error is about.
+pub(super) fn at_source(error: impl Display) -> CliError {
+    CliError::Failed(format!("the source: {error}"))
+}

@@ -1,0 +1,250 @@
+//! `millrace mirror verify`: reads the offsets that both clusters have, and compares them batch by batch.
+
+mod comparison;
+mod reader;
+
+use std::cell::RefCell;
+use std::ops::Range;
+
+use cli_client::connection_config::ConnectionConfig;
+use cli_client::mirrors::{self, MirroredPartition};
+use cli_client::offsets::{self, IsolationLevel, OffsetSpec, PartitionOffsets};
+use cli_client::{Cluster, TopicLeaders, describe};
+use cli_io::error::CliError;
+use cli_io::parse::flatten_lists;
+use cli_io::terminal::progress::WaitReporter;
+use cli_io::terminal::table::pluralize;
+use cli_io::terminal::{Style, print, print_json};
+use futures::future::try_join_all;
+use serde::Serialize;
+
+use self::comparison::Comparison;
+use self::reader::BatchReader;
+use super::args::{VerifyArgs, connect};
+use super::source::at_source;
+
+/// The number of partitions that are read at once.
+const WORKERS: usize = 4;
+/// A record that compaction has removed meanwhile is explained by a later one, so a comparison may have to read on.
+const ROUNDS_MAX: usize = 3;
+
+/// The result for one partition.
+#[derive(Serialize)]
+struct Verified {
+    topic: String,
+    partition: i32,
+    /// The offsets that were compared.
+    start: i64,
+    end: i64,
+    /// The records that are equal on both sides.
+    records: u64,
+    /// The records that only one side still has, because of compaction.
+    compacted: u64,
+    /// The first ranges of offsets in which the two sides differ.
+    differences: Vec<Range<i64>>,
+}
+
+/// One cluster, and the topic that was read last.
+struct Side {
+    cluster: Cluster,
+    topic: Option<TopicLeaders>,
+}
+
+pub(super) async fn run(args: &VerifyArgs, style: Style) -> Result<(), CliError> {
+    let mut brokers = connect(&args.mirror.bootstrap).await?;
+    let view = mirrors::describe_one(&mut brokers, &args.mirror.name, false).await?;
+    let (source, only) = (args.source.conn_config(&view.source)?, flatten_lists(&args.topic));
+    if let Some(name) = only
+        .iter()
+        .find(|name| view.partitions.iter().all(|it| it.topic != **name))
+    {
+        return Err(CliError::Usage(vec![format!(
+            "mirror {} has no topic {name}",
+            view.name
+        )]));
+    }
+    check_cluster_id(&source, &view.source_cluster_id)
+        .await
+        .map_err(at_source)?;
+    let selected: Vec<_> = view
+        .partitions
+        .iter()
+        .filter(|it| only.is_empty() || only.contains(&it.topic))
+        .collect();
+    let (queue, local) = (
+        RefCell::new(selected.iter().copied()),
+        brokers.cluster.conn_config(),
+    );
+    let next = || queue.borrow_mut().next();
+    let work = try_join_all((0..WORKERS.min(selected.len())).map(|_| verify_all(&source, local, &next)));
+    let progress = || {
+        format!(
+            "{} of {} are not started yet",
+            queue.borrow().len(),
+            pluralize(selected.len(), "partition")
+        )
+    };
+    let mut results: Vec<Verified> = WaitReporter::start()
+        .report_during(progress, work)
+        .await?
+        .into_iter()
+        .flatten()
+        .collect();
+    results.sort_by(|one, other| (&one.topic, one.partition).cmp(&(&other.topic, other.partition)));
+    match style {
+        Style::Json => print_json(&results),
+        Style::Text => render(&results).iter().for_each(|line| print(line)),
+    }
+    if results.iter().all(|it| it.differences.is_empty()) {
+        Ok(())
+    } else {
+        Err(CliError::Negative)
+    }
+}
+
+async fn check_cluster_id(source: &ConnectionConfig, expected: &str) -> Result<(), CliError> {
+    let found = Cluster::connect(source)
+        .await?
+        .metadata(&[])
+        .await?
+        .cluster_id
+        .unwrap_or_default();
+    match found == expected {
+        true => Ok(()),
+        false => Err(CliError::Failed(format!(
+            "it has cluster ID {found:?}, but the mirror copies from {expected:?}"
+        ))),
+    }
+}
+
+async fn verify_all<'a>(
+    source: &ConnectionConfig,
+    local: &ConnectionConfig,
+    next: impl Fn() -> Option<&'a MirroredPartition>,
+) -> Result<Vec<Verified>, CliError> {
+    let mut source = Side {
+        cluster: Cluster::connect(source).await.map_err(at_source)?,
+        topic: None,
+    };
+    let mut local = Side {
+        cluster: Cluster::connect(local).await?,
+        topic: None,
+    };
+    let mut results = Vec::new();
+    while let Some(partition) = next() {
+        let result = verify(&mut source, &mut local, &partition.topic, partition.partition).await;
+        results
+            .push(result.map_err(|error| {
+                CliError::Failed(format!("cannot compare {}: {error}", partition.name()))
+            })?);
+    }
+    Ok(results)
+}
+
+async fn verify(
+    source: &mut Side,
+    local: &mut Side,
+    topic: &str,
+    partition: i32,
+) -> Result<Verified, CliError> {
+    let configs = describe::topic_configs(
+        local.cluster.any(),
+        &[topic.to_owned()],
+        Some(&["cleanup.policy"]),
+    )
+    .await?;
+    let is_compacted = configs
+        .values()
+        .flat_map(|it| it.values())
+        .any(|it| it.value.as_ref().is_some_and(|it| it.contains("compact")));
+    let (mut comparison, mut compared) = (Comparison::new(is_compacted), None::<Range<i64>>);
+    let mut is_source_ahead = false;
+    for _ in 0..ROUNDS_MAX {
+        let (theirs, ours) = (
+            source.offsets(topic, partition).await.map_err(at_source)?,
+            local.offsets(topic, partition).await?,
+        );
+        let first = theirs.start.max(ours.start);
+        let range = compared.get_or_insert(first..first);
+        let (from, stable, end) = (
+            range.end,
+            theirs.readable_end.min(ours.readable_end),
+            theirs.end.min(ours.end),
+        );
+        // Only a `read_committed` fetch lists the aborted transactions, and it ends at the last stable offset.
+        for (offsets, isolation) in [
+            (from..stable, IsolationLevel::ReadCommitted),
+            (from.max(stable)..end, IsolationLevel::ReadUncommitted),
+        ] {
+            let mut readers =
+                [&mut *source, &mut *local].map(|side| side.reader(partition, offsets.clone(), isolation));
+            comparison.compare(&mut readers).await?;
+        }
+        (range.end, is_source_ahead) = (end.max(from), ours.end < theirs.end);
+        if !comparison.has_unexplained_records() {
+            break;
+        }
+    }
+    let Range { start, end } = compared.unwrap_or_default();
+    let (records, compacted, differences) = comparison.finish(is_source_ahead);
+    Ok(Verified {
+        topic: topic.to_owned(),
+        partition,
+        start,
+        end,
+        records,
+        compacted,
+        differences,
+    })
+}
+
+impl Side {
+    async fn offsets(&mut self, name: &str, partition: i32) -> Result<PartitionOffsets, CliError> {
+        let topic = match self.topic.take().filter(|it| it.name == name) {
+            Some(topic) => topic,
+            None => self.cluster.topic(name).await?,
+        };
+        let topic = self.topic.insert(topic);
+        topic.check_partition(partition)?;
+        let (spec, isolation) = (OffsetSpec::Earliest, IsolationLevel::ReadCommitted);
+        Ok(
+            offsets::resolve_with_isolation(&mut self.cluster, topic, &[partition], spec, isolation).await?
+                [&partition],
+        )
+    }
+
+    fn reader(&mut self, partition: i32, offsets: Range<i64>, isolation: IsolationLevel) -> BatchReader<'_> {
+        let topic = self.topic.as_mut().expect("the offsets must be listed first");
+        BatchReader::new(&mut self.cluster, topic, partition, offsets, isolation)
+    }
+}
+
+fn render(results: &[Verified]) -> Vec<String> {
+    let different = results.iter().filter(|it| !it.differences.is_empty());
+    let describe = |it: &Verified| {
+        let ranges: Vec<String> = it
+            .differences
+            .iter()
+            .map(|range| format!("{} to {}", range.start, range.end - 1))
+            .collect();
+        format!(
+            "{}-{} differs at offsets {}",
+            it.topic,
+            it.partition,
+            ranges.join(", ")
+        )
+    };
+    let mut lines: Vec<String> = different.map(describe).collect();
+    let sum = |count: fn(&Verified) -> u64| results.iter().map(count).sum::<u64>();
+    let compacted = Some(sum(|it| it.compacted))
+        .filter(|it| 0 < *it)
+        .map(|count| format!("; compaction has removed {count} more on one side"));
+    lines.push(format!(
+        "{} of {} are equal, with {}{}",
+        results.len() - lines.len(),
+        pluralize(results.len(), "partition"),
+        pluralize(sum(|it| it.records), "record"),
+        compacted.unwrap_or_default()
+    ));
+    lines
+}

@@ -1,0 +1,121 @@
+//! Reads the batches in a range of offsets from a partition's leader.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::time::Duration;
+
+use cli_client::errors::check_error;
+use cli_client::fetch::{FETCH_VERSION, FetchLimits, fetch_request};
+use cli_client::offsets::IsolationLevel;
+use cli_client::retry::{RETRY_BACKOFF, Retry};
+use cli_client::{Cluster, TopicLeaders};
+use cli_io::error::CliError;
+use cli_records::consume::aborted::AbortedTransactions;
+use wire::ErrorCode;
+use wire::batch::{Batch, Batches};
+
+const LIMITS: FetchLimits = FetchLimits {
+    max_wait_ms: 500,
+    partition_bytes: 4 << 20,
+    response_bytes: 4 << 20,
+};
+/// Long enough for a failover.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A batch, and true if its transaction was aborted.
+pub(super) type ReadBatch = (Batch, bool);
+
+/// A reader of one partition.
+pub(super) struct BatchReader<'a> {
+    cluster: &'a mut Cluster,
+    topic: &'a mut TopicLeaders,
+    partition: i32,
+    /// The offsets that are not fetched yet.
+    offsets: Range<i64>,
+    isolation: IsolationLevel,
+    pub fetched: VecDeque<ReadBatch>,
+}
+
+impl<'a> BatchReader<'a> {
+    /// Creates a reader that has fetched nothing yet.
+    pub fn new(
+        cluster: &'a mut Cluster,
+        topic: &'a mut TopicLeaders,
+        partition: i32,
+        offsets: Range<i64>,
+        isolation: IsolationLevel,
+    ) -> Self {
+        Self {
+            cluster,
+            topic,
+            partition,
+            offsets,
+            isolation,
+            fetched: VecDeque::new(),
+        }
+    }
+
+    /// Fetches until a batch is available, or the range has ended.
+    pub async fn fill(&mut self) -> Result<(), CliError> {
+        if !self.fetched.is_empty() {
+            return Ok(());
+        }
+        let mut retry = Retry::every(RETRY_BACKOFF).with_timeout(RETRY_TIMEOUT);
+        while self.fetched.is_empty() && !self.offsets.is_empty() {
+            match self.fetch().await {
+                Ok(true) => {}
+                Err(error) if !error.is_transient() => return Err(error),
+                _ if retry.is_exhausted() => {
+                    return Err(CliError::Failed(format!(
+                        "the leader returns no record at offset {}",
+                        self.offsets.start
+                    )));
+                }
+                _ => {
+                    retry.backoff().await;
+                    *self.topic = self.cluster.topic(&self.topic.name).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns false if the fetch must be retried.
+    async fn fetch(&mut self) -> Result<bool, CliError> {
+        let Some(leader) = self.topic.leader(self.partition) else {
+            return Ok(false);
+        };
+        let (mut client, from) = (self.cluster.checkout(leader).await?, self.offsets.start);
+        let request = fetch_request(
+            self.topic,
+            &[(self.partition, from)].into(),
+            self.isolation,
+            LIMITS,
+        );
+        let (_, response) = client.call(FETCH_VERSION, &request).await?;
+        self.cluster.checkin(leader, client);
+        let Some(data) = response
+            .responses
+            .first()
+            .and_then(|it| it.partitions.first())
+            .filter(|it| !it.error_code.is_retriable())
+        else {
+            return Ok(false);
+        };
+        let hint = (data.error_code == ErrorCode::OFFSET_OUT_OF_RANGE)
+            .then_some("records were deleted meanwhile; run the command again");
+        check_error(data.error_code, hint, &format!("offset {from}"))?;
+        let mut aborted = AbortedTransactions::from_response(data);
+        for batch in Batches::new(data.records.bytes().cloned().unwrap_or_default()) {
+            let batch = batch.and_then(|it| it.check().map(|()| it));
+            let batch =
+                batch.map_err(|error| CliError::Failed(format!("offset {}: {error}", self.offsets.start)))?;
+            self.offsets.start = batch.header.last_offset().saturating_add(1).max(from);
+            let is_aborted = aborted.is_aborted(&batch.header);
+            if batch.header.base_offset < self.offsets.end {
+                self.fetched.push_back((batch, is_aborted));
+            }
+        }
+        Ok(from < self.offsets.start)
+    }
+}

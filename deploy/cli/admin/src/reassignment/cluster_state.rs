@@ -1,0 +1,363 @@
+//! A snapshot of the placement and size of every replica, as reported by the brokers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cli_client::client::Client;
+use cli_client::connection_config::ConnectionConfig;
+use cli_client::describe::{self, BrokerView, CHANGE_TIMEOUT_MS};
+use cli_client::diskless;
+use cli_client::errors::check_error;
+use cli_io::error::CliError;
+use futures::future::join_all;
+use wire::messages::describe_log_dirs::DescribeLogDirsResult;
+use wire::messages::list_partition_reassignments::OngoingTopicReassignment;
+use wire::messages::{DescribeLogDirsRequest, ListPartitionReassignmentsRequest};
+
+use super::configs::{self, Overrides};
+use super::markers::Marker;
+
+/// A broker that does not respond within this time gets no replicas.
+const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The maximum number of attempts to read the replicas while none of them changes.
+const SNAPSHOT_ATTEMPTS: usize = 5;
+
+/// Topic and partition.
+pub type PartitionKey = (String, i32);
+
+/// A snapshot of a cluster's brokers and partitions.
+#[derive(Clone, Debug, Default)]
+pub struct ClusterState {
+    /// The registered brokers.
+    pub brokers: BTreeMap<i32, BrokerState>,
+    pub partitions: BTreeMap<PartitionKey, Placement>,
+    /// A topic that is on a broker's disk but not in `partitions`. Either the caller may not describe it, or it was
+    /// just created or deleted.
+    pub hidden_topic: Option<String>,
+    /// The cluster-wide configuration overrides, which include the markers.
+    pub overrides: Overrides,
+}
+
+/// The state of one broker.
+#[derive(Clone, Debug, Default)]
+pub struct BrokerState {
+    pub rack: Option<String>,
+    /// `None` if the broker is fenced or unresponsive.
+    pub conn_config: Option<ConnectionConfig>,
+    /// False if the broker is unresponsive, cordoned or being drained.
+    pub accepts_replicas: bool,
+    /// True if the broker reports no usable log directory without a cordon.
+    pub is_cordoned: bool,
+    /// True if the broker can only lead diskless partitions.
+    pub is_ephemeral: bool,
+    /// The total free space of its disks, in bytes.
+    pub free_bytes: u64,
+}
+
+/// The placement of one partition.
+#[derive(Clone, Debug, Default)]
+pub struct Placement {
+    /// The replicas after any reassignment in progress, with the preferred leader first.
+    pub target: Vec<i32>,
+    /// The replicas that are being added.
+    pub adding_replicas: Vec<i32>,
+    /// The replicas that will be removed when the reassignment completes.
+    pub removing_replicas: Vec<i32>,
+    pub leader: Option<i32>,
+    pub isr: Vec<i32>,
+    /// True if the controller places the partition. Only [`ClusterState::fetch`] sets this.
+    pub is_diskless: bool,
+    /// The log size in bytes on each broker that reports it. A diskless partition has nothing to copy, and no sizes.
+    pub sizes: BTreeMap<i32, u64>,
+}
+
+impl Placement {
+    /// Returns the size of a complete replica in bytes.
+    pub fn size(&self) -> u64 {
+        self.sizes.values().copied().max().unwrap_or(0)
+    }
+
+    /// Returns the bytes that a broker still has to copy.
+    pub fn bytes_to_copy(&self, broker: i32) -> u64 {
+        self.size() - self.sizes.get(&broker).copied().unwrap_or(0)
+    }
+
+    /// Returns true if a reassignment is in progress.
+    pub fn is_reassigning(&self) -> bool {
+        !self.adding_replicas.is_empty() || !self.removing_replicas.is_empty()
+    }
+
+    /// Returns the replicas that remain if the reassignment in progress is cancelled.
+    pub fn original_replicas(&self) -> Vec<i32> {
+        let all = self.target.iter().chain(&self.removing_replicas).copied();
+        all.filter(|id| !self.adding_replicas.contains(id)).collect()
+    }
+
+    /// Returns true if the first replica is the leader.
+    pub fn has_preferred_leader(&self) -> bool {
+        self.leader == self.target.first().copied()
+    }
+
+    /// Returns true if one of these brokers has a replica, including one that is being added or removed.
+    pub fn has_replica_on(&self, brokers: &[i32]) -> bool {
+        self.target
+            .iter()
+            .chain(&self.removing_replicas)
+            .any(|id| brokers.contains(id))
+    }
+}
+
+impl ClusterState {
+    /// Fetches the cluster state through a broker.
+    ///
+    /// # Errors
+    /// Fails if that broker does not respond or rejects a request.
+    pub async fn fetch(client: &mut Client) -> Result<ClusterState, CliError> {
+        let mut state = ClusterState::fetch_partitions(client).await?;
+        state.mark_diskless(client).await?;
+        let brokers = describe::describe_cluster(client).await?.brokers;
+        let disks = join_all(
+            brokers
+                .iter()
+                .map(|broker| describe_log_dirs(broker, client.conn_config())),
+        )
+        .await;
+        for (broker, reported) in brokers.into_iter().zip(disks) {
+            let (conn_config, disks, is_ephemeral) = match reported {
+                Some((own, disks, is_ephemeral)) => (Some(own), disks, is_ephemeral),
+                None => (None, Vec::new(), false),
+            };
+            let has_open_disk = disks
+                .iter()
+                .any(|disk| !disk.is_cordoned && !disk.error_code.is_error());
+            let broker_state = BrokerState {
+                rack: broker.rack,
+                conn_config,
+                accepts_replicas: has_open_disk && !state.is_draining(broker.id),
+                is_cordoned: !has_open_disk && !disks.is_empty(),
+                is_ephemeral,
+                free_bytes: disks.iter().map(|disk| non_negative(disk.usable_bytes)).sum(),
+            };
+            state.brokers.insert(broker.id, broker_state);
+            for topic in disks.into_iter().flat_map(|disk| disk.topics) {
+                for item in topic.partitions {
+                    match state
+                        .partitions
+                        .get_mut(&(topic.name.clone(), item.partition_index))
+                    {
+                        Some(placement) if placement.is_diskless => {}
+                        Some(placement) => drop(
+                            placement
+                                .sizes
+                                .insert(broker.id, non_negative(item.partition_size)),
+                        ),
+                        None => state.hidden_topic = Some(topic.name.clone()),
+                    }
+                }
+            }
+        }
+        Ok(state)
+    }
+
+    async fn mark_diskless(&mut self, client: &mut Client) -> Result<(), CliError> {
+        let candidates = self.select(|name, placement| name.1 == 0 && placement.target.len() == 1);
+        let names = candidates.into_iter().map(|(topic, _)| topic).collect();
+        let topics = diskless::diskless_topics(client, names).await?;
+        for ((topic, _), placement) in &mut self.partitions {
+            placement.is_diskless = topics.contains(topic);
+        }
+        Ok(())
+    }
+
+    /// Returns the diskless partitions that these brokers lead.
+    pub fn diskless_led_by(&self, brokers: &[i32]) -> Vec<PartitionKey> {
+        self.select(|_, it| it.is_diskless && it.leader.is_some_and(|id| brokers.contains(&id)))
+    }
+
+    /// Fetches the state without the brokers and the log sizes, so that it does not wait for an unresponsive broker.
+    ///
+    /// # Errors
+    /// Fails if the connected broker does not respond or rejects a request.
+    pub async fn fetch_partitions(client: &mut Client) -> Result<ClusterState, CliError> {
+        // Send this first: after its response, the broker has seen all earlier metadata changes.
+        list_reassignments(client).await?;
+        Ok(ClusterState {
+            // A drain deletes its markers last. Reading them first keeps a finished drain from looking cancelled.
+            overrides: configs::cluster_overrides(client).await?,
+            partitions: fetch_placements(client).await?,
+            ..ClusterState::default()
+        })
+    }
+
+    /// Returns the settings for connecting to a broker, if it responds.
+    pub fn conn_config(&self, broker: i32) -> Option<&ConnectionConfig> {
+        self.brokers.get(&broker)?.conn_config.as_ref()
+    }
+
+    /// Returns true if the broker is registered or has a replica.
+    pub fn is_member(&self, broker: i32) -> bool {
+        self.brokers.contains_key(&broker)
+            || self
+                .partitions
+                .values()
+                .any(|placement| placement.has_replica_on(&[broker]))
+    }
+
+    /// Returns the brokers whose drain is running or was interrupted.
+    pub fn draining(&self) -> impl Iterator<Item = i32> {
+        Marker::all(&self.overrides).filter_map(|marker| match marker {
+            Marker::Drain(broker) => Some(broker),
+            _ => None,
+        })
+    }
+
+    /// Returns true if the broker's drain is running or was interrupted.
+    pub fn is_draining(&self, broker: i32) -> bool {
+        self.draining().any(|id| id == broker)
+    }
+
+    /// Returns the partitions that are being reassigned.
+    pub fn reassigning(&self) -> impl Iterator<Item = (&PartitionKey, &Placement)> {
+        self.partitions
+            .iter()
+            .filter(|(_, placement)| placement.is_reassigning())
+    }
+
+    /// Returns true if the partition exists and is being reassigned.
+    pub fn is_reassigning(&self, name: &PartitionKey) -> bool {
+        self.partitions.get(name).is_some_and(Placement::is_reassigning)
+    }
+
+    /// Returns the unresponsive brokers that reassignments are copying to.
+    pub fn unresponsive_targets(&self) -> Vec<i32> {
+        let targets: BTreeSet<&i32> = self
+            .partitions
+            .values()
+            .flat_map(|placement| &placement.adding_replicas)
+            .collect();
+        targets
+            .into_iter()
+            .copied()
+            .filter(|id| self.conn_config(*id).is_none())
+            .collect()
+    }
+
+    /// Returns the partitions that meet a condition.
+    pub fn select(&self, condition: impl Fn(&PartitionKey, &Placement) -> bool) -> Vec<PartitionKey> {
+        let selected = self
+            .partitions
+            .iter()
+            .filter(|(name, placement)| condition(name, placement));
+        selected.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Checks a topic name that the user gave.
+    ///
+    /// # Errors
+    /// Fails if the topic does not exist.
+    pub fn require_topic(&self, topic: &str) -> Result<(), CliError> {
+        match self.partitions.contains_key(&(topic.to_owned(), 0)) {
+            true => Ok(()),
+            false => Err(CliError::Failed(format!(
+                "topic {topic} does not exist; `millrace topic list` lists the topics"
+            ))),
+        }
+    }
+
+    /// Looks up a partition that the user named.
+    ///
+    /// # Errors
+    /// Fails if the partition does not exist.
+    pub fn placement(&self, name @ (topic, index): &PartitionKey) -> Result<&Placement, CliError> {
+        self.require_topic(topic)?;
+        self.partitions.get(name).ok_or_else(|| {
+            CliError::Failed(format!(
+                "{topic} has no partition {index}; `millrace topic describe {topic}` lists its partitions"
+            ))
+        })
+    }
+}
+
+async fn list_reassignments(client: &mut Client) -> Result<Vec<OngoingTopicReassignment>, CliError> {
+    let request = ListPartitionReassignmentsRequest {
+        timeout_ms: CHANGE_TIMEOUT_MS,
+        topics: None,
+    };
+    let (_, reassignments) = client.call(0, &request).await?;
+    check_error(
+        reassignments.error_code,
+        reassignments.error_message.as_deref(),
+        "cannot list reassignments",
+    )?;
+    Ok(reassignments.topics)
+}
+
+async fn fetch_replicas(client: &mut Client) -> Result<BTreeMap<PartitionKey, Placement>, CliError> {
+    let mut all = BTreeMap::new();
+    for topic in describe::describe_all_topics(client).await? {
+        for item in topic.partitions {
+            let placement = Placement {
+                target: item.replicas,
+                leader: item.leader,
+                isr: item.in_sync,
+                ..Placement::default()
+            };
+            all.insert((topic.name.clone(), item.partition), placement);
+        }
+    }
+    Ok(all)
+}
+
+/// Reads the replicas before and after the reassignments. A reassignment that started between two requests would
+/// otherwise look like a higher replication factor.
+async fn fetch_placements(client: &mut Client) -> Result<BTreeMap<PartitionKey, Placement>, CliError> {
+    let (mut all, mut reassignments) = (fetch_replicas(client).await?, Vec::new());
+    for _ in 0..SNAPSHOT_ATTEMPTS {
+        reassignments = list_reassignments(client).await?;
+        let before = std::mem::replace(&mut all, fetch_replicas(client).await?);
+        if before
+            .values()
+            .map(|it| &it.target)
+            .eq(all.values().map(|it| &it.target))
+        {
+            break;
+        }
+    }
+    for topic in reassignments {
+        for mut item in topic.partitions {
+            if let Some(placement) = all.get_mut(&(topic.name.clone(), item.partition_index)) {
+                item.replicas.retain(|id| !item.removing_replicas.contains(id));
+                placement.target = item.replicas;
+                placement.adding_replicas = item.adding_replicas;
+                placement.removing_replicas = item.removing_replicas;
+            }
+        }
+    }
+    Ok(all)
+}
+
+/// Returns the connection settings of a broker, its log directories, and true if they are ephemeral.
+async fn describe_log_dirs(
+    broker: &BrokerView,
+    conn_config: &ConnectionConfig,
+) -> Option<(ConnectionConfig, Vec<DescribeLogDirsResult>, bool)> {
+    let own = conn_config.with_brokers(vec![broker.endpoint.parse().ok().filter(|_| !broker.fenced)?]);
+    let mut client = Client::connect(&own).await.ok()?;
+    client.set_request_timeout(DESCRIBE_TIMEOUT);
+    let (_, response) = client
+        .call(
+            5,
+            &DescribeLogDirsRequest {
+                topics: None,
+                ..Default::default()
+            },
+        )
+        .await
+        .ok()?;
+    let is_ephemeral = diskless::is_ephemeral(&mut client, broker.id).await.ok()?;
+    Some((own, response.results, is_ephemeral))
+}
+
+fn non_negative(reported: i64) -> u64 {
+    u64::try_from(reported).unwrap_or(0)
+}

@@ -1,0 +1,69 @@
+//! Plans one round of a drain, given the reassignments and the other drains in progress. Pure logic: it does no I/O.
+
+use cli_io::error::CliError;
+
+use super::cluster_state::{ClusterState, PartitionKey};
+use super::plan::{self, TargetAssignments};
+
+/// The remaining steps of a drain.
+#[derive(Debug)]
+pub struct DrainPlan {
+    /// The reassignments to cancel first, because they copy to a broker that is leaving or lost.
+    pub cancellations: Vec<PartitionKey>,
+    /// The state after the cancellations.
+    pub state: ClusterState,
+    /// The final replicas of the partitions that still have to move, including those that are moving.
+    pub targets: TargetAssignments,
+}
+
+impl DrainPlan {
+    /// Plans the drain of `leaving`. Reassignments to `lost` brokers are replaced if other brokers can take them.
+    ///
+    /// # Errors
+    /// Explains why the remaining brokers cannot hold the replicas of this drain and all others.
+    pub fn new(state: &ClusterState, leaving: &[i32], lost: &[i32]) -> Result<Self, CliError> {
+        let plan = Self::avoiding(state, leaving, lost).or_else(|_| Self::avoiding(state, leaving, &[]));
+        plan.map_err(|reason| {
+            let others = state.draining().filter(|id| !leaving.contains(id)).map(|id| {
+                format!("\nbroker {id} is being drained too; to keep it, run `millrace broker drain {id} --cancel`")
+            });
+            CliError::Failed(format!("cannot drain: {reason}{}", others.collect::<String>()))
+        })
+    }
+
+    fn avoiding(current: &ClusterState, leaving: &[i32], lost: &[i32]) -> Result<Self, String> {
+        // Concurrent drains compute the same plan for all their brokers, and each executes its own part.
+        let all_leaving: Vec<i32> = current.draining().chain(leaving.iter().copied()).collect();
+        let (mut state, mut cancellations) = (current.clone(), Vec::new());
+        for (name, placement) in &mut state.partitions {
+            let adds = |brokers: &[i32]| placement.adding_replicas.iter().any(|id| brokers.contains(id));
+            if adds(leaving) || (adds(lost) && placement.has_replica_on(leaving)) {
+                placement.target = placement.original_replicas();
+                placement.adding_replicas.clear();
+                placement.removing_replicas.clear();
+                cancellations.push(name.clone());
+            }
+        }
+        // Plan for the time after the other reassignments, because their targets may keep a leaving broker.
+        let mut settled = state.clone();
+        for placement in settled.partitions.values_mut() {
+            placement.adding_replicas.clear();
+            placement.removing_replicas.clear();
+        }
+        let mut targets = plan::drain(&settled, &all_leaving)?;
+        targets.retain(|name, _| settled.partitions[name].has_replica_on(leaving));
+        for (name, placement) in state
+            .reassigning()
+            .filter(|(_, placement)| placement.has_replica_on(leaving))
+        {
+            targets
+                .entry(name.clone())
+                .or_insert_with(|| placement.target.clone());
+        }
+        Ok(Self {
+            cancellations,
+            state,
+            targets,
+        })
+    }
+}

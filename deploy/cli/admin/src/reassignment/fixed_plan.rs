@@ -1,0 +1,152 @@
+//! Applies a plan that was computed once: a balance, a move, or a change of the replication factor.
+//!
+//! This module must not restart a reassignment that another client has cancelled or replaced.
+
+use cli_client::client::Client;
+use cli_io::error::CliError;
+use cli_io::terminal::table::pluralize;
+use cli_io::terminal::{Style, eprint, print, print_json};
+
+use super::cluster_state::{ClusterState, PartitionKey, Placement};
+use super::executor::{ReassignmentExecutor, ThrottleArgs, reconcile_until_done};
+use super::plan::TargetAssignments;
+use super::{election, proposal, requests};
+
+/// The partitions that a plan is responsible for: it waits for their reassignments and elects their preferred leaders.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PlanScope {
+    /// All partitions. A planned partition that another client changes first is skipped.
+    Cluster,
+    /// The planned partitions, each of which must reach its target.
+    Targets,
+}
+
+/// A plan and the state that it was computed from.
+#[derive(Debug)]
+pub struct FixedPlan {
+    pub before: ClusterState,
+    pub targets: TargetAssignments,
+    pub scope: PlanScope,
+}
+
+impl FixedPlan {
+    /// Makes the same checks as [`Self::execute`], and prints the plan.
+    ///
+    /// # Errors
+    /// Fails if the cluster would reject the plan.
+    pub async fn dry_run(&self, client: &mut Client, style: Style) -> Result<(), CliError> {
+        requests::validate(client, &self.before, &self.targets).await?;
+        self.print(style, "Nothing was changed.");
+        Ok(())
+    }
+
+    /// Prints the plan as not executed. The text form ends with `last_line`.
+    pub fn print(&self, style: Style, last_line: &str) {
+        self.print_text(style);
+        match style {
+            Style::Text => print(last_line),
+            Style::Json => print_json(&proposal::json(&self.before, &self.targets, false)),
+        }
+    }
+
+    /// Prints the plan, applies it, and waits until it is complete.
+    ///
+    /// # Errors
+    /// Fails if the cluster rejects the plan or stays unresponsive, or if another client cancels a part of it.
+    pub async fn execute(
+        &self,
+        client: &mut Client,
+        pace: ThrottleArgs,
+        style: Style,
+    ) -> Result<(), CliError> {
+        requests::validate(client, &self.before, &self.targets).await?;
+        self.print_text(style);
+        let (mut executor, mut overridden) = (ReassignmentExecutor::new(pace), None);
+        let round = async |client: &mut Client, now: ClusterState| {
+            let pending = self.pending(&now, &executor).unwrap_or_else(|name| {
+                overridden = Some(name);
+                TargetAssignments::new()
+            });
+            let is_done = executor
+                .step(client, &now, pending, |name, placement| {
+                    self.covers(name, placement)
+                })
+                .await?;
+            if is_done && overridden.is_none() {
+                self.elect_leaders(client, &now).await?;
+            }
+            Ok(is_done)
+        };
+        reconcile_until_done(client.conn_config(), round).await.map_err(|error| {
+            CliError::Failed(format!(
+                "{error}\nreassignments that have started keep running with their throttle; run the command \
+                 again to finish, or stop them with `millrace partition cancel`"
+            ))
+        })?;
+        if let Some((topic, index)) = overridden {
+            return Err(CliError::Failed(format!(
+                "another client cancelled or replaced the reassignment of {topic}-{index}, so no more were \
+                 started; run the command again to continue"
+            )));
+        }
+        match style {
+            Style::Text => print(&format!(
+                "{} moved.",
+                pluralize(executor.moved.len(), "partition")
+            )),
+            Style::Json => print_json(&proposal::json(&self.before, &self.targets, true)),
+        }
+        Ok(())
+    }
+
+    fn print_text(&self, style: Style) {
+        if style == Style::Text {
+            proposal::lines(&self.before, &self.targets)
+                .iter()
+                .for_each(|line| print(line));
+        }
+    }
+
+    fn covers(&self, name: &PartitionKey, placement: &Placement) -> bool {
+        self.scope == PlanScope::Cluster || self.targets.get(name) == Some(&placement.target)
+    }
+
+    /// Returns the reassignments that still have to be started, or a partition that another client has changed.
+    fn pending(
+        &self,
+        now: &ClusterState,
+        executor: &ReassignmentExecutor,
+    ) -> Result<TargetAssignments, PartitionKey> {
+        let mut pending = TargetAssignments::new();
+        for (name, target) in &self.targets {
+            let Some(placement) = now
+                .partitions
+                .get(name)
+                .filter(|placement| placement.target != *target)
+            else {
+                continue;
+            };
+            let is_unchanged =
+                !placement.is_reassigning() && placement.target == self.before.partitions[name].target;
+            let was_started = executor.moved.get(name) == Some(target);
+            if was_started || (!is_unchanged && self.scope == PlanScope::Targets) {
+                return Err(name.clone());
+            }
+            pending.extend(is_unchanged.then(|| (name.clone(), target.clone())));
+        }
+        Ok(pending)
+    }
+
+    async fn elect_leaders(&self, client: &mut Client, now: &ClusterState) -> Result<(), CliError> {
+        let partitions =
+            now.select(|name, placement| self.covers(name, placement) && !placement.has_preferred_leader());
+        let failures = election::elect_preferred(client, &partitions).await?;
+        if !failures.is_empty() {
+            eprint(&format!(
+                "the preferred leader of {} cannot be elected yet; run `millrace partition elect` later",
+                pluralize(failures.len(), "partition")
+            ));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,99 @@
+//! Formats a reassignment plan as text or JSON. The JSON is also valid input for `kafka-reassign-partitions`.
+
+use std::collections::BTreeMap;
+
+use cli_io::terminal::table::{format_bytes, format_ids, pluralize, table};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::cluster_state::ClusterState;
+use super::executor::bytes_to_copy;
+use super::plan::TargetAssignments;
+
+/// The maximum number of moves in the text output.
+const LISTED_MAX: usize = 20;
+
+#[derive(Clone, Copy, Default, Serialize)]
+struct BrokerSummary {
+    replicas: usize,
+    leaders: usize,
+    bytes: u64,
+}
+
+/// Returns each broker's load before and after the plan.
+fn summaries(state: &ClusterState, targets: &TargetAssignments) -> BTreeMap<i32, [BrokerSummary; 2]> {
+    let mut by_broker: BTreeMap<i32, [BrokerSummary; 2]> =
+        state.brokers.keys().map(|id| (*id, Default::default())).collect();
+    for (name, placement) in &state.partitions {
+        let after = targets.get(name).unwrap_or(&placement.target);
+        for (when, (replicas, leader)) in [
+            (&placement.target, placement.leader),
+            (after, after.first().copied()),
+        ]
+        .into_iter()
+        .enumerate()
+        {
+            for id in replicas {
+                let summary = &mut by_broker.entry(*id).or_default()[when];
+                summary.replicas += 1;
+                summary.leaders += usize::from(leader == Some(*id));
+                summary.bytes += placement.size();
+            }
+        }
+    }
+    by_broker
+}
+
+/// Formats the plan as text lines.
+pub fn lines(state: &ClusterState, targets: &TargetAssignments) -> Vec<String> {
+    let rows = summaries(state, targets)
+        .into_iter()
+        .map(|(id, [before, after])| {
+            vec![
+                id.to_string(),
+                format!("{} -> {}", before.replicas, after.replicas),
+                format!("{} -> {}", before.leaders, after.leaders),
+                format!("{} -> {}", format_bytes(before.bytes), format_bytes(after.bytes)),
+            ]
+        });
+    let mut lines = table(
+        &["BROKER", "REPLICAS", "LEADERS", "SIZE"],
+        &rows.collect::<Vec<_>>(),
+    );
+    lines.push(String::new());
+    for (name @ (topic, index), target) in targets.iter().take(LISTED_MAX) {
+        lines.push(format!(
+            "{topic}-{index}: {} -> {}",
+            format_ids(&state.partitions[name].original_replicas()),
+            format_ids(target)
+        ));
+    }
+    if LISTED_MAX < targets.len() {
+        lines.push(format!(
+            "and {} more; --json lists all",
+            targets.len() - LISTED_MAX
+        ));
+    }
+    lines.push(format!(
+        "{} to move, {} to copy.",
+        pluralize(targets.len(), "partition"),
+        format_bytes(bytes_to_copy(state, targets))
+    ));
+    lines
+}
+
+/// Formats the plan as JSON.
+pub fn json(state: &ClusterState, targets: &TargetAssignments, executed: bool) -> Value {
+    let brokers = summaries(state, targets).into_iter();
+    let brokers = brokers.map(|(id, [before, after])| json!({ "id": id, "before": before, "after": after }));
+    let partitions = targets.iter().map(|(name @ (topic, index), target)| {
+        json!({ "topic": topic, "partition": index, "from": state.partitions[name].original_replicas(), "replicas": target })
+    });
+    json!({
+        "version": 1,
+        "partitions": partitions.collect::<Value>(),
+        "bytes": bytes_to_copy(state, targets),
+        "brokers": brokers.collect::<Value>(),
+        "executed": executed,
+    })
+}

@@ -1,0 +1,262 @@
+//! Renders the cluster status as text.
+
+use std::collections::BTreeSet;
+
+use cli_client::describe::BrokerView;
+use cli_client::quorum_status::{ControllerView, QuorumView};
+use cli_io::terminal::table::{format_ids, table};
+use metadata::feature::MIN_ISR_CONFIG;
+
+use super::certificates::CertificateView;
+use super::disks::LogDirView;
+use super::leaderless;
+use super::partitions::{PartitionsView, ReassignmentView, UnhealthyPartition};
+use super::transactions::BlockingTransactionsView;
+use super::view::StatusView;
+
+/// The maximum number of partitions per table, so that they do not push the rest of the status off the screen.
+const SHOWN_MAX: usize = 20;
+
+/// Returns the status as text lines.
+pub fn lines(view: &StatusView) -> Vec<String> {
+    let id = view.cluster_id.as_deref().unwrap_or("(id unknown)");
+    let mut lines = vec![format!("cluster {id}"), String::new()];
+    lines.extend(quorum_lines(view.quorum.as_ref()));
+    lines.push(String::new());
+    lines.extend(broker_lines(view));
+    lines.extend(indented(&view.following_problems()));
+    lines.extend(indented(&view.restarts()));
+    lines.extend(indented(&view.blocked_scale_downs));
+    lines.push(String::new());
+    lines.extend(partition_lines(view.partitions.as_ref()));
+    if let Some(explained) = &view.explained {
+        lines.push("  causes (run `millrace explain` for details):".to_owned());
+        lines.extend(explained.cause_lines());
+    }
+    let mut log_problems: Vec<String> = view.unserved.iter().map(|item| item.problem()).collect();
+    log_problems.extend(view.log_dirs.iter().flat_map(LogDirView::log_problems));
+    if !log_problems.is_empty() {
+        lines.push(String::new());
+    }
+    lines.extend(indented(&log_problems));
+    lines.extend(view.transactions.iter().flat_map(BlockingTransactionsView::lines));
+    lines.extend(certificate_lines(&view.certificates));
+    if !view.unknown.is_empty() {
+        lines.push(String::new());
+    }
+    lines.extend(view.unknown.iter().map(|line| format!("unknown: {line}")));
+    lines
+}
+
+fn broker_lines(view: &StatusView) -> Vec<String> {
+    let (Some(brokers), log_dirs) = (&view.brokers, &view.log_dirs) else {
+        return vec!["brokers: unknown".to_owned()];
+    };
+    let broker = |item: &BrokerView| {
+        let rack = item.rack.clone().unwrap_or_else(|| "-".to_owned());
+        let mut own: Vec<&LogDirView> = log_dirs.iter().filter(|dir| dir.broker == item.id).collect();
+        // Show the worst directory: free space elsewhere does not help the logs stored in it.
+        own.sort_by_key(|dir| (dir.offline.is_none(), dir.usable_bytes));
+        let offline = own.iter().filter(|dir| dir.offline.is_some()).count();
+        let space = match own.first() {
+            Some(_) if 0 < offline && 1 < own.len() => format!("{offline} of {} offline", own.len()),
+            Some(worst) => worst.space_text(),
+            None => "-".to_owned(),
+        };
+        vec![
+            item.id.to_string(),
+            broker_state(view, item),
+            item.endpoint.clone(),
+            space,
+            item.release.clone().unwrap_or_else(|| "-".to_owned()),
+            rack,
+        ]
+    };
+    let rows: Vec<_> = brokers.iter().map(broker).collect();
+    let source = match view.broker_responded {
+        true => "",
+        false => ", as registered with the controllers",
+    };
+    let mut lines = vec![format!("brokers: {}{source}", brokers.len())];
+    lines.extend(indented(&table(
+        &["id", "state", "endpoint", "disk space", "release", "rack"],
+        &rows,
+    )));
+    lines
+}
+
+/// Lists the states that apply to a broker, such as `unfenced, cordoned`.
+pub fn broker_state(view: &StatusView, broker: &BrokerView) -> String {
+    let is_rejected = view.is_rejected(broker.id);
+    let has_cordoned_dir = (view.log_dirs.iter()).any(|dir| dir.broker == broker.id && dir.cordoned);
+    let parts = [
+        (broker.fenced, "fenced"),
+        (!broker.fenced, "unfenced"),
+        // A killed broker stays unfenced until its session expires.
+        (!broker.fenced && broker.answers == Some(false), "not responding"),
+        (is_rejected, "rejected"),
+        (!is_rejected && broker.not_following.is_some(), "not following"),
+        (
+            view.quorum
+                .as_ref()
+                .is_some_and(|quorum| quorum.maintenance_brokers.contains(&broker.id)),
+            "in maintenance",
+        ),
+        (broker.cordoned, "cordoned"),
+        (!broker.cordoned && has_cordoned_dir, "partly cordoned"),
+    ];
+    let applying = parts
+        .into_iter()
+        .filter_map(|(applies, text)| applies.then_some(text));
+    applying.collect::<Vec<_>>().join(", ")
+}
+
+fn partition_lines(partitions: Option<&PartitionsView>) -> Vec<String> {
+    let Some(partitions) = partitions else {
+        return vec!["partitions: unknown".to_owned()];
+    };
+    let under_min_isr = partitions.under_min_in_sync.as_deref();
+    let reassigning = partitions.reassigning.as_deref().unwrap_or_default();
+    let moving = match reassigning.len() {
+        0 => String::new(),
+        count => format!(", being reassigned {count}"),
+    };
+    let mut lines = vec![format!(
+        "partitions: {}, without a leader {}, under {MIN_ISR_CONFIG} {}, under-replicated {}{moving}",
+        partitions.count,
+        partitions.leaderless.len(),
+        under_min_isr.map_or_else(|| "unknown".to_owned(), |items| items.len().to_string()),
+        partitions.under_replicated,
+    )];
+    lines.extend(problem_lines("without a leader", &partitions.leaderless));
+    lines.extend(indented(&leaderless::next_steps(&partitions.leaderless)));
+    lines.extend(problem_lines(
+        "too few in-sync replicas",
+        under_min_isr.unwrap_or_default(),
+    ));
+    let listed: BTreeSet<_> = (partitions
+        .leaderless
+        .iter()
+        .chain(under_min_isr.unwrap_or_default()))
+    .map(|item| (&item.topic, item.partition))
+    .collect();
+    let others: Vec<UnhealthyPartition> = (partitions.under_replicated_partitions.iter())
+        .filter(|item| !listed.contains(&(&item.topic, item.partition)))
+        .cloned()
+        .collect();
+    lines.extend(problem_lines("under-replicated", &others));
+    lines.extend(reassignment_lines(reassigning));
+    lines
+}
+
+fn reassignment_lines(reassigning: &[ReassignmentView]) -> Vec<String> {
+    let row = |item: &ReassignmentView| {
+        vec![
+            format!("{}-{}", item.topic, item.partition),
+            format_ids(&item.replicas),
+            format_ids(&item.adding),
+            format_ids(&item.removing),
+        ]
+    };
+    let columns = ["partition", "replicas", "adding", "removing"];
+    bounded_table("being reassigned", &columns, reassigning, row)
+}
+
+fn certificate_lines(certificates: &[CertificateView]) -> Vec<String> {
+    if certificates.is_empty() {
+        return Vec::new();
+    }
+    let text = |subject: Option<&String>| subject.map_or_else(|| "-".to_owned(), String::clone);
+    let row = |item: &CertificateView| {
+        vec![
+            text(item.subject.as_ref()),
+            item.expiry_text(),
+            item.of.join(", "),
+        ]
+    };
+    let rows: Vec<_> = certificates.iter().map(row).collect();
+    let mut lines = vec![String::new(), format!("certificates: {}", certificates.len())];
+    lines.extend(indented(&table(&["subject", "end", "of"], &rows)));
+    lines
+}
+
+fn quorum_lines(quorum: Option<&QuorumView>) -> Vec<String> {
+    let Some(quorum) = quorum else {
+        return vec!["quorum: unknown".to_owned()];
+    };
+    let text = |number: Option<String>| number.unwrap_or_else(|| "-".to_owned());
+    let leader = quorum.leader_text();
+    let term = quorum
+        .term
+        .map_or_else(String::new, |term| format!(", term {term}"));
+    let row = |item: &ControllerView| {
+        let state = item.quarantine.as_ref().map_or_else(
+            || item.state.clone(),
+            |reason| format!("{}, read-only: {reason}", item.state),
+        );
+        vec![
+            text(item.id.map(|id| id.to_string())),
+            text(item.address.clone()),
+            text(item.log_end.map(|end| end.to_string())),
+            text(item.lag.map(|lag| lag.to_string())),
+            text(item.release.clone()),
+            state + if item.learns { ", not a voter yet" } else { "" },
+        ]
+    };
+    let rows: Vec<_> = quorum
+        .controllers
+        .iter()
+        .chain(&quorum.observers)
+        .map(row)
+        .collect();
+    let mut lines = vec![format!("quorum: {leader}{term}")];
+    lines.extend(indented(&table(
+        &["id", "address", "log end", "lag", "release", "state"],
+        &rows,
+    )));
+    let next = quorum.next.iter().map(|next| format!("next: {next}"));
+    lines.extend(indented(&quorum.notices().chain(next).collect::<Vec<_>>()));
+    lines
+}
+
+/// Lists the first of these partitions under a heading.
+pub fn problem_lines(heading: &str, problems: &[UnhealthyPartition]) -> Vec<String> {
+    let row = |item: &UnhealthyPartition| {
+        let limit = item
+            .min_in_sync
+            .map_or_else(|| "-".to_owned(), |limit| limit.to_string());
+        vec![
+            format!("{}-{}", item.topic, item.partition),
+            format_ids(&item.replicas),
+            format_ids(&item.in_sync),
+            limit,
+        ]
+    };
+    bounded_table(
+        heading,
+        &["partition", "replicas", "in sync", "must be"],
+        problems,
+        row,
+    )
+}
+
+fn bounded_table<T>(
+    heading: &str,
+    columns: &[&str],
+    items: &[T],
+    row: impl Fn(&T) -> Vec<String>,
+) -> Vec<String> {
+    if items.is_empty() {
+        return Vec::new();
+    }
+    let rows: Vec<_> = items.iter().take(SHOWN_MAX).map(row).collect();
+    let mut lines = vec![String::new(), format!("{heading}:")];
+    lines.extend(indented(&table(columns, &rows)));
+    let rest = items.len().saturating_sub(SHOWN_MAX);
+    lines.extend((0 < rest).then(|| format!("  and {rest} more; --json shows all")));
+    lines
+}
+
+fn indented(lines: &[String]) -> Vec<String> {
+    lines.iter().map(|line| format!("  {line}")).collect()
+}

@@ -1,0 +1,179 @@
+//! The cluster status and its problems.
+
+use cli_client::describe::BrokerView;
+use cli_client::quorum_status::{QuorumView, RejectedBroker};
+use cli_io::terminal::table::{format_ids, pluralize};
+use serde::Serialize;
+
+use super::certificates::CertificateView;
+use super::disks::LogDirView;
+use super::offline_logs::OfflineLogs;
+use super::partitions::PartitionsView;
+use super::transactions::BlockingTransactionsView;
+use crate::explain::ExplanationView;
+
+/// The status of a cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct StatusView {
+    /// The cluster id, if any node reported it.
+    pub cluster_id: Option<String>,
+    /// `None` if it could not be queried.
+    pub quorum: Option<QuorumView>,
+    /// `None` if it could not be queried.
+    pub brokers: Option<Vec<BrokerView>>,
+    /// False if no broker described the cluster. The brokers and partitions are then from the controllers.
+    pub broker_responded: bool,
+    /// The log directories of the brokers that responded.
+    pub log_dirs: Vec<LogDirView>,
+    /// `None` if it could not be queried.
+    pub partitions: Option<PartitionsView>,
+    /// Partitions whose leader has no usable log.
+    pub unserved: Vec<OfflineLogs>,
+    /// One message for each broker that a Kubernetes scale-down cannot drain.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub blocked_scale_downs: Vec<String>,
+    /// `None` if the brokers do not report transactions.
+    pub transactions: Option<BlockingTransactionsView>,
+    /// The certificates in use, soonest expiry first. Empty with plaintext.
+    pub certificates: Vec<CertificateView>,
+    /// The causes of leaderless or under-min-ISR partitions. `None` if there are none, or no controller responds.
+    pub explained: Option<ExplanationView>,
+    /// One message for each item that could not be queried.
+    pub unknown: Vec<String>,
+}
+
+impl StatusView {
+    /// Returns one line for each problem or unknown item.
+    pub fn problems(&self) -> Vec<String> {
+        let mut found = self.unknown.clone();
+        if let Some(quorum) = &self.quorum {
+            found.extend(quorum.leader.is_none().then(|| quorum.leader_text()));
+            found.extend(quorum.controller_problems());
+            found.extend(quorum.next.iter().map(|next| format!("next: {next}")));
+        }
+        found.extend(self.following_problems());
+        found.extend(self.restarts());
+        found.extend(self.blocked_scale_downs.iter().cloned());
+        let brokers = self.brokers.iter().flatten();
+        let fenced: Vec<i32> = brokers
+            .filter(|broker| broker.fenced)
+            .map(|broker| broker.id)
+            .collect();
+        found.extend(match fenced.as_slice() {
+            [] => None,
+            [item] => Some(format!("broker {item} is fenced")),
+            many => Some(format!("brokers {} are fenced", format_ids(many))),
+        });
+        found.extend(self.resource_problems());
+        let Some(partitions) = &self.partitions else {
+            return found;
+        };
+        let leaderless = partitions.leaderless.len();
+        found.extend(
+            (0 < leaderless).then(|| format!("{} without a leader", pluralize(leaderless, "partition"))),
+        );
+        let under_min_isr = partitions.under_min_in_sync.as_ref().map_or(0, Vec::len);
+        found.extend((0 < under_min_isr).then(|| {
+            format!(
+                "{} with too few in-sync replicas",
+                pluralize(under_min_isr, "partition")
+            )
+        }));
+        found
+    }
+
+    /// Returns one line for each problem of a disk, a log, a transaction or a certificate.
+    pub fn resource_problems(&self) -> Vec<String> {
+        let mut found = Vec::new();
+        found.extend(self.log_dirs.iter().filter_map(LogDirView::problem));
+        found.extend(self.log_dirs.iter().flat_map(LogDirView::log_problems));
+        found.extend(self.unserved.iter().map(OfflineLogs::problem));
+        found.extend(
+            self.transactions
+                .iter()
+                .flat_map(BlockingTransactionsView::problems),
+        );
+        found.extend(self.certificates.iter().filter_map(CertificateView::problem));
+        found
+    }
+
+    /// Returns one line for each node that holds a restart lease or waits for one.
+    pub fn restarts(&self) -> Vec<String> {
+        self.quorum
+            .iter()
+            .flat_map(|quorum| &quorum.restarts)
+            .map(|it| it.describe())
+            .collect()
+    }
+
+    /// Returns true if a controller rejects this broker.
+    pub fn is_rejected(&self, id: i32) -> bool {
+        self.rejected_brokers().any(|broker| broker.id == id)
+    }
+
+    fn rejected_brokers(&self) -> impl Iterator<Item = &RejectedBroker> {
+        self.quorum.iter().flat_map(|quorum| &quorum.rejected_brokers)
+    }
+
+    /// Returns one line for each broker that the controllers reject, that does not follow them, or that cannot use its
+    /// keys.
+    pub fn following_problems(&self) -> Vec<String> {
+        let accepted = self
+            .brokers
+            .iter()
+            .flatten()
+            .filter(|broker| !self.is_rejected(broker.id));
+        let not_following = accepted.filter_map(|broker| {
+            let evidence = broker.not_following.as_ref()?;
+            Some(format!(
+                "broker {} does not follow the controllers: {evidence}",
+                broker.id
+            ))
+        });
+        let rejected = self.rejected_brokers().map(RejectedBroker::problem);
+        let brokers = self.brokers.iter().flatten();
+        let security =
+            brokers.filter_map(|it| Some(format!("broker {}: {}", it.id, it.security_problem.as_ref()?)));
+        let tiering = self.brokers.iter().flatten().flat_map(|broker| {
+            broker
+                .tiering_problems
+                .iter()
+                .map(|it| format!("{}; {}", it.describe(broker.id), it.next))
+        });
+        rejected
+            .chain(not_following)
+            .chain(security)
+            .chain(tiering)
+            .chain(self.mirror_problems())
+            .collect()
+    }
+
+    /// A lost source affects every partition, so each mirror gets one line.
+    fn mirror_problems(&self) -> Vec<String> {
+        let mut all: Vec<_> = self
+            .brokers
+            .iter()
+            .flatten()
+            .flat_map(|it| &it.mirror_problems)
+            .collect();
+        all.sort_by_key(|it| (&it.mirror, it.partition.is_none(), &it.partition));
+        all.dedup_by_key(|it| it.mirror.clone());
+        all.iter()
+            .map(|it| format!("{}; {}", it.describe(), it.next))
+            .collect()
+    }
+
+    /// Returns the JSON output: all fields, and the problems that `--check` reports.
+    pub fn to_json(&self) -> impl Serialize {
+        #[derive(Serialize)]
+        struct WithProblems<'a> {
+            #[serde(flatten)]
+            view: &'a StatusView,
+            problems: Vec<String>,
+        }
+        WithProblems {
+            view: self,
+            problems: self.problems(),
+        }
+    }
+}

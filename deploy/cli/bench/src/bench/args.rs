@@ -1,0 +1,166 @@
+//! The command line of `bench`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use cli_client::options::{Acks, BootstrapArgs};
+use cli_io::parse::CommaList;
+use cli_io::quantity::size_in;
+
+use super::compare::cells::Scenario;
+
+/// Options of `bench`.
+#[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct BenchArgs {
+    /// An alternative benchmark, instead of one load on one cluster.
+    #[command(subcommand)]
+    pub command: Option<BenchCommand>,
+    /// Load options.
+    #[command(flatten)]
+    pub run: RunArgs,
+}
+
+/// Benchmark subcommands.
+#[derive(Debug, Subcommand)]
+pub enum BenchCommand {
+    /// Start Millrace, Apache Kafka and the benchmark floor in turn on this machine, and compare them in named
+    /// scenarios (cells).
+    Compare(CompareArgs),
+    /// Measure the benchmark floor: the minimum cost on this machine, using a server that only receives requests,
+    /// writes their bytes and responds.
+    Floor(FloorArgs),
+    /// Run the server of the benchmark floor.
+    #[command(hide = true)]
+    Sink(SinkArgs),
+}
+
+/// Options for one load on a running cluster.
+#[derive(Debug, Args)]
+pub struct RunArgs {
+    /// Connection options.
+    #[command(flatten)]
+    pub at: BootstrapArgs,
+    /// An existing topic to use; by default, a temporary topic is created and deleted afterwards.
+    #[arg(long, value_name = "NAME")]
+    pub topic: Option<String>,
+    /// Load options.
+    #[command(flatten)]
+    pub load: LoadArgs,
+    /// Only produce; do not consume during or after the load.
+    #[arg(long)]
+    pub write_only: bool,
+    /// Broker processes whose CPU and memory are measured; by default, the local processes that listen on the brokers'
+    /// ports.
+    #[arg(long = "pid", value_name = "PID")]
+    pub pids: Vec<CommaList<u32>>,
+    /// Metrics endpoints (HOST:PORT) from which to read the CPU, memory and stage timings of remote brokers.
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "pids")]
+    pub metrics: Vec<CommaList<cli_io::address::Address>>,
+}
+
+/// Options for the records and the topic.
+#[derive(Debug, Args)]
+pub struct LoadArgs {
+    /// Number of partitions of the temporary topic.
+    #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(i32).range(1..=10_000))]
+    pub partitions: i32,
+    /// Replication factor of the temporary topic.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(i16).range(1..=9))]
+    pub replication_factor: i16,
+    /// Producer and timing options.
+    #[command(flatten)]
+    pub shape: LoadShapeArgs,
+    /// Records per second, sent regardless of how fast the cluster responds; by default, as fast as the cluster accepts
+    /// them.
+    #[arg(long, value_name = "RECORDS", value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
+    pub rate: Option<u64>,
+    /// Size of each record's value, such as 100 or 1KiB.
+    #[arg(long, value_name = "BYTES", default_value_t = 1024, value_parser = size_in(32..=900_000_u32))]
+    pub record_size: u32,
+}
+
+/// Options of `bench floor`.
+#[derive(Debug, Args)]
+pub struct FloorArgs {
+    /// Load options.
+    #[command(flatten)]
+    pub load: LoadArgs,
+    /// Directory for the files, on the disk to be measured; the files are deleted afterwards.
+    #[arg(long, value_name = "DIR", default_value = "./millrace-bench")]
+    pub dir: PathBuf,
+}
+
+/// Arguments of the benchmark floor server.
+#[derive(Debug, Args)]
+pub struct SinkArgs {
+    /// Directory to write to.
+    pub dir: PathBuf,
+    /// Number of partitions per connection.
+    pub partitions: usize,
+    /// Number of times each byte is written.
+    pub copies: usize,
+    /// Size of a full batch, such as 64KiB.
+    pub batch_bytes: usize,
+}
+
+/// Producer and timing options. The defaults match the Kafka 4.4 Java producer.
+#[derive(Debug, Clone, Args)]
+pub struct LoadShapeArgs {
+    /// Duration of the measurement in seconds.
+    #[arg(long, value_name = "SECONDS", default_value_t = 12, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    pub seconds: u64,
+    /// Duration of the warm-up in seconds, under the same load.
+    #[arg(long, value_name = "SECONDS", default_value_t = 8, value_parser = clap::value_parser!(u64).range(0..=3600))]
+    pub warm_up: u64,
+    /// Size of a full batch in bytes.
+    #[arg(long, value_name = "BYTES", default_value_t = 16_384, value_parser = size_in(200..=1_000_000_u32))]
+    pub batch_size: u32,
+    /// Time that a record waits for its batch to fill, when the rate is fixed.
+    #[arg(long, value_name = "MS", default_value_t = 5.0, value_parser = parse_linger)]
+    pub linger_ms: f64,
+    /// Maximum number of unacknowledged requests per broker.
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=5))]
+    pub in_flight: u8,
+    /// Acknowledgements required before a record counts as written.
+    #[arg(long, value_enum, default_value_t = Acks::All)]
+    pub acks: Acks,
+    /// Disable idempotence: produce without a producer id.
+    #[arg(long)]
+    pub no_idempotence: bool,
+}
+
+fn parse_linger(text: &str) -> Result<f64, String> {
+    let millis = text
+        .parse()
+        .ok()
+        .filter(|millis| (0.0..=3_600_000.0).contains(millis));
+    millis.ok_or_else(|| "expected a number from 0 to 3600000".to_owned())
+}
+
+/// Options of `bench compare`.
+#[derive(Debug, Args)]
+pub struct CompareArgs {
+    /// A scenario (cell) to run, or a prefix of several names; may be repeated. By default, all are run.
+    #[arg(long = "cell", value_name = "NAME", value_delimiter = ',', value_parser = super::compare::cells::by_prefix)]
+    pub cells: Vec<&'static [Scenario]>,
+    /// Producer and timing options.
+    #[command(flatten)]
+    pub shape: LoadShapeArgs,
+    /// Number of times each cell is measured on each system; the order of the systems rotates every round.
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=30))]
+    pub rounds: u8,
+    /// Longest time for which a system repeats a cell's load before it is measured; it stops once its figures are steady.
+    #[arg(long, value_name = "SECONDS", default_value_t = 300, value_parser = clap::value_parser!(u64).range(0..=86_400))]
+    pub warm_up_limit: u64,
+    /// Directory with the Apache Kafka jars; by default, a cache directory. If the jars are missing, the error shows
+    /// the `mvn` command that downloads them.
+    #[arg(long, value_name = "DIR", env = "KAFKA_LIB")]
+    pub kafka_lib: Option<PathBuf>,
+    /// Directory for the clusters' files; they are deleted before each cluster starts and at the end.
+    #[arg(long, value_name = "DIR", default_value = "./millrace-bench")]
+    pub dir: PathBuf,
+    /// First port of the range that the clusters use.
+    #[arg(long, value_name = "PORT", default_value_t = 19_092, value_parser = clap::value_parser!(u16).range(1024..=65_000))]
+    pub port: u16,
+}

@@ -1,0 +1,92 @@
+//! `millrace bench compare`: runs the same loads on Apache Kafka, Millrace and the benchmark floor on this machine.
+//!
+//! Both clusters keep running, but only one is under load at a time, in a different order each round. Each is warmed up until
+//! its figures are steady, and no scenario inherits dirty pages from the previous one. The output states all of this, so
+//! that a reader can judge the results.
+
+pub mod cells;
+mod java_producer;
+mod outcome;
+mod restart;
+mod round_runner;
+mod runs;
+mod systems;
+mod tls_keys;
+mod warm_up;
+
+use std::path::PathBuf;
+
+use cli_io::error::CliError;
+use cli_io::terminal::{Style, print, print_json};
+use host::{Disk as _, OsDisk};
+
+use super::args::CompareArgs;
+use cells::{LoadMode, SCENARIOS, Scenario};
+use outcome::Comparison;
+use round_runner::RoundRunner;
+use systems::{BenchEnv, KAFKA_VERSION};
+
+/// Runs the comparison and prints the results.
+///
+/// # Errors
+/// Returns a usage error (exit code 2) if the Apache Kafka jars are missing. Also fails if a cluster does not start or
+/// loses a record.
+pub async fn run(args: &CompareArgs, style: Style) -> Result<(), CliError> {
+    let here = std::env::current_dir()
+        .map_err(|error| CliError::io("cannot determine the current directory", &error))?;
+    let env = BenchEnv {
+        jars: find_kafka_jars(args)?,
+        dir: here.join(&args.dir),
+        port: args.port,
+    };
+    let chosen: Vec<Scenario> = match args.cells.is_empty() {
+        true => SCENARIOS.to_vec(),
+        false => SCENARIOS
+            .iter()
+            .filter(|scenario| args.cells.iter().any(|cell| cell.contains(scenario)))
+            .copied()
+            .collect(),
+    };
+    let mut comparison = Comparison::new(&chosen, &args.shape, args.rounds);
+    let mut outcome = Ok(());
+    // Scenarios that share a cluster are adjacent. The restart scenario gets its own cluster.
+    for scenarios in chosen.chunk_by(|item, next| item.setup == next.setup && next.mode != LoadMode::Restart)
+    {
+        outcome = RoundRunner::new(&env, args, &mut comparison).run(scenarios).await;
+        if outcome.is_err() {
+            break;
+        }
+    }
+    env.tls_keys().remove()?;
+    outcome?;
+    match style {
+        Style::Json => print_json(&comparison.json()),
+        Style::Text => comparison.lines().iter().for_each(|line| print(line)),
+    }
+    Ok(())
+}
+
+/// Returns the directory with the Apache Kafka jars.
+fn find_kafka_jars(args: &CompareArgs) -> Result<PathBuf, CliError> {
+    let folder = |name| host::env_var(name).map(PathBuf::from);
+    let cache = folder("XDG_CACHE_HOME").or_else(|| Some(folder("HOME")?.join(".cache")));
+    let cached = || cache.map(|cache| cache.join(format!("millrace/kafka-{KAFKA_VERSION}")));
+    let missing = |line: String| CliError::Usage(vec![line]);
+    let folder = args.kafka_lib.clone().or_else(cached);
+    let folder = folder.ok_or_else(|| {
+        missing("--kafka-lib: specify the directory that contains the Apache Kafka jars".into())
+    })?;
+    let requested = format!("kafka_2.13-{KAFKA_VERSION}.jar");
+    let found = OsDisk
+        .list(&folder)
+        .is_ok_and(|entries| entries.iter().any(|entry| entry.name == requested));
+    if found {
+        return Ok(folder);
+    }
+    Err(missing(format!(
+        "{requested} is not in {folder}; specify its directory with --kafka-lib or KAFKA_LIB, or \
+         download it and its dependencies by running this in the Millrace source tree: mvn -f \
+         tests/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory={folder}",
+        folder = folder.display()
+    )))
+}

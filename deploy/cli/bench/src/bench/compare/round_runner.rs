@@ -1,0 +1,291 @@
+//! Runs the warm-up and the rounds of the scenarios that share a cluster setup.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cli_client::temp_topic;
+use cli_io::error::CliError;
+use cli_io::terminal::eprint;
+use host::{Clock as _, OsClock};
+
+use super::cells::{ClusterSetup, LoadMode, MANY_PARTITIONS, Scenario, SecurityProtocol};
+use super::outcome::{Comparison, StartupSample};
+use super::runs::{Contender, ScenarioRun};
+use super::systems::{BenchEnv, RunningCluster, System};
+use super::warm_up::WarmUp;
+use super::{java_producer, restart};
+use crate::bench::args::{CompareArgs, LoadShapeArgs};
+use crate::bench::floor;
+use crate::bench::load::{self, LoadSpec};
+use crate::bench::process::UsageSource;
+use crate::bench::report::{RECORDS_ACKNOWLEDGED, describe_load, measurements};
+
+const SYSTEMS: [System; 2] = [System::Kafka, System::Millrace];
+
+/// The minimum warm-up of a new Apache Kafka cluster. Its JVMs can look steady for some seconds long before they are warm.
+const JVM_WARM_UP_MIN: Duration = Duration::from_secs(120);
+
+/// A cluster that is ready for one scenario.
+struct Target<'a> {
+    cluster: &'a RunningCluster,
+    /// The topic with many partitions, which takes too long to create for every run.
+    large_topic: Option<String>,
+}
+
+/// The state of a comparison on one cluster setup.
+pub struct RoundRunner<'a> {
+    env: &'a BenchEnv,
+    args: &'a CompareArgs,
+    /// Half of Apache Kafka's throughput after its warm-up, by record size.
+    half_rates: BTreeMap<usize, u64>,
+    is_kafka_new: bool,
+    comparison: &'a mut Comparison,
+}
+
+impl<'a> RoundRunner<'a> {
+    /// Creates a runner that adds its results to `comparison`.
+    pub fn new(env: &'a BenchEnv, args: &'a CompareArgs, comparison: &'a mut Comparison) -> Self {
+        Self {
+            env,
+            args,
+            half_rates: BTreeMap::new(),
+            is_kafka_new: true,
+            comparison,
+        }
+    }
+
+    /// Runs scenarios with the same cluster setup.
+    ///
+    /// # Errors
+    /// Fails if a cluster does not start or loses a record.
+    pub async fn run(&mut self, scenarios: &[Scenario]) -> Result<(), CliError> {
+        let setup = scenarios[0].setup;
+        if setup.protocol == SecurityProtocol::Tls {
+            self.env.tls_keys().generate()?;
+        }
+        for system in SYSTEMS {
+            let configuration = self.env.configuration(system, setup)?;
+            self.comparison.record_config(system, setup, configuration);
+        }
+        if scenarios[0].mode == LoadMode::Restart {
+            return self.run_restarts(&scenarios[0]).await;
+        }
+        let clusters = [
+            self.start(SYSTEMS[0], setup).await?,
+            self.start(SYSTEMS[1], setup).await?,
+        ];
+        let mut outcome = Ok(());
+        for scenario in scenarios {
+            if outcome.is_ok() {
+                outcome = self.run_scenario(&clusters, scenario).await;
+            }
+        }
+        for cluster in clusters {
+            cluster.stop().await?;
+        }
+        outcome
+    }
+
+    async fn start(&mut self, system: System, setup: ClusterSetup) -> Result<RunningCluster, CliError> {
+        let cluster = self.env.start(system, setup).await?;
+        let all_processes = UsageSource::Processes(cluster.monitors().all_processes);
+        self.comparison.startups.push(StartupSample {
+            system,
+            setup,
+            seconds: cluster.start_seconds,
+            rss_bytes: all_processes.usage().map(|usage| usage.rss_bytes),
+        });
+        Ok(cluster)
+    }
+
+    /// A restarted broker is cold by definition, so each round starts a new cluster.
+    async fn run_restarts(&mut self, scenario: &Scenario) -> Result<(), CliError> {
+        for round in 0..usize::from(self.args.rounds) {
+            for system in SYSTEMS.into_iter().cycle().skip(round).take(SYSTEMS.len()) {
+                let mut cluster = self.start(system, scenario.setup).await?;
+                let measurements = restart::run(self.env, &mut cluster, scenario.record_size).await;
+                cluster.stop().await?;
+                self.record_run(
+                    scenario,
+                    round,
+                    ScenarioRun::new(Contender::System(system), measurements?, None),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    async fn run_scenario(
+        &mut self,
+        clusters: &[RunningCluster; 2],
+        scenario: &Scenario,
+    ) -> Result<(), CliError> {
+        if scenario.mode == LoadMode::Half && !self.half_rates.contains_key(&scenario.record_size) {
+            // The full-load scenario was not selected, but the half rate is derived from it.
+            let full = Scenario {
+                mode: LoadMode::Full,
+                ..*scenario
+            };
+            self.prepare(&clusters[0], &full).await?;
+        }
+        let targets = [
+            self.prepare(&clusters[0], scenario).await?,
+            self.prepare(&clusters[1], scenario).await?,
+        ];
+        // The floor only replaces the brokers of this command's own load on a dozen partitions.
+        let has_floor = !matches!(scenario.mode, LoadMode::Java | LoadMode::Idle | LoadMode::Trickle);
+        let contenders = targets.len() + usize::from(has_floor);
+        for round in 0..usize::from(self.args.rounds) {
+            for index in (0..contenders).cycle().skip(round).take(contenders) {
+                let run = match targets.get(index) {
+                    Some(target) => self.measure(target, scenario).await?,
+                    None => self.measure_floor(scenario).await?,
+                };
+                self.record_run(scenario, round, run);
+            }
+        }
+        for Target { cluster, large_topic } in targets {
+            if let Some(topic) = large_topic {
+                temp_topic::delete(&cluster.conn_config, &topic).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates the scenario's partitions, and repeats its load until the system is steady.
+    async fn prepare<'c>(
+        &mut self,
+        cluster: &'c RunningCluster,
+        scenario: &Scenario,
+    ) -> Result<Target<'c>, CliError> {
+        let large_topic = match scenario.mode {
+            LoadMode::Idle | LoadMode::Trickle => {
+                Some(create_topic(cluster, scenario, MANY_PARTITIONS).await?)
+            }
+            _ => None,
+        };
+        let (target, clock) = (Target { cluster, large_topic }, OsClock::new());
+        let deadline = clock.now().after(Duration::from_secs(self.args.warm_up_limit));
+        let earliest_end = match cluster.system == System::Kafka && std::mem::take(&mut self.is_kafka_new) {
+            true => clock.now().after(JVM_WARM_UP_MIN),
+            false => clock.now(),
+        };
+        let mut warm_up = WarmUp::new(cluster.system);
+        let last = loop {
+            let run = self.measure(&target, scenario).await?;
+            eprint(&format!("{}, warm-up, {}", scenario.name, run.brief()));
+            warm_up.record(run.measurements());
+            if (warm_up.is_steady() && earliest_end <= clock.now()) || deadline <= clock.now() {
+                break run;
+            }
+        };
+        let rate = last
+            .measurements()
+            .iter()
+            .find(|it| it.name == RECORDS_ACKNOWLEDGED);
+        if let (Some(rate), LoadMode::Full, System::Kafka) = (rate, scenario.mode, cluster.system) {
+            self.half_rates
+                .insert(scenario.record_size, (rate.value as u64 / 2).max(1));
+        }
+        self.comparison.record_warm_up(scenario, warm_up);
+        Ok(target)
+    }
+
+    async fn measure(&self, target: &Target<'_>, scenario: &Scenario) -> Result<ScenarioRun, CliError> {
+        let cluster = target.cluster;
+        if let (Some(topic), LoadMode::Trickle) = (&target.large_topic, scenario.mode) {
+            return self.measure_on(cluster, topic, scenario).await;
+        }
+        let topic = create_topic(cluster, scenario, scenario.partitions()).await?;
+        let run = self.measure_on(cluster, &topic, scenario).await?;
+        temp_topic::delete(&cluster.conn_config, &topic).await?;
+        Ok(run)
+    }
+
+    async fn measure_on(
+        &self,
+        cluster: &RunningCluster,
+        topic: &str,
+        scenario: &Scenario,
+    ) -> Result<ScenarioRun, CliError> {
+        let contender = Contender::System(cluster.system);
+        rustix::fs::sync();
+        if scenario.mode == LoadMode::Java {
+            let measurements = java_producer::run(self.env, cluster, topic, scenario.record_size).await?;
+            return Ok(ScenarioRun::new(contender, measurements, None));
+        }
+        let load = self.load(scenario);
+        let result = load::run(&cluster.conn_config, topic, &load, &cluster.monitors()).await?;
+        Ok(ScenarioRun::new(
+            contender,
+            measurements(&load, &result),
+            result.stages,
+        ))
+    }
+
+    async fn measure_floor(&self, scenario: &Scenario) -> Result<ScenarioRun, CliError> {
+        let (load, files) = (
+            self.load(scenario),
+            (scenario.partitions(), i16::from(scenario.setup.nodes)),
+        );
+        rustix::fs::sync();
+        let result = floor::run(&self.env.dir, files, &load).await?;
+        Ok(ScenarioRun::new(
+            Contender::Floor,
+            measurements(&load, &result),
+            None,
+        ))
+    }
+
+    fn load(&self, scenario: &Scenario) -> LoadSpec {
+        let shape = &self.args.shape;
+        let (rate, linger_ms) = match scenario.mode {
+            LoadMode::Full | LoadMode::Java | LoadMode::Restart => (None, shape.linger_ms),
+            LoadMode::Half => (
+                self.half_rates.get(&scenario.record_size).copied(),
+                shape.linger_ms,
+            ),
+            LoadMode::Small => (Some(10_000), 0.0),
+            LoadMode::Calm | LoadMode::Idle | LoadMode::Trickle => (Some(1000), 0.0),
+        };
+        LoadSpec {
+            record_size: scenario.record_size,
+            rate,
+            reads: scenario.mode != LoadMode::Small,
+            shape: LoadShapeArgs {
+                linger_ms,
+                ..shape.clone()
+            },
+        }
+    }
+
+    fn record_run(&mut self, scenario: &Scenario, round: usize, run: ScenarioRun) {
+        eprint(&format!(
+            "{}, round {} of {}, {}",
+            scenario.name,
+            round + 1,
+            self.args.rounds,
+            run.brief()
+        ));
+        let description = match scenario.mode {
+            LoadMode::Restart => vec![restart::DESCRIPTION.to_owned()],
+            LoadMode::Java => vec![java_producer::DESCRIPTION.to_owned()],
+            _ => describe_load(&self.load(scenario)),
+        };
+        self.comparison.record_run(scenario, description, run);
+    }
+}
+
+async fn create_topic(
+    cluster: &RunningCluster,
+    scenario: &Scenario,
+    partitions: i32,
+) -> Result<String, CliError> {
+    temp_topic::create(
+        &cluster.conn_config,
+        "bench",
+        partitions,
+        i16::from(scenario.setup.nodes),
+    )
+    .await
+}

@@ -1,0 +1,354 @@
+//! Runs one load on one cluster: the writer and reader threads, the measurement window and the result.
+
+use std::collections::BTreeMap;
+use std::thread;
+
+use cli_client::connection_config::ConnectionConfig;
+use cli_client::offsets::{self, OffsetSpec};
+use cli_client::options::Acks;
+use cli_client::unavailable::no_leader_message;
+use cli_client::{Cluster, TopicLeaders, producer_id};
+use cli_io::address::Address;
+use cli_io::error::CliError;
+use host::Process;
+use wire::ApiKey;
+
+use super::args::{LoadArgs, LoadShapeArgs};
+use super::batch::BatchTemplate;
+use super::connection::Connector;
+use super::latency::{LatencyHistogram, Quantiles};
+use super::process::{self, Usage, UsageSource};
+use super::run_state::RunState;
+use super::stages::ProduceStages;
+use super::target::{LeaderPartitions, LoadTarget};
+use super::{read, write};
+
+/// The parameters of a load.
+#[derive(Debug, Clone)]
+pub struct LoadSpec {
+    /// Value size in bytes.
+    pub record_size: usize,
+    /// Records per second, with concurrent reads. `None` means the maximum rate, with reads afterwards.
+    pub rate: Option<u64>,
+    pub reads: bool,
+    pub shape: LoadShapeArgs,
+}
+
+impl LoadSpec {
+    /// Creates a spec from command-line arguments.
+    pub fn from_args(args: &LoadArgs, reads: bool) -> LoadSpec {
+        LoadSpec {
+            record_size: args.record_size as usize,
+            rate: args.rate,
+            reads,
+            shape: args.shape.clone(),
+        }
+    }
+}
+
+/// The processes and endpoints that are monitored during a load.
+#[derive(Debug, Clone)]
+pub struct Monitors {
+    /// The source of the brokers' CPU and memory usage.
+    pub brokers: UsageSource,
+    /// Endpoints with the brokers' stage timings, if available.
+    pub metrics_endpoints: Vec<Address>,
+    /// All processes of the cluster, if known.
+    pub all_processes: Vec<Process>,
+}
+
+/// The result of a load.
+#[derive(Debug, Clone)]
+pub struct LoadResult {
+    pub seconds: f64,
+    /// Records acknowledged within the measurement window.
+    pub records: u64,
+    /// Latency from a record's due time (or send time, without a fixed rate) to its acknowledgement.
+    pub ack: Option<Quantiles>,
+    /// Latency from a record's due time until a reader received it.
+    pub end_to_end: Option<Quantiles>,
+    /// The cost of the writes and any concurrent reads.
+    pub cost: ResourceCost,
+    /// The brokers' stage timings, if available.
+    pub stages: Option<ProduceStages>,
+    /// Total memory of all cluster processes at the end of the writes, in bytes.
+    pub total_memory: Option<u64>,
+    /// The read-back phase, if there was one.
+    pub read: Option<ReadBackResult>,
+}
+
+/// The result of reading the written records back.
+#[derive(Debug, Clone)]
+pub struct ReadBackResult {
+    pub seconds: f64,
+    pub records: u64,
+    pub cost: ResourceCost,
+}
+
+/// The resources used during a measurement.
+#[derive(Debug, Clone, Copy)]
+pub struct ResourceCost {
+    /// The brokers' CPU time in seconds, if known.
+    pub brokers_cpu: Option<f64>,
+    /// The brokers' resident memory at the end, in bytes.
+    pub brokers_rss: Option<u64>,
+    /// This process's CPU time in seconds.
+    pub client_cpu: Option<f64>,
+}
+
+/// Returns the addresses of all brokers.
+///
+/// # Errors
+/// Fails if no broker responds.
+pub async fn broker_addresses(conn_config: &ConnectionConfig) -> Result<Vec<Address>, CliError> {
+    let mut cluster = Cluster::connect(conn_config).await?;
+    cluster.metadata(&[]).await?;
+    Ok(cluster.brokers().values().cloned().collect())
+}
+
+/// Runs the load and returns the measurements.
+///
+/// # Errors
+/// Fails if the cluster is unreachable, or a record is rejected or lost.
+pub async fn run(
+    conn_config: &ConnectionConfig,
+    topic: &str,
+    load: &LoadSpec,
+    monitors: &Monitors,
+) -> Result<LoadResult, CliError> {
+    require_acks(load)?;
+    let mut cluster = Cluster::connect(conn_config).await?;
+    let topic = cluster.topic(topic).await?;
+    let all: Vec<i32> = topic.leaders.keys().copied().collect();
+    let target = resolve_target(&mut cluster, &topic, &load.shape).await?;
+    let mut ends = async || -> Result<BTreeMap<i32, i64>, CliError> {
+        let ranges = offsets::resolve(&mut cluster, &topic, &all, OffsetSpec::Latest).await?;
+        Ok(ranges
+            .iter()
+            .map(|(partition, range)| (*partition, range.end))
+            .collect())
+    };
+    let starts = ends().await?;
+    let mut result = write(&target, load, &starts, monitors).await?;
+    if load.reads && load.rate.is_none() {
+        let ends = ends().await?;
+        let (job, brokers) = (load.clone(), monitors.brokers.clone());
+        result.read = Some(run_blocking(move || read_back(&target, &job, &starts, &ends, &brokers)).await?);
+    }
+    Ok(result)
+}
+
+/// Checks that the load can be measured.
+///
+/// # Errors
+/// Fails with `acks=0`.
+pub fn require_acks(load: &LoadSpec) -> Result<(), CliError> {
+    let line = "--acks 0 cannot be benchmarked: without acknowledgements there is no latency to measure";
+    match load.shape.acks {
+        Acks::None => Err(CliError::Usage(vec![line.to_owned()])),
+        _ => Ok(()),
+    }
+}
+
+/// Runs the writers and, if the load has concurrent reads, readers from `starts`.
+///
+/// # Errors
+/// Fails if a record is rejected or lost.
+pub async fn write(
+    target: &LoadTarget,
+    load: &LoadSpec,
+    starts: &BTreeMap<i32, i64>,
+    monitors: &Monitors,
+) -> Result<LoadResult, CliError> {
+    let (target, load, starts, monitors) = (target.clone(), load.clone(), starts.clone(), monitors.clone());
+    run_blocking(move || measure(&target, &load, &starts, &monitors)).await
+}
+
+async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, CliError> + Send + 'static,
+) -> Result<T, CliError> {
+    match tokio::task::spawn_blocking(work).await {
+        Ok(done) => done,
+        Err(error) => std::panic::resume_unwind(error.into_panic()),
+    }
+}
+
+async fn resolve_target(
+    cluster: &mut Cluster,
+    topic: &TopicLeaders,
+    shape: &LoadShapeArgs,
+) -> Result<LoadTarget, CliError> {
+    let producer = match shape.acks == Acks::All && !shape.no_idempotence {
+        false => None,
+        true => Some(producer_id::init(cluster).await?),
+    };
+    let mut by_leader: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
+    for (partition, leader) in &topic.leaders {
+        let leaderless = || CliError::Failed(no_leader_message(&topic.name, *partition));
+        by_leader
+            .entry(leader.ok_or_else(leaderless)?)
+            .or_default()
+            .push(*partition);
+    }
+    let addresses = cluster.brokers().clone();
+    let leaders = by_leader.into_iter().map(|(broker, partitions)| {
+        let unknown = || CliError::Failed(format!("broker {broker} is not in the cluster metadata"));
+        let address = addresses.get(&broker).cloned().ok_or_else(unknown)?;
+        Ok(LeaderPartitions { address, partitions })
+    });
+    let leaders: Result<Vec<LeaderPartitions>, CliError> = leaders.collect();
+    let leaders = leaders?;
+    let version_for = |cluster: &mut Cluster, api: ApiKey, max_version: i16| {
+        let missing = || CliError::Failed(format!("the brokers do not support {api}"));
+        cluster.any().usable_version(api, max_version).ok_or_else(missing)
+    };
+    Ok(LoadTarget {
+        connector: Connector::new(cluster.conn_config().clone()),
+        topic: topic.name.clone(),
+        topic_id: topic.id,
+        leaders,
+        produce_version: version_for(cluster, ApiKey::Produce, 13)?,
+        fetch_version: version_for(cluster, ApiKey::Fetch, 17)?,
+        producer,
+    })
+}
+
+fn measure(
+    target: &LoadTarget,
+    load: &LoadSpec,
+    starts: &BTreeMap<i32, i64>,
+    monitors: &Monitors,
+) -> Result<LoadResult, CliError> {
+    let template = BatchTemplate::new(load.record_size, load.shape.batch_size as usize);
+    let partitions: usize = target.leaders.iter().map(|leader| leader.partitions.len()).sum();
+    let run_state = RunState::new(&load.shape);
+    let run_state = &run_state;
+    let (mut acks, mut end_to_end, mut records) = (LatencyHistogram::new(), LatencyHistogram::new(), 0);
+    let (cost, stages, total_memory) = thread::scope(|scope| {
+        let mut writers = Vec::new();
+        let mut readers = Vec::new();
+        for leader in &target.leaders {
+            let share = leader.partitions.len() as f64 / partitions as f64;
+            let rate = load.rate.map(|rate| rate as f64 * share);
+            let writer = write::LoadWriter {
+                run_state,
+                target,
+                leader,
+                template: &template,
+                shape: &load.shape,
+                rate,
+            };
+            writers.push(scope.spawn(move || writer.run()));
+            if load.reads && load.rate.is_some() {
+                let from = offsets_for_leader(starts, leader);
+                readers.push(scope.spawn(move || read::tail(run_state, target, leader, from)));
+            }
+        }
+        let sampled = sample_window(run_state, monitors);
+        run_state.stop_writing();
+        for writer in writers {
+            let written = writer
+                .join()
+                .unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+            acks.merge(&written.acks);
+            records += written.records;
+        }
+        run_state.mark_writes_done();
+        for reader in readers {
+            let read = reader
+                .join()
+                .unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+            end_to_end.merge(&read.latencies);
+        }
+        sampled
+    });
+    run_state.outcome()?;
+    let seconds = (run_state.window.1 - run_state.window.0) as f64 / 1e9;
+    Ok(LoadResult {
+        seconds,
+        records,
+        ack: acks.quantiles(),
+        end_to_end: end_to_end.quantiles(),
+        cost,
+        stages,
+        total_memory,
+        read: None,
+    })
+}
+
+/// Samples usage at the start and end of the measurement window. Scrapes the stage timings outside the window, so that
+/// the scrapes are not measured.
+fn sample_window(
+    run_state: &RunState,
+    monitors: &Monitors,
+) -> (ResourceCost, Option<ProduceStages>, Option<u64>) {
+    const AHEAD_NS: u64 = 50_000_000;
+    run_state
+        .clock
+        .sleep_until(run_state.window.0.saturating_sub(AHEAD_NS));
+    let stages = ProduceStages::scrape(&monitors.metrics_endpoints);
+    run_state.clock.sleep_until(run_state.window.0);
+    let before = (monitors.brokers.usage(), process::own_usage());
+    run_state.clock.sleep_until(run_state.window.1);
+    let cost = cost_since(before, (monitors.brokers.usage(), process::own_usage()));
+    let memory = process::total_memory(&monitors.all_processes);
+    let stages =
+        stages.and_then(|before| Some(ProduceStages::scrape(&monitors.metrics_endpoints)?.since(&before)));
+    (cost, stages, memory)
+}
+
+/// Reads all written records back, from all leaders concurrently.
+fn read_back(
+    target: &LoadTarget,
+    load: &LoadSpec,
+    starts: &BTreeMap<i32, i64>,
+    ends: &BTreeMap<i32, i64>,
+    usage_source: &UsageSource,
+) -> Result<ReadBackResult, CliError> {
+    let run_state = RunState::new(&load.shape);
+    let run_state = &run_state;
+    let started = run_state.clock.now();
+    let before = (usage_source.usage(), process::own_usage());
+    let limit = started + load.shape.seconds * 1_000_000_000;
+    let records = thread::scope(|scope| {
+        let reading = target.leaders.iter().map(|leader| {
+            let (from, to) = (
+                offsets_for_leader(starts, leader),
+                offsets_for_leader(ends, leader),
+            );
+            scope.spawn(move || read::read_to_end(run_state, target, leader, from, &to, limit))
+        });
+        let reading: Vec<_> = reading.collect();
+        let joined = reading.into_iter().map(|item| {
+            item.join()
+                .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        });
+        joined.sum()
+    });
+    let seconds = (run_state.clock.now() - started) as f64 / 1e9;
+    let cost = cost_since(before, (usage_source.usage(), process::own_usage()));
+    run_state.outcome()?;
+    Ok(ReadBackResult {
+        seconds,
+        records,
+        cost,
+    })
+}
+
+fn offsets_for_leader(offsets: &BTreeMap<i32, i64>, leader: &LeaderPartitions) -> BTreeMap<i32, i64> {
+    let at = |partition: &i32| (*partition, offsets.get(partition).copied().unwrap_or(0));
+    leader.partitions.iter().map(at).collect()
+}
+
+fn cost_since(before: (Option<Usage>, Option<Usage>), after: (Option<Usage>, Option<Usage>)) -> ResourceCost {
+    let cpu_delta = |before: Option<Usage>, after: Option<Usage>| {
+        before
+            .zip(after)
+            .map(|(before, after)| after.cpu_seconds - before.cpu_seconds)
+    };
+    ResourceCost {
+        brokers_cpu: cpu_delta(before.0, after.0),
+        brokers_rss: after.0.map(|usage| usage.rss_bytes),
+        client_cpu: cpu_delta(before.1, after.1),
+    }
+}

@@ -1,0 +1,418 @@
+//! Describe requests to a broker, with results that hide protocol versions and sentinel values.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cli_io::address::Address;
+use cli_io::error::{CliError, ClientError};
+use metadata::config::format_host_port;
+use serde::Serialize;
+use wire::ErrorCode;
+use wire::messages::describe_cluster::DescribeClusterBroker;
+use wire::messages::describe_configs::DescribeConfigsResource;
+use wire::messages::describe_topic_partitions::{
+    DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic, TopicRequest,
+};
+use wire::messages::metadata::{MetadataRequestTopic, MetadataResponsePartition, MetadataResponseTopic};
+use wire::messages::{
+    DescribeClusterRequest, DescribeConfigsRequest, DescribeTopicPartitionsRequest, MetadataRequest,
+};
+
+use super::client::Client;
+use super::errors::check_error;
+
+/// The timeout that the cluster gets for a change.
+pub const CHANGE_TIMEOUT_MS: i32 = 30_000;
+
+/// The brokers of a cluster, as one broker sees them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct ClusterView {
+    pub cluster_id: String,
+    /// True if the list includes fenced brokers.
+    pub fenced_listed: bool,
+    /// Sorted by ID.
+    pub brokers: Vec<BrokerView>,
+}
+
+/// One broker.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct BrokerView {
+    pub id: i32,
+    /// The host:port that clients connect to.
+    pub endpoint: String,
+    pub rack: Option<String>,
+    /// True if the broker is registered but fenced.
+    pub fenced: bool,
+    /// True if the broker responds at its endpoint; `None` if it was not probed.
+    pub answers: Option<bool>,
+    /// The release that it runs, if it was probed and reports it.
+    pub release: Option<String>,
+    /// True if it is known to get no new replicas.
+    pub cordoned: bool,
+    /// The evidence, if it was probed and does not follow the controllers although it is unfenced.
+    pub not_following: Option<String>,
+    /// The reason, if it was probed and reports that clients cannot authenticate or other brokers cannot connect.
+    pub security_problem: Option<String>,
+    /// What it reports about tiered storage, if it was probed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tiering_problems: Vec<TieringProblem>,
+    /// What it reports about mirrors, if it was probed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub mirror_problems: Vec<MirrorProblem>,
+}
+
+/// A reason why a mirror does not follow its source.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct MirrorProblem {
+    pub mirror: String,
+    /// The topic and the index. `None` if the problem is not that of one partition.
+    pub partition: Option<(String, i32)>,
+    pub cause: String,
+    pub next: String,
+}
+
+impl MirrorProblem {
+    /// Returns the cause, with the mirror and the partition that it affects.
+    pub fn describe(&self) -> String {
+        let partition = self
+            .partition
+            .as_ref()
+            .map(|(topic, index)| format!("{topic}-{index}: "));
+        format!(
+            "mirror {}: {}{}",
+            self.mirror,
+            partition.unwrap_or_default(),
+            self.cause
+        )
+    }
+}
+
+/// A reason why tiered storage does not work on a broker.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct TieringProblem {
+    /// As TOPIC-NUMBER. `None` if all tiered partitions of the broker are affected.
+    pub partition: Option<String>,
+    pub cause: String,
+    pub next: String,
+}
+
+impl TieringProblem {
+    /// Returns the cause, with the broker and the partition that it affects.
+    pub fn describe(&self, broker: i32) -> String {
+        match &self.partition {
+            Some(partition) => format!("broker {broker}: {partition}: {}", self.cause),
+            None => format!("broker {broker}: {}", self.cause),
+        }
+    }
+}
+
+/// One topic and its partitions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct TopicView {
+    pub name: String,
+    pub id: String,
+    pub internal: bool,
+    /// Sorted by index.
+    pub partitions: Vec<PartitionView>,
+}
+
+/// One partition. Brokers are identified by ID.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct PartitionView {
+    pub partition: i32,
+    pub leader: Option<i32>,
+    pub leader_epoch: Option<i32>,
+    pub replicas: Vec<i32>,
+    /// The ISR.
+    pub in_sync: Vec<i32>,
+    /// The offline replicas.
+    pub offline: Vec<i32>,
+    /// The ELR; `None` if the broker cannot report it.
+    pub eligible_leaders: Option<Vec<i32>>,
+    /// The last known leaders of a leaderless partition; `None` if the broker cannot report them.
+    pub last_known_leaders: Option<Vec<i32>>,
+}
+
+/// Returns the cluster ID and the brokers.
+///
+/// # Errors
+/// The broker does not respond or returns an error.
+pub async fn describe_cluster(client: &mut Client) -> Result<ClusterView, CliError> {
+    let request = DescribeClusterRequest {
+        endpoint_type: 1,
+        include_fenced_brokers: true,
+        ..Default::default()
+    };
+    let (version, response) = client.call(2, &request).await?;
+    check_error(
+        response.error_code,
+        response.error_message.as_deref(),
+        "cannot describe the cluster",
+    )?;
+    let broker = |broker: &DescribeClusterBroker| BrokerView {
+        id: broker.broker_id,
+        endpoint: format_endpoint(&broker.host, broker.port),
+        rack: broker.rack.clone(),
+        fenced: broker.is_fenced,
+        ..BrokerView::default()
+    };
+    let mut brokers: Vec<BrokerView> = response.brokers.iter().map(broker).collect();
+    brokers.sort_by_key(|broker| broker.id);
+    Ok(ClusterView {
+        cluster_id: response.cluster_id,
+        fenced_listed: version.0 >= 2,
+        brokers,
+    })
+}
+
+/// Formats an endpoint. An invalid port is shown as received.
+fn format_endpoint(host: &str, port: i32) -> String {
+    match u16::try_from(port) {
+        Ok(port) => format_host_port(host, port),
+        Err(_) => format!("{host}:{port}"),
+    }
+}
+
+/// Returns all topics, sorted by name.
+///
+/// # Errors
+/// The broker does not respond or returns an error.
+pub async fn describe_all_topics(client: &mut Client) -> Result<Vec<TopicView>, CliError> {
+    let request = MetadataRequest {
+        topics: None,
+        allow_auto_topic_creation: false,
+        ..Default::default()
+    };
+    let (_, response) = client.call(12, &request).await?;
+    let mut topics = Vec::new();
+    for topic in &response.topics {
+        check_topic_error(topic.error_code, topic.name.as_deref())?;
+        topics.push(from_metadata(topic));
+    }
+    topics.sort_by(|item: &TopicView, other| item.name.cmp(&other.name));
+    Ok(topics)
+}
+
+/// Returns the named topics with all partition details that the broker supports.
+///
+/// # Errors
+/// The broker does not respond, or a topic does not exist.
+pub async fn describe_topics(client: &mut Client, names: &[String]) -> Result<Vec<TopicView>, CliError> {
+    let requested: BTreeSet<&String> = names.iter().collect();
+    let mut request = DescribeTopicPartitionsRequest {
+        topics: requested
+            .into_iter()
+            .map(|name| TopicRequest { name: name.clone() })
+            .collect(),
+        ..Default::default()
+    };
+    let mut found: BTreeMap<String, TopicView> = BTreeMap::new();
+    loop {
+        let response = match client.call(0, &request).await {
+            Ok((_, response)) => response,
+            Err(ClientError::UnsupportedApi { .. }) => {
+                return describe_topics_by_metadata(client, names).await;
+            }
+            Err(error) => return Err(error.into()),
+        };
+        for topic in &response.topics {
+            check_topic_error(topic.error_code, topic.name.as_deref())?;
+            // A topic that is split across pages appears again on the next page.
+            let view = from_partitions(topic);
+            match found.get_mut(&view.name) {
+                Some(existing) => existing.partitions.extend(view.partitions),
+                None => drop(found.insert(view.name.clone(), view)),
+            }
+        }
+        match response.next_cursor {
+            Some(next) => {
+                if request.cursor.as_ref() == Some(&next) {
+                    return Err(CliError::Failed(
+                        "cannot describe the topics: the broker keeps returning the same page".to_owned(),
+                    ));
+                }
+                request.cursor = Some(next);
+            }
+            None => return Ok(found.into_values().collect()),
+        }
+    }
+}
+
+async fn describe_topics_by_metadata(
+    client: &mut Client,
+    names: &[String],
+) -> Result<Vec<TopicView>, CliError> {
+    let topic = |name: &String| MetadataRequestTopic {
+        name: Some(name.clone()),
+        ..Default::default()
+    };
+    let topics = Some(names.iter().map(topic).collect());
+    let request = MetadataRequest {
+        topics,
+        allow_auto_topic_creation: false,
+        ..Default::default()
+    };
+    let (_, response) = client.call(12, &request).await?;
+    let mut found = Vec::new();
+    for topic in &response.topics {
+        check_topic_error(topic.error_code, topic.name.as_deref())?;
+        found.push(from_metadata(topic));
+    }
+    Ok(found)
+}
+
+/// A configuration value, and whether its source is a topic override (R4.23).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct ConfigView {
+    /// `None` if the key has no value.
+    pub value: Option<String>,
+    /// True if the value is set on the topic itself.
+    pub overridden: bool,
+}
+
+/// Returns the configuration of each topic, by key. `keys` of `None` means all keys.
+///
+/// # Errors
+/// The broker does not respond or returns an error.
+pub async fn topic_configs(
+    client: &mut Client,
+    names: &[String],
+    keys: Option<&[&str]>,
+) -> Result<BTreeMap<String, BTreeMap<String, ConfigView>>, CliError> {
+    const TOPIC: i8 = 2;
+    const DYNAMIC_TOPIC_CONFIG: i8 = 1;
+    let keys = keys.map(|keys| keys.iter().map(|key| (*key).to_owned()).collect::<Vec<String>>());
+    let resource = |name: &String| DescribeConfigsResource {
+        resource_type: TOPIC,
+        resource_name: name.clone(),
+        configuration_keys: keys.clone(),
+    };
+    let request = DescribeConfigsRequest {
+        resources: names.iter().map(resource).collect(),
+        ..Default::default()
+    };
+    let (_, response) = client.call(4, &request).await?;
+    let mut found = BTreeMap::new();
+    for result in &response.results {
+        let what = format!("configuration of {}", result.resource_name);
+        check_error(result.error_code, result.error_message.as_deref(), &what)?;
+        let view = |value: &Option<String>, source| ConfigView {
+            value: value.clone(),
+            overridden: source == DYNAMIC_TOPIC_CONFIG,
+        };
+        let configs = result
+            .configs
+            .iter()
+            .map(|item| (item.name.clone(), view(&item.value, item.config_source)));
+        found.insert(result.resource_name.clone(), configs.collect());
+    }
+    Ok(found)
+}
+
+/// Returns the controller addresses in the connected broker's configuration, or `None` if it does not report them.
+///
+/// # Errors
+/// The broker does not respond.
+pub async fn controller_addresses(
+    client: &mut Client,
+    brokers: &[BrokerView],
+) -> Result<Option<Vec<Address>>, CliError> {
+    const BROKER: i8 = 4;
+    const KEYS: [&str; 2] = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"];
+    // A broker describes only itself, and its ID cannot be derived from the address that was dialled, so try every ID.
+    for broker in brokers {
+        let resource = DescribeConfigsResource {
+            resource_type: BROKER,
+            resource_name: broker.id.to_string(),
+            configuration_keys: Some(KEYS.map(str::to_owned).into()),
+        };
+        let request = DescribeConfigsRequest {
+            resources: vec![resource],
+            ..Default::default()
+        };
+        let response = match client.call(4, &request).await {
+            Ok((_, response)) => response,
+            Err(ClientError::UnsupportedApi { .. }) => return Ok(None),
+            Err(error) => return Err(error.into()),
+        };
+        let voters = response
+            .results
+            .iter()
+            .flat_map(|result| &result.configs)
+            .find_map(|config| config.value.as_ref().filter(|value| !value.is_empty()));
+        let address = |voter: &str| voter.parse().ok();
+        let addresses: Vec<Address> = voters
+            .into_iter()
+            .flat_map(|text| text.split(',').filter_map(address))
+            .collect();
+        if !addresses.is_empty() {
+            return Ok(Some(addresses));
+        }
+    }
+    Ok(None)
+}
+
+fn check_topic_error(code: ErrorCode, name: Option<&str>) -> Result<(), CliError> {
+    // A topic without leaders is still described.
+    if code == ErrorCode::LEADER_NOT_AVAILABLE {
+        return Ok(());
+    }
+    check_error(code, None, name.unwrap_or("a topic"))
+}
+
+fn from_metadata(topic: &MetadataResponseTopic) -> TopicView {
+    let partition = |item: &MetadataResponsePartition| PartitionView {
+        partition: item.partition_index,
+        leader: non_negative(item.leader_id),
+        leader_epoch: non_negative(item.leader_epoch),
+        replicas: item.replica_nodes.clone(),
+        in_sync: item.isr_nodes.clone(),
+        offline: item.offline_replicas.clone(),
+        eligible_leaders: None,
+        last_known_leaders: None,
+    };
+    topic_view(
+        topic.name.as_deref(),
+        topic.topic_id,
+        topic.is_internal,
+        topic.partitions.iter().map(partition).collect(),
+    )
+}
+
+fn from_partitions(topic: &DescribeTopicPartitionsResponseTopic) -> TopicView {
+    let partition = |item: &DescribeTopicPartitionsResponsePartition| PartitionView {
+        partition: item.partition_index,
+        leader: non_negative(item.leader_id),
+        leader_epoch: non_negative(item.leader_epoch),
+        replicas: item.replica_nodes.clone(),
+        in_sync: item.isr_nodes.clone(),
+        offline: item.offline_replicas.clone(),
+        eligible_leaders: Some(item.eligible_leader_replicas.clone().unwrap_or_default()),
+        last_known_leaders: Some(item.last_known_elr.clone().unwrap_or_default()),
+    };
+    topic_view(
+        topic.name.as_deref(),
+        topic.topic_id,
+        topic.is_internal,
+        topic.partitions.iter().map(partition).collect(),
+    )
+}
+
+fn topic_view(
+    name: Option<&str>,
+    id: ids::Uuid,
+    internal: bool,
+    mut partitions: Vec<PartitionView>,
+) -> TopicView {
+    partitions.sort_by_key(|partition| partition.partition);
+    TopicView {
+        name: name.unwrap_or_default().to_owned(),
+        id: id.to_string(),
+        internal,
+        partitions,
+    }
+}
+
+/// Converts the protocol's -1 sentinel to `None`.
+fn non_negative(number: i32) -> Option<i32> {
+    (0 <= number).then_some(number)
+}

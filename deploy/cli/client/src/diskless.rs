@@ -1,0 +1,69 @@
+//! Finds diskless topics and ephemeral brokers through their configuration.
+//!
+//! A resource that was just deleted, or that the caller may not describe, counts as classic.
+
+use std::collections::BTreeSet;
+
+use cli_io::error::CliError;
+use metadata::diskless::DISKLESS_ENABLE;
+use wire::messages::DescribeConfigsRequest;
+use wire::messages::describe_configs::DescribeConfigsResource;
+
+use super::client::Client;
+
+const TOPIC_RESOURCE: i8 = 2;
+const BROKER_RESOURCE: i8 = 4;
+
+/// Returns the diskless topics among `names`.
+///
+/// # Errors
+/// Fails if the broker does not respond.
+pub async fn diskless_topics(client: &mut Client, names: Vec<String>) -> Result<BTreeSet<String>, CliError> {
+    with_enabled_key(client, TOPIC_RESOURCE, names, DISKLESS_ENABLE).await
+}
+
+/// Returns true if the connected broker, which has this ID, is ephemeral.
+///
+/// # Errors
+/// Fails if the broker does not respond.
+pub async fn is_ephemeral(client: &mut Client, id: i32) -> Result<bool, CliError> {
+    let found = with_enabled_key(
+        client,
+        BROKER_RESOURCE,
+        vec![id.to_string()],
+        "log.dirs.ephemeral",
+    )
+    .await?;
+    Ok(!found.is_empty())
+}
+
+async fn with_enabled_key(
+    client: &mut Client,
+    resource_type: i8,
+    names: Vec<String>,
+    key: &str,
+) -> Result<BTreeSet<String>, CliError> {
+    let mut found = BTreeSet::new();
+    if names.is_empty() {
+        return Ok(found);
+    }
+    let resource = |resource_name| DescribeConfigsResource {
+        resource_type,
+        resource_name,
+        configuration_keys: Some(vec![key.to_owned()]),
+    };
+    let request = DescribeConfigsRequest {
+        resources: names.into_iter().map(resource).collect(),
+        ..Default::default()
+    };
+    for result in client.call(4, &request).await?.1.results {
+        let config = result.configs.into_iter().find(|it| it.name == key);
+        if config
+            .and_then(|it| it.value)
+            .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+        {
+            found.insert(result.resource_name);
+        }
+    }
+    Ok(found)
+}

@@ -1,0 +1,108 @@
+//! Turns broker error codes into messages with a next step.
+
+use cli_io::error::{CliError, MAY_STILL_APPLY};
+use wire::ErrorCode;
+
+/// Converts a broker error into a command failure, using the broker's message if there is one.
+///
+/// # Errors
+/// `code` is an error.
+pub fn check_error(code: ErrorCode, message: Option<&str>, what: &str) -> Result<(), CliError> {
+    if !code.is_error() {
+        return Ok(());
+    }
+    let (meaning, next_step) = error_hints(code);
+    let reason = message.filter(|text| !text.is_empty()).unwrap_or(meaning);
+    let parts: Vec<&str> = [reason, next_step]
+        .into_iter()
+        .filter(|text| !text.is_empty())
+        .collect();
+    let parts = match parts.is_empty() {
+        true => String::new(),
+        false => format!(": {}", parts.join("; ")),
+    };
+    Err(CliError::Failed(format!("{what}: {code}{parts}")))
+}
+
+/// As [`check_error`], for a change. After a timeout, the message says that the change may still be applied.
+///
+/// # Errors
+/// `code` is an error.
+pub fn check_write_error(code: ErrorCode, message: Option<&str>, what: &str) -> Result<(), CliError> {
+    // A coordinator returns COORDINATOR_NOT_AVAILABLE when replication of a write times out.
+    let is_indeterminate = matches!(
+        code,
+        ErrorCode::REQUEST_TIMED_OUT | ErrorCode::COORDINATOR_NOT_AVAILABLE
+    );
+    match check_error(code, message, what) {
+        Err(error) if is_indeterminate => Err(CliError::Failed(format!("{error}{MAY_STILL_APPLY}"))),
+        result => result,
+    }
+}
+
+/// Combines the errors of a command that continues after a failed item.
+///
+/// # Errors
+/// One line per failed item.
+pub fn collect_errors(results: impl IntoIterator<Item = Result<(), CliError>>) -> Result<(), CliError> {
+    let lines: Vec<String> = results
+        .into_iter()
+        .filter_map(|result| Some(result.err()?.to_string()))
+        .collect();
+    match lines.is_empty() {
+        true => Ok(()),
+        false => Err(CliError::Failed(lines.join("\n"))),
+    }
+}
+
+/// Returns a default message and a next step for an error code. Either may be empty.
+const fn error_hints(code: ErrorCode) -> (&'static str, &'static str) {
+    match code {
+        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => (
+            "the topic or partition does not exist",
+            "`millrace topic list` lists the topics",
+        ),
+        ErrorCode::REQUEST_TIMED_OUT => (
+            "the request timed out",
+            "`millrace status` shows whether controllers answer",
+        ),
+        ErrorCode::COORDINATOR_LOAD_IN_PROGRESS => (
+            "the coordinator is still loading the group",
+            "try again; if the error persists, `millrace status` shows whether enough brokers are in sync",
+        ),
+        ErrorCode::COORDINATOR_NOT_AVAILABLE => (
+            "the group has no coordinator",
+            "`millrace status` shows whether brokers are missing, or partitions of __consumer_offsets have no leader",
+        ),
+        ErrorCode::NOT_COORDINATOR => ("the group's coordinator is moving to another broker", "try again"),
+        ErrorCode::GROUP_ID_NOT_FOUND => ("there is no such group", "`millrace group list` lists the groups"),
+        ErrorCode::TRANSACTIONAL_ID_NOT_FOUND => (
+            "there is no such transactional id",
+            "`millrace transaction list` lists the transactional IDs",
+        ),
+        ErrorCode::NON_EMPTY_GROUP | ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC => (
+            "the group is in use",
+            "stop its members first: `millrace group describe` shows them",
+        ),
+        ErrorCode::MESSAGE_TOO_LARGE => ("a batch is larger than the topic's max.message.bytes", ""),
+        ErrorCode::TOPIC_AUTHORIZATION_FAILED
+        | ErrorCode::GROUP_AUTHORIZATION_FAILED
+        | ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+        | ErrorCode::CLUSTER_AUTHORIZATION_FAILED => (
+            "no ACL authorizes this principal",
+            "an operator can run `millrace acl explain` to see which ACL is missing",
+        ),
+        ErrorCode::SECURITY_DISABLED => (
+            "authorization is disabled, so every client can do everything",
+            "ACLs apply only when the nodes are started with authorizer.class.name",
+        ),
+        ErrorCode::INVALID_REPLICATION_FACTOR => ("", "`millrace status` shows the brokers"),
+        ErrorCode::INVALID_CONFIG => ("", "`millrace keys` lists the configuration keys"),
+        ErrorCode::TOPIC_ALREADY_EXISTS => ("", "`millrace topic describe` shows it"),
+        ErrorCode::NOT_ENOUGH_REPLICAS | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND => (
+            "the ISR is smaller than min.insync.replicas",
+            "`millrace status` shows which brokers are missing",
+        ),
+        _ => ("", ""),
+    }
+}

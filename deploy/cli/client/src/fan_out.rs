@@ -1,0 +1,91 @@
+//! Sends the same request to several brokers concurrently.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cli_io::error::CliError;
+use futures::future::join_all;
+
+use crate::Cluster;
+use crate::client::Client;
+use crate::connection_config::ConnectionConfig;
+
+/// Connections to all brokers, for one inspection of a cluster.
+#[derive(Debug)]
+pub struct BrokerFanOut {
+    /// For requests that any broker can serve.
+    pub cluster: Cluster,
+    timeout: Duration,
+    /// Brokers that did not respond, with the error. An inspection takes several rounds, and waits for each such broker
+    /// only once.
+    unreachable: BTreeMap<i32, String>,
+}
+
+impl BrokerFanOut {
+    /// Connects and fetches the broker list. `timeout` applies to each request.
+    ///
+    /// # Errors
+    /// Fails if no broker responds.
+    pub async fn connect(conn_config: &ConnectionConfig, timeout: Duration) -> Result<Self, CliError> {
+        let mut cluster = Cluster::connect(conn_config).await?;
+        cluster.any().set_request_timeout(timeout);
+        cluster.metadata(&[]).await?;
+        Ok(Self {
+            cluster,
+            timeout,
+            unreachable: BTreeMap::new(),
+        })
+    }
+
+    /// Returns the ids of all brokers.
+    pub fn broker_ids(&self) -> Vec<i32> {
+        self.cluster.brokers().keys().copied().collect()
+    }
+
+    /// Lets the next call try the brokers again that did not respond.
+    pub fn forget_unreachable(&mut self) {
+        self.unreachable.clear();
+    }
+
+    /// Runs `send` against each broker and returns the results by broker id.
+    pub async fn call_each<T>(
+        &mut self,
+        brokers: impl IntoIterator<Item = i32>,
+        send: impl AsyncFn(i32, &mut Client) -> Result<T, CliError>,
+    ) -> BTreeMap<i32, Result<T, String>> {
+        let (mut results, mut tasks) = (BTreeMap::new(), Vec::new());
+        let (send, timeout) = (&send, self.timeout);
+        for broker in brokers {
+            if let Some(reason) = self.unreachable.get(&broker) {
+                results.insert(broker, Err(reason.clone()));
+                continue;
+            }
+            let client = self.cluster.checkout(broker);
+            tasks.push(async move {
+                let task = async {
+                    let mut client = client.await?;
+                    client.set_request_timeout(timeout);
+                    Ok::<_, CliError>((send(broker, &mut client).await?, client))
+                };
+                (broker, task.await)
+            });
+        }
+        for (broker, task) in join_all(tasks).await {
+            let response = match task {
+                Ok((response, client)) => {
+                    self.cluster.checkin(broker, client);
+                    Ok(response)
+                }
+                Err(error) => {
+                    let reason = format!("broker {broker}: {error}");
+                    if error.is_transient() {
+                        self.unreachable.insert(broker, reason.clone());
+                    }
+                    Err(reason)
+                }
+            };
+            results.insert(broker, response);
+        }
+        results
+    }
+}

@@ -1,0 +1,355 @@
+//! Changes mirrors, and merges the brokers' reports on them. Both are Millrace extensions of Kafka's admin requests.
+
+use std::collections::BTreeMap;
+
+use cli_io::error::CliError;
+use metadata::mirror::{Mirror, MirrorAction, MirrorCommand, MirrorState};
+use millrace_proto::v1::{MirrorPartitionReport, MirrorReport};
+use serde::Serialize;
+use wire::messages::{DescribeQuorumRequest, IncrementalAlterConfigsRequest};
+
+use super::broker_report;
+use super::client::Client;
+use super::describe::MirrorProblem;
+use super::errors::check_write_error;
+use super::fan_out::BrokerFanOut;
+
+/// One mirror, as all brokers report it.
+#[derive(Debug, Clone, Serialize)]
+pub struct MirrorView {
+    pub name: String,
+    pub state: &'static str,
+    /// The source's `bootstrap.servers`.
+    pub source: String,
+    pub source_cluster_id: String,
+    /// The reasons why topics, configs, ACLs or committed offsets do not follow, or the view is incomplete.
+    pub problems: Vec<String>,
+    /// The number of the source's groups that have offsets in these topics.
+    pub groups: u32,
+    /// The groups that have members at the source.
+    pub active_source_groups: Vec<String>,
+    /// The groups that have members or newer offsets in this cluster, so that the source's are not copied.
+    pub local_groups: Vec<String>,
+    /// Sorted by topic and partition.
+    pub partitions: Vec<MirroredPartition>,
+    /// Without its secrets.
+    #[serde(skip)]
+    pub mirror: Mirror,
+    /// For each broker, a checksum of the source's committed offsets. Empty for a broker that did not sync on request.
+    #[serde(skip)]
+    pub offset_checksums: Vec<Option<u64>>,
+}
+
+/// The progress of one partition. Unknown values are `None`.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct MirroredPartition {
+    pub topic: String,
+    pub partition: i32,
+    pub high_watermark: Option<i64>,
+    pub source_start: Option<i64>,
+    /// The source's high watermark.
+    pub source_end: Option<i64>,
+    pub lag_records: Option<u64>,
+    /// The time since the partition last had all of the source's records.
+    pub lag_ms: Option<u64>,
+    pub problem: Option<String>,
+    /// The problem is permanent.
+    pub stopped: bool,
+    pub writable: bool,
+    pub open_transaction: bool,
+}
+
+impl MirroredPartition {
+    fn from_report(it: MirrorPartitionReport) -> Self {
+        Self {
+            topic: it.topic,
+            partition: it.partition,
+            high_watermark: Some(it.high_watermark),
+            source_start: it.source_end.map(|_| it.source_start),
+            source_end: it.source_end,
+            // A partition that has not compared its log with the source's may have other records.
+            lag_records: it.lag.filter(|lag| it.is_verified || 0 < *lag),
+            lag_ms: it.lag_ms,
+            problem: it.problem,
+            stopped: it.is_stopped,
+            writable: it.is_writable,
+            open_transaction: it.has_open_transaction,
+        }
+    }
+
+    /// Returns `TOPIC-PARTITION`.
+    pub fn name(&self) -> String {
+        format!("{}-{}", self.topic, self.partition)
+    }
+}
+
+/// The totals of some partitions.
+#[derive(Debug, Clone, Copy, Serialize)]
+pub struct MirrorLag {
+    /// `None` if the lag of a partition is unknown.
+    pub lag_records: Option<u64>,
+    pub lag_seconds: Option<u64>,
+    /// The share of the source's offsets that are mirrored.
+    pub percent_copied: Option<u64>,
+}
+
+impl MirrorLag {
+    /// Adds up these partitions.
+    pub fn of(partitions: &[MirroredPartition]) -> Self {
+        let sum = |value: fn(&MirroredPartition) -> Option<u64>| {
+            partitions
+                .iter()
+                .map(|it| value(it).map(u128::from))
+                .sum::<Option<u128>>()
+        };
+        let (lag, total) = (
+            sum(|it| it.lag_records),
+            sum(|it| u64::try_from(it.source_end? - it.source_start?).ok()),
+        );
+        let percent = lag.zip(total).map(|(lag, total)| {
+            (100 * total.saturating_sub(lag))
+                .checked_div(total)
+                .unwrap_or(100)
+        });
+        Self {
+            lag_records: lag.and_then(|it| it.try_into().ok()),
+            lag_seconds: partitions
+                .iter()
+                .filter_map(|it| it.lag_ms)
+                .max()
+                .map(|it| it / 1000),
+            percent_copied: percent.and_then(|it| it.try_into().ok()),
+        }
+    }
+}
+
+impl MirrorView {
+    /// Returns the partitions of each topic.
+    pub fn topics(&self) -> impl Iterator<Item = &[MirroredPartition]> {
+        self.partitions.chunk_by(|one, next| one.topic == next.topic)
+    }
+
+    /// Returns the problems of the partitions. Those with the same cause share a line.
+    pub fn partition_problems(&self) -> Vec<String> {
+        let mut by_cause: BTreeMap<(&String, bool), Vec<&MirroredPartition>> = BTreeMap::new();
+        for (problem, it) in self
+            .partitions
+            .iter()
+            .filter_map(|it| Some((it.problem.as_ref()?, it)))
+        {
+            by_cause.entry((problem, it.stopped)).or_default().push(it);
+        }
+        let describe = |((cause, is_stopped), all): ((&String, bool), Vec<&MirroredPartition>)| {
+            let more = if all.len() == 1 {
+                String::new()
+            } else {
+                format!(" and {} more", all.len() - 1)
+            };
+            match is_stopped {
+                true => format!(
+                    "{}{more} stopped: {cause}; {}",
+                    all[0].name(),
+                    next_step_after_stop(&self.name, &all[0].topic)
+                ),
+                false => format!("{}{more}: {cause}", all[0].name()),
+            }
+        };
+        by_cause.into_iter().map(describe).collect()
+    }
+}
+
+/// Returns the remedy for a stopped partition.
+pub fn next_step_after_stop(mirror: &str, topic: &str) -> String {
+    format!(
+        "`millrace topic delete {topic}` copies it again, and `millrace mirror promote {mirror} --force` keeps its records"
+    )
+}
+
+/// Returns the problems in one broker's report that need an operator.
+pub fn problems_in(report: &MirrorReport) -> impl Iterator<Item = MirrorProblem> {
+    let problem = |partition, cause: &String, next| MirrorProblem {
+        mirror: report.name.clone(),
+        partition,
+        cause: cause.clone(),
+        next,
+    };
+    let status = || format!("`millrace mirror status {}` shows the whole mirror", report.name);
+    let partitions = report
+        .partitions
+        .iter()
+        .filter(|it| it.needs_operator)
+        .filter_map(move |it| {
+            let next = if it.is_stopped {
+                next_step_after_stop(&report.name, &it.topic)
+            } else {
+                status()
+            };
+            Some(problem(
+                Some((it.topic.clone(), it.partition)),
+                it.problem.as_ref()?,
+                next,
+            ))
+        });
+    partitions.chain(
+        report
+            .problems
+            .iter()
+            .map(move |cause| problem(None, cause, status())),
+    )
+}
+
+/// Sends a command to a broker.
+///
+/// # Errors
+/// The cluster rejects it, or the broker's release has no mirrors.
+pub async fn alter(client: &mut Client, mirror: &str, action: MirrorAction) -> Result<(), CliError> {
+    let command = MirrorCommand {
+        mirror: mirror.to_owned(),
+        source_cluster_id: String::new(),
+        action,
+    };
+    let request = IncrementalAlterConfigsRequest {
+        mirror_command: command.encode(),
+        ..Default::default()
+    };
+    let (_, response) = client.call(1, &request).await?;
+    let result = response.responses.first().ok_or_else(|| {
+        CliError::Failed(format!(
+            "{} has no mirrors; pass a Millrace broker of this release to --bootstrap",
+            client.address()
+        ))
+    })?;
+    check_write_error(
+        result.error_code,
+        result.error_message.as_deref(),
+        &format!("mirror {mirror}"),
+    )
+}
+
+/// Asks every broker for its mirrors. Each first compares the mirror named `sync` with its source.
+///
+/// # Errors
+/// No broker reports.
+pub async fn describe(brokers: &mut BrokerFanOut, sync: Option<&str>) -> Result<Vec<MirrorView>, CliError> {
+    let request = DescribeQuorumRequest {
+        include_broker_report: true,
+        include_mirror_partitions: true,
+        sync_mirror: sync.unwrap_or_default().to_owned(),
+        ..Default::default()
+    };
+    let query = async |_, client: &mut Client| {
+        let report = broker_report::request(client, &request).await?;
+        report.ok_or_else(|| {
+            CliError::Failed("it sends no report; mirrors need Describe on a Millrace cluster".to_owned())
+        })
+    };
+    brokers.forget_unreachable();
+    let live = brokers.cluster.metadata(&[]).await?.brokers;
+    let (mut by_name, mut failures) = (BTreeMap::<String, Vec<MirrorReport>>::new(), Vec::new());
+    for result in brokers
+        .call_each(live.iter().map(|it| it.node_id), query)
+        .await
+        .into_values()
+    {
+        match result {
+            Ok(report) => report
+                .mirrors
+                .into_iter()
+                .for_each(|it| by_name.entry(it.name.clone()).or_default().push(it)),
+            Err(reason) => failures.push(reason),
+        }
+    }
+    if failures.len() == live.len() {
+        return Err(CliError::Failed(
+            failures
+                .pop()
+                .unwrap_or_else(|| "no broker is available".to_owned()),
+        ));
+    }
+    by_name
+        .into_iter()
+        .map(|(name, reports)| merge(name, reports, &failures, live.len()))
+        .collect()
+}
+
+/// Like [`describe`], for one mirror.
+///
+/// # Errors
+/// There is no such mirror.
+pub async fn describe_one(
+    brokers: &mut BrokerFanOut,
+    name: &str,
+    syncs: bool,
+) -> Result<MirrorView, CliError> {
+    let found = describe(brokers, syncs.then_some(name))
+        .await?
+        .into_iter()
+        .find(|it| it.name == name);
+    found.ok_or_else(|| {
+        CliError::Failed(format!(
+            "there is no mirror {name:?}; `millrace mirror status` lists the mirrors"
+        ))
+    })
+}
+
+fn merge(
+    name: String,
+    reports: Vec<MirrorReport>,
+    failures: &[String],
+    brokers: usize,
+) -> Result<MirrorView, CliError> {
+    let mirror = Mirror::decode(&reports[0].mirror)
+        .map_err(|error| CliError::Failed(format!("mirror {name}: {error}")))?;
+    let mut view = MirrorView {
+        name,
+        state: mirror.state.name(),
+        source: mirror.settings.bootstrap().to_owned(),
+        source_cluster_id: mirror.source_cluster_id.clone(),
+        problems: failures.to_vec(),
+        groups: 0,
+        active_source_groups: Vec::new(),
+        local_groups: Vec::new(),
+        partitions: Vec::new(),
+        offset_checksums: vec![None; brokers - reports.len()],
+        mirror,
+    };
+    let mut partitions = BTreeMap::new();
+    for topic in reports.iter().flat_map(|it| &it.topics) {
+        let indexes = 0..i32::try_from(topic.partitions).unwrap_or(0);
+        partitions.extend(indexes.map(|index| ((topic.name.clone(), index), None)));
+    }
+    for report in reports {
+        view.problems.extend(report.problems);
+        view.groups += report.groups;
+        view.active_source_groups.extend(report.active_source_groups);
+        view.local_groups.extend(report.local_groups);
+        view.offset_checksums
+            .push(report.is_synced.then_some(report.group_offsets_checksum));
+        partitions.extend(
+            report
+                .partitions
+                .into_iter()
+                .map(|it| ((it.topic.clone(), it.partition), Some(it))),
+        );
+    }
+    let is_promoted = view.mirror.state == MirrorState::Promoted;
+    let unreported = |(topic, partition)| MirroredPartition {
+        topic,
+        partition,
+        problem: (!is_promoted).then(|| "no leader in this cluster reports the partition".to_owned()),
+        ..MirroredPartition::default()
+    };
+    let merged = partitions
+        .into_iter()
+        .map(|(key, report)| report.map_or_else(|| unreported(key), MirroredPartition::from_report));
+    view.partitions = merged.collect();
+    for list in [
+        &mut view.problems,
+        &mut view.active_source_groups,
+        &mut view.local_groups,
+    ] {
+        list.sort();
+        list.dedup();
+    }
+    Ok(view)
+}

@@ -1,0 +1,322 @@
+//! Queries partition leaders for start offsets, end offsets and offsets by timestamp.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use clap::ValueEnum;
+use cli_io::error::CliError;
+use cli_io::parse::parse_timestamp;
+use futures::future::join_all;
+use wire::messages::ListOffsetsRequest;
+use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
+
+use super::client::Client;
+use super::errors::check_error;
+use super::retry::{RETRY_BACKOFF, Retry};
+use super::unavailable::no_leader_message;
+use super::{Cluster, TopicLeaders};
+
+/// The maximum wait for a leader, which is longer than an election takes.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// A position in a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OffsetSpec {
+    /// The first record.
+    Earliest,
+    /// The offset after the last record.
+    Latest,
+    /// An offset.
+    Offset(i64),
+    /// This many records before the end.
+    BeforeLatest(i64),
+    /// The first record at or after this time, in milliseconds since 1970.
+    Timestamp(i64),
+}
+
+impl std::str::FromStr for OffsetSpec {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let bad = || {
+            format!(
+                "invalid offset {text:?}: expected beginning, end, OFFSET, -COUNT, @MILLISECONDS or @TIME"
+            )
+        };
+        let number = |text: &str| {
+            text.parse::<i64>()
+                .ok()
+                .filter(|number| 0 <= *number)
+                .ok_or_else(bad)
+        };
+        match text {
+            "beginning" | "earliest" => Ok(Self::Earliest),
+            "end" | "latest" => Ok(Self::Latest),
+            _ => match (text.strip_prefix('-'), text.strip_prefix('@')) {
+                (Some(count), _) => number(count).map(Self::BeforeLatest),
+                (_, Some(time)) => number(time)
+                    .or_else(|_| parse_timestamp(time))
+                    .map(Self::Timestamp),
+                _ => number(text).map(Self::Offset),
+            },
+        }
+    }
+}
+
+/// The ListOffsets timestamp for the start of a log.
+const EARLIEST_TIMESTAMP: i64 = -2;
+/// The ListOffsets timestamp for the end of a log.
+pub const LATEST_TIMESTAMP: i64 = -1;
+
+/// The transactional records that a consumer sees.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[value(rename_all = "snake_case")]
+pub enum IsolationLevel {
+    /// Skip aborted records, and stop at the first open transaction.
+    #[value(alias = "read-committed")]
+    ReadCommitted,
+    /// Read all records, including those of open and aborted transactions.
+    #[value(alias = "read-uncommitted")]
+    ReadUncommitted,
+}
+
+impl IsolationLevel {
+    /// Returns the protocol code.
+    pub const fn id(self) -> i8 {
+        match self {
+            Self::ReadUncommitted => 0,
+            Self::ReadCommitted => 1,
+        }
+    }
+}
+
+/// A partition's offset range, and a resolved position in it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PartitionOffsets {
+    /// The log start offset.
+    pub start: i64,
+    /// The offset after the last record.
+    pub end: i64,
+    /// The offset after the last record that this consumer may read. It is below `end` while a transaction is open.
+    pub readable_end: i64,
+    /// The resolved position. Only an explicit offset can be out of range.
+    pub resolved: i64,
+}
+
+/// For each partition, the result or a retriable error.
+pub type OffsetResults<T> = BTreeMap<i32, Result<T, String>>;
+
+/// Resolves a position in each partition, and reports what it is waiting for.
+///
+/// # Errors
+/// A partition has no responding leader within the timeout, or a leader returns an error.
+pub async fn resolve(
+    cluster: &mut Cluster,
+    topic: &TopicLeaders,
+    partitions: &[i32],
+    spec: OffsetSpec,
+) -> Result<BTreeMap<i32, PartitionOffsets>, CliError> {
+    resolve_with_isolation(cluster, topic, partitions, spec, IsolationLevel::ReadUncommitted).await
+}
+
+/// Like [`resolve`], as a consumer with this isolation level.
+///
+/// # Errors
+/// As for [`resolve`].
+pub async fn resolve_with_isolation(
+    cluster: &mut Cluster,
+    topic: &TopicLeaders,
+    partitions: &[i32],
+    spec: OffsetSpec,
+    isolation: IsolationLevel,
+) -> Result<BTreeMap<i32, PartitionOffsets>, CliError> {
+    let mut retry = Retry::every(RETRY_BACKOFF).with_timeout(LEADER_TIMEOUT);
+    let mut topic = topic.clone();
+    loop {
+        let results = query_leaders(cluster, &topic, partitions, spec, isolation)
+            .await?
+            .into_iter();
+        match results
+            .map(|(partition, offsets)| Ok((partition, offsets?)))
+            .collect()
+        {
+            Ok(all) => return Ok(all),
+            Err(reason) if retry.is_exhausted() => return Err(CliError::Failed(reason)),
+            Err(reason) => retry.backoff_with_reason(async || reason).await,
+        }
+        // A leader may have just been elected.
+        topic = cluster.topic(&topic.name).await?;
+    }
+}
+
+/// Queries all leaders concurrently, without retries.
+///
+/// # Errors
+/// A leader returns a non-retriable error.
+pub async fn try_resolve(
+    cluster: &mut Cluster,
+    topic: &TopicLeaders,
+    partitions: &[i32],
+    spec: OffsetSpec,
+) -> Result<OffsetResults<PartitionOffsets>, CliError> {
+    query_leaders(cluster, topic, partitions, spec, IsolationLevel::ReadUncommitted).await
+}
+
+async fn query_leaders(
+    cluster: &mut Cluster,
+    topic: &TopicLeaders,
+    partitions: &[i32],
+    spec: OffsetSpec,
+    isolation: IsolationLevel,
+) -> Result<OffsetResults<PartitionOffsets>, CliError> {
+    let mut results = OffsetResults::new();
+    let mut by_leader: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
+    for partition in partitions {
+        match topic.leader(*partition) {
+            Some(leader) => by_leader.entry(leader).or_default().push(*partition),
+            None => drop(results.insert(*partition, Err(no_leader_message(&topic.name, *partition)))),
+        }
+    }
+    let tasks = by_leader.iter().map(|(leader, led)| {
+        let client = cluster.checkout(*leader);
+        async move {
+            let mut client = client.await?;
+            query_leader(&mut client, &topic.name, led, spec, isolation)
+                .await
+                .map(|ranges| (client, ranges))
+        }
+    });
+    for (outcome, (leader, led)) in join_all(tasks).await.into_iter().zip(&by_leader) {
+        match outcome {
+            Ok((client, ranges)) => {
+                cluster.checkin(*leader, client);
+                results.extend(ranges);
+            }
+            Err(reason) if reason.is_transient() => {
+                results.extend(led.iter().map(|item| (*item, Err(reason.to_string()))))
+            }
+            Err(rejection) => return Err(rejection),
+        }
+    }
+    Ok(results)
+}
+
+/// Queries the leader of these partitions.
+///
+/// # Errors
+/// The leader does not respond, or returns a non-retriable error.
+pub async fn query_leader(
+    client: &mut Client,
+    topic: &str,
+    partitions: &[i32],
+    spec: OffsetSpec,
+    isolation: IsolationLevel,
+) -> Result<OffsetResults<PartitionOffsets>, CliError> {
+    let mut send = async |time, isolation| list_offsets(client, topic, partitions, time, isolation).await;
+    // Query in this order, because all of these offsets advance meanwhile.
+    let starts = send(EARLIEST_TIMESTAMP, IsolationLevel::ReadUncommitted).await?;
+    let ends = send(LATEST_TIMESTAMP, IsolationLevel::ReadUncommitted).await?;
+    let readable_ends = match isolation {
+        IsolationLevel::ReadCommitted => send(LATEST_TIMESTAMP, isolation).await?,
+        IsolationLevel::ReadUncommitted => ends.clone(),
+    };
+    let by_timestamp = match spec {
+        OffsetSpec::Timestamp(time) => send(time, IsolationLevel::ReadUncommitted).await?,
+        _ => OffsetResults::new(),
+    };
+    let offsets = |partition: &i32| {
+        let missing = || {
+            Err(format!(
+                "offsets of {topic}-{partition}: the broker returned an empty response"
+            ))
+        };
+        let lookup = |results: &OffsetResults<i64>| results.get(partition).cloned().unwrap_or_else(missing);
+        let (start, end) = (lookup(&starts)?, lookup(&ends)?);
+        let readable_end = lookup(&readable_ends)?.min(end);
+        let at = match spec {
+            OffsetSpec::Earliest => start,
+            OffsetSpec::Latest => readable_end,
+            OffsetSpec::Offset(offset) => offset,
+            OffsetSpec::BeforeLatest(count) => readable_end.saturating_sub(count).max(start),
+            // With no record at or after that time, the next one produced will be the first.
+            OffsetSpec::Timestamp(_) => Some(lookup(&by_timestamp)?)
+                .filter(|at| (0..end).contains(at))
+                .unwrap_or(end),
+        };
+        Ok(PartitionOffsets {
+            start,
+            end,
+            readable_end,
+            resolved: at,
+        })
+    };
+    Ok(partitions.iter().map(|item| (*item, offsets(item))).collect())
+}
+
+async fn list_offsets(
+    client: &mut Client,
+    topic: &str,
+    partitions: &[i32],
+    timestamp: i64,
+    isolation: IsolationLevel,
+) -> Result<OffsetResults<i64>, CliError> {
+    let mut results = OffsetResults::new();
+    if partitions.is_empty() {
+        return Ok(results);
+    }
+    let (_, response) = client
+        .call(9, &list_offsets_request(topic, partitions, timestamp, isolation))
+        .await?;
+    for result in response.topics.iter().flat_map(|topic| &topic.partitions) {
+        let what = format!("offsets of {topic}-{}", result.partition_index);
+        let offset = match result.error_code {
+            code if code.is_retriable() => Err(format!("{what}: {code}")),
+            code => check_error(code, None, &what).map(|()| Ok(result.offset))?,
+        };
+        results.insert(result.partition_index, offset);
+    }
+    Ok(results)
+}
+
+fn list_offsets_request(
+    topic: &str,
+    partitions: &[i32],
+    timestamp: i64,
+    isolation: IsolationLevel,
+) -> ListOffsetsRequest {
+    let partition = |index: &i32| ListOffsetsPartition {
+        partition_index: *index,
+        timestamp,
+        ..Default::default()
+    };
+    ListOffsetsRequest {
+        replica_id: -1,
+        isolation_level: isolation.id(),
+        topics: vec![ListOffsetsTopic {
+            name: topic.to_owned(),
+            partitions: partitions.iter().map(partition).collect(),
+        }],
+        ..Default::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn offset_specs_are_parsed() {
+        let spec = |text: &str| text.parse::<OffsetSpec>();
+        assert_eq!(spec("earliest"), Ok(OffsetSpec::Earliest));
+        assert_eq!(spec("end"), Ok(OffsetSpec::Latest));
+        assert_eq!(spec("17"), Ok(OffsetSpec::Offset(17)));
+        assert_eq!(spec("-5"), Ok(OffsetSpec::BeforeLatest(5)));
+        assert_eq!(
+            spec("@1700000000000"),
+            Ok(OffsetSpec::Timestamp(1_700_000_000_000))
+        );
+        for bad in ["", "middle", "--5", "@", "1.5"] {
+            assert!(spec(bad).is_err(), "{bad:?}");
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! The state of the quorum in its output form, and its problems.
+
+use serde::Serialize;
+
+use super::restarts::RestartView;
+use crate::controller_set::ForeignController;
+
+/// A follower that has not fetched for this long is unresponsive. This is Kafka's `controller.quorum.fetch.timeout.ms`,
+/// within which a live follower fetches several times.
+const UNRESPONSIVE_AFTER_MS: i64 = 2_000;
+
+/// The state of a member that has never fetched from the current leader.
+pub const NEVER_FETCHED: &str = "unresponsive since the leader was elected";
+
+/// The role reported by a controller that is, or believes it is, the leader.
+pub const LEADER: &str = "leader";
+
+/// The quorum state, as far as it could be queried.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct QuorumView {
+    /// The cluster id, if a controller or the queried broker reported it.
+    pub cluster_id: Option<String>,
+    pub leader: Option<i32>,
+    /// The highest term that any controller reported.
+    pub term: Option<u64>,
+    /// The current and future voters, sorted by id. Unresponsive controllers with an unknown id come last.
+    pub controllers: Vec<ControllerView>,
+    /// The controllers that replicate the log but are not meant to vote.
+    pub observers: Vec<ControllerView>,
+    /// The controllers of other clusters that responded at this cluster's addresses.
+    pub foreign: Vec<ForeignController>,
+    /// The problems that the controllers report themselves.
+    pub warnings: Vec<String>,
+    /// The brokers that a controller rejects, sorted by id.
+    pub rejected_brokers: Vec<RejectedBroker>,
+    /// The remedy for the most severe problem of the controllers.
+    pub next: Option<String>,
+    /// True if nothing shows which of several clusters is meant.
+    #[serde(skip)]
+    pub is_ambiguous: bool,
+    /// The leader's high watermark.
+    #[serde(skip)]
+    pub committed_end: Option<i64>,
+    /// The brokers that get no new replicas.
+    #[serde(skip)]
+    pub cordoned_brokers: Vec<i32>,
+    /// The nodes that hold a restart lease or wait for one.
+    pub restarts: Vec<RestartView>,
+    pub maintenance_brokers: Vec<i32>,
+}
+
+/// The status of one controller.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct ControllerView {
+    pub id: Option<i32>,
+    /// The address that was queried or reported.
+    pub address: Option<String>,
+    /// The role (leader, follower, candidate or learner), or the reason why it is unknown.
+    pub state: String,
+    /// True if the controller responds to this command or, if it was not queried, to its leader.
+    pub answers: bool,
+    /// True if the controller is catching up to become a voter.
+    pub learns: bool,
+    /// The end offset of its metadata log.
+    pub log_end: Option<i64>,
+    /// The number of records by which it trails the leader.
+    pub lag: Option<i64>,
+    /// The reason, if the controller is read-only.
+    pub quarantine: Option<String>,
+    /// The earliest expiry time of its certificates in ms since 1970, if it was queried and has any.
+    pub certificate_ends_ms: Option<i64>,
+    /// The release that it runs, if it was queried and reports it.
+    pub release: Option<String>,
+    /// True if it responds to this command, but not to the leader.
+    pub isolated: bool,
+    /// True if it is a voter that runs without the data that it voted with.
+    pub lost_data: bool,
+}
+
+/// A broker that may not follow the metadata.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct RejectedBroker {
+    pub id: i32,
+    /// The controller's reason, which includes the next step.
+    pub reason: String,
+}
+
+impl RejectedBroker {
+    /// Returns the problem message.
+    pub fn problem(&self) -> String {
+        format!("the controllers reject broker {}: {}", self.id, self.reason)
+    }
+}
+
+impl QuorumView {
+    /// Returns true if a member has never fetched from the leader: either the member is down or the leader is new.
+    pub(super) fn has_never_fetched_member(&self) -> bool {
+        (self.controllers.iter()).any(|item| item.state.ends_with(NEVER_FETCHED))
+    }
+
+    /// Returns true if a controller of this cluster responds.
+    pub fn any_responded(&self) -> bool {
+        self.controllers
+            .iter()
+            .chain(&self.observers)
+            .any(|item| item.answers)
+    }
+
+    /// Names the leader. If no controller responds, it is unknown whether there is one.
+    pub fn leader_text(&self) -> String {
+        match self.leader {
+            Some(leader) => format!("controller {leader} leads"),
+            None if self.any_responded() => "no controller leads".to_owned(),
+            None if !self.foreign.is_empty() => "no controller of this cluster answers".to_owned(),
+            None if self.controllers.is_empty() => "no controller leads".to_owned(),
+            None => "no controller answers".to_owned(),
+        }
+    }
+
+    /// Returns one line for each problem of a controller. An observer may be stopped at any time, so its state is
+    /// never a problem.
+    pub fn controller_problems(&self) -> Vec<String> {
+        let members = self.controllers.iter().flat_map(ControllerView::problems);
+        members.chain(self.notices()).collect()
+    }
+
+    /// Returns the problems that the states of the members do not show.
+    pub fn notices(&self) -> impl Iterator<Item = String> {
+        let foreign = self.foreign.iter().map(ForeignController::problem);
+        foreign.chain(self.warnings.iter().cloned())
+    }
+}
+
+impl ControllerView {
+    /// Returns true if the controller is unreachable, or of no use to the quorum although it responds.
+    pub const fn is_failed(&self) -> bool {
+        !self.answers || self.isolated || self.lost_data
+    }
+
+    /// Returns its id, or its address if the id is unknown.
+    pub fn name(&self) -> String {
+        let name = self.id.map(|id| id.to_string()).or_else(|| self.address.clone());
+        name.unwrap_or_else(|| "(id unknown)".to_owned())
+    }
+
+    /// Returns one line for each of its problems.
+    pub fn problems(&self) -> Vec<String> {
+        let learning = "is not a voter until it has caught up; do not stop another controller before then";
+        let problems = [
+            self.is_failed().then(|| self.state.clone()),
+            self.learns.then(|| learning.to_owned()),
+            (self.quarantine.as_ref()).map(|reason| format!("serves reads only: {reason}")),
+        ];
+        let labelled = |problem| format!("controller {}: {problem}", self.name());
+        problems.into_iter().flatten().map(labelled).collect()
+    }
+}
+
+/// Describes how long a member has not fetched, or returns `None` if it fetched recently.
+pub fn unresponsive_state(ago_ms: Option<i64>) -> Option<String> {
+    match ago_ms {
+        None => Some(NEVER_FETCHED.to_owned()),
+        Some(ago) if UNRESPONSIVE_AFTER_MS <= ago => Some(format!("unresponsive for {} s", ago / 1_000)),
+        Some(_) => None,
+    }
+}

@@ -1,0 +1,111 @@
+//! A temporary topic for a load: created with all replicas in sync, and deleted afterwards.
+
+use std::time::Duration;
+
+use cli_io::error::CliError;
+use cli_io::terminal::progress::WaitReporter;
+use host::{Clock as _, OsClock};
+use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
+use wire::messages::delete_topics::DeleteTopicState;
+use wire::messages::{CreateTopicsRequest, DeleteTopicsRequest};
+
+use super::Cluster;
+use super::client::Client;
+use super::connection_config::ConnectionConfig;
+use super::errors::check_error;
+use super::retry::{RETRY_BACKOFF, Retry};
+
+/// Timeout for creating or deleting the topic.
+const TOPIC_TIMEOUT: Duration = Duration::from_secs(30);
+/// Timeout for its replicas to join the ISR. Brokers apply metadata in order, so even a small topic can wait minutes
+/// behind one with thousands of partitions.
+const REPLICATION_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// Creates a topic named after `command` and returns its name.
+///
+/// # Errors
+/// Fails if the topic cannot be created or its replicas do not join the ISR in time.
+pub async fn create(
+    conn_config: &ConnectionConfig,
+    command: &str,
+    partitions: i32,
+    replication_factor: i16,
+) -> Result<String, CliError> {
+    let clock = OsClock::new();
+    let name = format!("millrace-{command}-{}", clock.wall());
+    // Free the disk space promptly after deletion; the default delay is a minute.
+    let config = |key: &str, value: &str| CreatableTopicConfig {
+        name: key.to_owned(),
+        value: Some(value.to_owned()),
+    };
+    let mut configs = vec![config("file.delete.delay.ms", "1000")];
+    if 3 <= replication_factor {
+        configs.push(config("min.insync.replicas", "2"));
+    }
+    let topic = CreatableTopic {
+        name: name.clone(),
+        num_partitions: partitions,
+        replication_factor,
+        configs,
+        ..Default::default()
+    };
+    let request = CreateTopicsRequest {
+        topics: vec![topic],
+        timeout_ms: i32::try_from(TOPIC_TIMEOUT.as_millis()).unwrap_or(i32::MAX),
+        validate_only: false,
+    };
+    let mut client = Client::connect(conn_config).await?;
+    let (_, response) = client.call(7, &request).await?;
+    for result in &response.topics {
+        check_error(result.error_code, result.error_message.as_deref(), &name)?;
+    }
+    let mut cluster = Cluster::connect(conn_config).await?;
+    let mut progress = WaitReporter::start();
+    let poll = async || {
+        progress.maybe_report(&format!("the replicas of {name} are not all in the ISR"));
+        is_fully_replicated(&mut cluster, &name, partitions).await
+    };
+    let retry = Retry::every(RETRY_BACKOFF).with_timeout(REPLICATION_TIMEOUT);
+    match retry.poll_while(poll, |is_replicated| !is_replicated).await {
+        true => Ok(name),
+        false => Err(CliError::Failed(format!(
+            "timed out waiting for all replicas of topic {name} to join the ISR"
+        ))),
+    }
+}
+
+/// Returns true if every partition has a leader and a full ISR.
+async fn is_fully_replicated(cluster: &mut Cluster, name: &str, partitions: i32) -> bool {
+    let Ok(response) = cluster.metadata(&[name]).await else {
+        return false;
+    };
+    let all: Vec<_> = response
+        .topics
+        .iter()
+        .flat_map(|topic| &topic.partitions)
+        .collect();
+    i32::try_from(all.len()) == Ok(partitions)
+        && all
+            .iter()
+            .all(|item| 0 <= item.leader_id && item.isr_nodes.len() == item.replica_nodes.len())
+}
+
+/// Deletes the topic.
+///
+/// # Errors
+/// Fails if the cluster rejects the request.
+pub async fn delete(conn_config: &ConnectionConfig, name: &str) -> Result<(), CliError> {
+    let request = DeleteTopicsRequest {
+        topics: vec![DeleteTopicState {
+            name: Some(name.to_owned()),
+            ..Default::default()
+        }],
+        topic_names: vec![name.to_owned()],
+        timeout_ms: i32::try_from(TOPIC_TIMEOUT.as_millis()).unwrap_or(i32::MAX),
+    };
+    let (_, response) = Client::connect(conn_config).await?.call(6, &request).await?;
+    for result in &response.responses {
+        check_error(result.error_code, result.error_message.as_deref(), name)?;
+    }
+    Ok(())
+}

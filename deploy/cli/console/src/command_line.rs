@@ -1,0 +1,135 @@
+//! The command lines behind the forms. A form builds the arguments of a `millrace` command, and the CLI's own parser
+//! reads them, so the command that a page shows is the one that it runs.
+
+use clap::{CommandFactory as _, FromArgMatches as _, Parser};
+use cli_admin::acl::AclCommand;
+use cli_admin::config::ConfigCommand;
+use cli_admin::group::GroupCommand;
+use cli_admin::topic::TopicCommand;
+use cli_client::options::with_lenient_options;
+use cli_io::terminal::shell_quote;
+use cli_records::produce::args::ProduceArgs;
+
+use super::ui::page::PageError;
+
+/// The commands that forms can build. Their connection options are not used.
+#[derive(Debug, Parser)]
+#[command(name = "millrace", no_binary_name = true)]
+pub enum FormCommand {
+    #[command(subcommand)]
+    Topic(TopicCommand),
+    #[command(subcommand)]
+    Config(ConfigCommand),
+    #[command(subcommand)]
+    Group(GroupCommand),
+    #[command(subcommand)]
+    Acl(AclCommand),
+    Produce(ProduceArgs),
+}
+
+/// The arguments of a command. No value can be mistaken for an option.
+#[derive(Clone, Debug, Default)]
+pub struct CommandLine {
+    subcommand: &'static str,
+    operands: Vec<String>,
+    options: Vec<String>,
+}
+
+impl CommandLine {
+    /// Starts a command such as `topic create`.
+    pub fn new(subcommand: &'static str, operands: impl IntoIterator<Item = impl ToString>) -> Self {
+        Self {
+            subcommand,
+            operands: operands.into_iter().map(|it| it.to_string()).collect(),
+            options: Vec::new(),
+        }
+    }
+
+    /// Adds an option without a value.
+    pub fn flag(mut self, name: &str) -> Self {
+        self.options.push(format!("--{name}"));
+        self
+    }
+
+    /// Adds an option once for each value.
+    pub fn each<'a>(mut self, name: &str, values: impl IntoIterator<Item = &'a str>) -> Self {
+        for value in values {
+            match value.starts_with('-') {
+                true => self.options.push(format!("--{name}={value}")),
+                false => self.options.extend([format!("--{name}"), value.to_owned()]),
+            }
+        }
+        self
+    }
+
+    /// Adds an option unless its value is empty.
+    pub fn option(self, name: &str, value: &str) -> Self {
+        self.each(name, Some(value).filter(|it| !it.is_empty()))
+    }
+
+    fn words(&self) -> Vec<&str> {
+        let (operands, options) = (
+            self.operands.iter().map(String::as_str),
+            self.options.iter().map(String::as_str),
+        );
+        let subcommand = self.subcommand.split(' ');
+        match self.operands.iter().any(|it| it.starts_with('-')) {
+            true => subcommand.chain(options).chain(["--"]).chain(operands).collect(),
+            false => subcommand.chain(operands).chain(options).collect(),
+        }
+    }
+
+    /// Parses the command.
+    ///
+    /// # Errors
+    /// The parser's message about the first invalid argument.
+    pub fn parse(&self) -> Result<FormCommand, PageError> {
+        let matches = with_lenient_options(FormCommand::command()).try_get_matches_from(self.words());
+        matches
+            .and_then(|it| FormCommand::from_arg_matches(&it))
+            .map_err(|error| {
+                let message = error.to_string();
+                PageError::invalid(
+                    message
+                        .split("\n\n")
+                        .next()
+                        .unwrap_or_default()
+                        .trim_start_matches("error: "),
+                )
+            })
+    }
+
+    /// Formats the command for a shell.
+    pub fn shell_text(&self) -> String {
+        format!(
+            "millrace {}",
+            Vec::from_iter(self.words().into_iter().map(quote)).join(" ")
+        )
+    }
+}
+
+/// A shell gives `=` a meaning only in the first word, or at the start of one.
+fn quote(word: &str) -> String {
+    let plain = word.replace('=', "");
+    if !word.starts_with('=') && shell_quote(&plain) == plain {
+        word.to_owned()
+    } else {
+        shell_quote(word)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn no_value_is_mistaken_for_an_option(topic in "[-a-z=]{1,8}|--help|--dry-run", value in "[-a-z= \n]{0,8}|--dry-run") {
+            let line = CommandLine::new("produce", [&topic]).each("value", [value.as_str()]);
+            let FormCommand::Produce(args) = line.parse().unwrap() else { panic!("it is a produce command") };
+            prop_assert_eq!((args.topic, args.value, args.dry_run), (topic, Some(value), false));
+        }
+    }
+}

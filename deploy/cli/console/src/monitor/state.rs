@@ -1,0 +1,190 @@
+//! What the console knows about the cluster. The monitor's tasks write it, and the pages only read it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cli_admin::status::from_image::topic_view;
+use cli_admin::status::view::StatusView;
+use cli_client::connection_config::ConnectionConfig;
+use cli_client::describe::TopicView;
+use cli_client::mirrors::MirrorView;
+use cli_client::quotas::Limits;
+use cli_client::sizes::TopicSizes;
+use cli_client::users::Credentials;
+use cli_io::address::Address;
+use metadata::explain::EventIndex;
+use metadata::history::Step;
+use metadata::image::Image;
+use metadata::security::{Acls, Authorizer, QuotaEntity};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use super::failovers::Failovers;
+use super::groups::GroupHistory;
+use super::offsets::OffsetHistory;
+use super::timeline::Timeline;
+use super::traffic::TrafficHistory;
+
+/// The latest successful result of a repeated query, and the error if the query has failed since.
+#[derive(Debug)]
+pub struct Sampled<T> {
+    pub value: Option<T>,
+    pub error: Option<String>,
+}
+
+impl<T> Default for Sampled<T> {
+    fn default() -> Self {
+        Self {
+            value: None,
+            error: None,
+        }
+    }
+}
+
+impl<T> Sampled<T> {
+    /// Records the result of the query.
+    pub fn update(&mut self, result: Result<T, impl ToString>) {
+        match result {
+            Ok(value) => (self.value, self.error) = (Some(value), None),
+            Err(error) => self.error = Some(error.to_string()),
+        }
+    }
+
+    /// Returns the value, unless it is out of date.
+    pub fn current(&self) -> Option<&T> {
+        self.value.as_ref().filter(|_| self.error.is_none())
+    }
+}
+
+/// The metadata and its history.
+#[derive(Debug, Default)]
+pub struct MetadataState {
+    pub image: Image,
+    pub events: EventIndex,
+    pub timeline: Timeline,
+}
+
+impl MetadataState {
+    /// Applies the next step of the history.
+    pub fn apply(&mut self, step: Step) {
+        self.image = step.after.clone();
+        self.events.record_step(&step);
+        self.timeline.record(step);
+    }
+}
+
+/// The settings that decide what a user may do.
+#[derive(Debug)]
+pub struct Authorization {
+    pub authorizer: Authorizer,
+    pub acls: Acls,
+}
+
+/// The ACLs, users and quotas, as the brokers report them.
+#[derive(Debug, Default)]
+pub struct SecurityState {
+    /// The value is `None` if the cluster has no authorizer.
+    pub authorization: Sampled<Option<Authorization>>,
+    pub users: Sampled<BTreeMap<String, Credentials>>,
+    pub quotas: Sampled<BTreeMap<QuotaEntity, Limits>>,
+    /// Counts the changes that the metadata has shown.
+    pub version: u64,
+}
+
+/// The state of the cluster.
+#[derive(Debug, Default)]
+pub struct ClusterState {
+    pub metadata: Sampled<MetadataState>,
+    pub failovers: Failovers,
+    /// From the metadata while a controller serves it, and otherwise from the brokers.
+    pub topics: Sampled<BTreeMap<String, Arc<TopicView>>>,
+    pub status: Sampled<StatusView>,
+    pub security: SecurityState,
+    pub mirrors: Sampled<Vec<MirrorView>>,
+    pub sizes: TopicSizes,
+    pub traffic: TrafficHistory,
+    pub offsets: OffsetHistory,
+    /// The value is `None` before the first sample.
+    pub groups: Option<GroupHistory>,
+    /// The brokers and controllers that were discovered, so that the console outlives the nodes that it was given.
+    pub broker_addresses: Vec<Address>,
+    pub controller_addresses: Vec<Address>,
+}
+
+impl ClusterState {
+    /// Returns the latest metadata, even if no controller serves it now.
+    pub fn image(&self) -> Option<&Image> {
+        self.metadata.value.as_ref().map(|it| &it.image)
+    }
+
+    /// Returns the topics, sorted by name.
+    pub fn topics(&self) -> impl Iterator<Item = &Arc<TopicView>> {
+        self.topics.value.iter().flat_map(BTreeMap::values)
+    }
+
+    /// Returns a topic.
+    pub fn topic(&self, name: &str) -> Option<&Arc<TopicView>> {
+        self.topics.value.as_ref()?.get(name)
+    }
+
+    /// Replaces all topics.
+    pub fn set_topics(&mut self, topics: impl Iterator<Item = TopicView>) {
+        let by_name = topics.map(|topic| (topic.name.clone(), Arc::new(topic)));
+        self.topics.update(Ok::<_, String>(by_name.collect()));
+    }
+
+    /// Replaces all topics with those of an image.
+    pub fn set_topics_from(&mut self, image: &Image) {
+        self.set_topics(image.topics.values().map(|topic| topic_view(image, topic)));
+    }
+}
+
+/// The state, and what the monitor's tasks need to keep it current.
+#[derive(Debug)]
+pub struct Monitor {
+    pub state: Mutex<ClusterState>,
+    /// The console's own connection settings.
+    pub conn_config: ConnectionConfig,
+    /// The controllers that the operator has named. May be empty.
+    pub controllers: Vec<Address>,
+    pub interval: Duration,
+    /// Wakes the task that collects the status before its interval has passed.
+    pub status_changed: Notify,
+    /// Wakes the task that reads the ACLs, users and quotas.
+    pub security_changed: Notify,
+}
+
+impl Monitor {
+    /// Creates a monitor that knows nothing yet.
+    pub fn new(conn_config: ConnectionConfig, controllers: Vec<Address>, interval: Duration) -> Self {
+        Self {
+            state: Mutex::default(),
+            conn_config,
+            controllers,
+            interval,
+            status_changed: Notify::new(),
+            security_changed: Notify::new(),
+        }
+    }
+
+    /// Returns the connection settings with the given and the discovered brokers.
+    pub fn brokers(&self) -> ConnectionConfig {
+        let all = merge_addresses(&self.conn_config.brokers, &self.state.lock().broker_addresses);
+        self.conn_config.with_brokers(all)
+    }
+
+    /// Returns the given and the discovered controllers.
+    pub fn all_controllers(&self) -> Vec<Address> {
+        merge_addresses(&self.controllers, &self.state.lock().controller_addresses)
+    }
+}
+
+/// Returns the given addresses, followed by the discovered ones that are new.
+pub fn merge_addresses(given: &[Address], discovered: &[Address]) -> Vec<Address> {
+    given
+        .iter()
+        .chain(discovered.iter().filter(|it| !given.contains(it)))
+        .cloned()
+        .collect()
+}

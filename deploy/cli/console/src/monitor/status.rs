@@ -1,0 +1,134 @@
+//! Repeats the queries of `millrace status`, and those for the sizes of the topics, the mirrors and the security settings.
+
+use std::time::Duration;
+
+use cli_admin::acl::authorizer_config;
+use cli_admin::status::gather::collect_unexplained;
+use cli_client::fan_out::BrokerFanOut;
+use cli_client::{Cluster, acls, mirrors, quotas, sizes, users};
+use cli_io::error::CliError;
+use metadata::security::{AclFilter, Acls};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+use super::state::{Authorization, Monitor};
+
+/// The pause after a query, even if something has changed meanwhile.
+const PAUSE_MIN: Duration = Duration::from_millis(500);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Collects the status forever.
+pub async fn collect_status(monitor: &Monitor) {
+    loop {
+        let status = match collect_unexplained(&monitor.brokers(), &monitor.controllers).await {
+            Err(_) if !monitor.all_controllers().is_empty() => {
+                collect_unexplained(&monitor.brokers(), &monitor.all_controllers()).await
+            }
+            status => status,
+        };
+        {
+            let mut state = monitor.state.lock();
+            if let Ok(status) = status
+                .as_ref()
+                .map(|it| it.brokers.as_ref().filter(|_| it.broker_responded))
+                && let Some(brokers) = status
+            {
+                state.broker_addresses = brokers.iter().filter_map(|it| it.endpoint.parse().ok()).collect();
+            }
+            state.status.update(status);
+        }
+        pause(monitor.interval, &monitor.status_changed).await;
+    }
+}
+
+/// Collects the sizes of the topics forever. They stay as they were while they cannot be queried.
+pub async fn collect_sizes(monitor: &Monitor) {
+    let query = async || {
+        let mut cluster = Cluster::connect(&monitor.brokers()).await.ok()?;
+        cluster.metadata(&[]).await.ok()?;
+        let topics: Vec<_> = monitor.state.lock().topics().cloned().collect();
+        Some(
+            sizes::query(
+                &mut cluster,
+                &Vec::from_iter(topics.iter().map(AsRef::as_ref)),
+                None,
+                None,
+            )
+            .await,
+        )
+    };
+    loop {
+        sleep(PAUSE_MIN).await;
+        if let Ok(Some(sizes)) = timeout(2 * QUERY_TIMEOUT, query()).await {
+            monitor.state.lock().sizes = sizes;
+        }
+        sleep(monitor.interval.saturating_sub(PAUSE_MIN)).await;
+    }
+}
+
+/// Collects the state of the mirrors forever. No request is sent while the metadata shows none.
+pub async fn collect_mirrors(monitor: &Monitor) {
+    let query = async || {
+        mirrors::describe(
+            &mut BrokerFanOut::connect(&monitor.brokers(), QUERY_TIMEOUT).await?,
+            None,
+        )
+        .await
+    };
+    loop {
+        sleep(PAUSE_MIN).await;
+        let has_none = monitor
+            .state
+            .lock()
+            .metadata
+            .current()
+            .is_some_and(|it| it.image.mirrors.by_name.is_empty());
+        let found = if has_none { Ok(Vec::new()) } else { query().await };
+        monitor.state.lock().mirrors.update(found);
+        sleep(monitor.interval.saturating_sub(PAUSE_MIN)).await;
+    }
+}
+
+/// Collects the ACLs, users and quotas forever.
+pub async fn collect_security(monitor: &Monitor) {
+    loop {
+        match Cluster::connect(&monitor.brokers()).await {
+            Ok(mut cluster) => {
+                cluster.any().set_request_timeout(QUERY_TIMEOUT);
+                let authorization = authorization(&mut cluster).await;
+                let users = users::describe(cluster.any()).await;
+                let quotas = quotas::describe(cluster.any()).await;
+                let security = &mut monitor.state.lock().security;
+                security.authorization.update(authorization);
+                security.users.update(users);
+                security.quotas.update(quotas);
+            }
+            Err(error) => {
+                let security = &mut monitor.state.lock().security;
+                security.authorization.update(Err(&error));
+                security.users.update(Err(&error));
+                security.quotas.update(Err(&error));
+            }
+        }
+        pause(monitor.interval, &monitor.security_changed).await;
+    }
+}
+
+async fn authorization(cluster: &mut Cluster) -> Result<Option<Authorization>, CliError> {
+    let Some(found) = acls::describe_if_enabled(cluster.any(), &AclFilter::default()).await? else {
+        return Ok(None);
+    };
+    let mut acls = Acls::default();
+    for acl in found.acls {
+        acls.insert(acl);
+    }
+    // Settings that cannot be read count as unset, so users see less than they may, and never more.
+    let authorizer = authorizer_config::fetch(cluster).await.authorizer;
+    Ok(Some(Authorization { authorizer, acls }))
+}
+
+/// Waits for the interval or for a change. A broker needs a moment to apply the change, so the pause comes last.
+async fn pause(interval: Duration, changed: &Notify) {
+    let _ = timeout(interval.saturating_sub(PAUSE_MIN), changed.notified()).await;
+    sleep(PAUSE_MIN).await;
+}

@@ -1,0 +1,129 @@
+//! The overview: one verdict, the problems with their causes, the traffic, and the nodes.
+
+mod nodes;
+mod problems;
+
+use super::findings::{diagnosis, points};
+use super::lag::visible_groups;
+use crate::request::{ClusterView, PageRequest};
+use crate::ui::chart::{Chart, Combine};
+use crate::ui::format;
+use crate::ui::href::Href;
+use crate::ui::markup::{Markup, Tone, link, muted, or_dash, text};
+use crate::ui::page::{Page, PageError};
+use crate::ui::panels::{Card, banner, columns, loading, notice, stats};
+use problems::Assessment;
+
+/// Shows the overview.
+pub fn show(request: &PageRequest) -> Result<Page, PageError> {
+    let (view, page) = (request.view()?, Page::live("/", "Overview"));
+    let Some(assessment) = Assessment::new(&view) else {
+        return Ok(page.with([loading("Connecting to the cluster…")]));
+    };
+    let problems = assessment.problems.iter().map(|it| diagnosis(it, &view.access));
+    let page = page
+        .with([banner(
+            assessment.health.into(),
+            assessment.title,
+            &assessment.summary,
+        )])
+        .with((!assessment.problems.is_empty()).then(|| Card::new("problems", "Problems").around(problems)))
+        .with([totals(&view)]);
+    if !view.access.sees_cluster() {
+        let message = "The brokers, the quorum and the traffic need the Describe permission on the cluster.";
+        return Ok(page.with([notice(Tone::Neutral, message)]));
+    }
+    let no_history = view
+        .state
+        .metadata
+        .error
+        .as_ref()
+        .filter(|_| view.state.metadata.value.is_none());
+    Ok(page
+        .with(no_history.map(|error| {
+            notice(
+                Tone::Neutral,
+                &format!("Causes and the history need a controller: {error}"),
+            )
+        }))
+        .with([traffic(&view)])
+        .with(nodes::cards(&view, request)))
+}
+
+fn totals(view: &ClusterView<'_>) -> Markup {
+    let topics: Vec<_> = view
+        .state
+        .topics()
+        .filter(|it| view.access.sees_topic(&it.name))
+        .collect();
+    let brokers = nodes::brokers(&view.state);
+    let serving = brokers
+        .iter()
+        .filter(|it| !it.fenced && it.answers != Some(false))
+        .count();
+    let sizes = topics
+        .iter()
+        .filter_map(|it| view.state.sizes.by_topic.get(&it.name));
+    stats(vec![
+        (
+            "Brokers serving",
+            [text(serving), muted(&format!("of {}", brokers.len()))]
+                .into_iter()
+                .collect(),
+        ),
+        ("Topics", link(format::count(topics.len()), Href::new("/topics"))),
+        (
+            "Partitions",
+            text(format::count(
+                topics.iter().map(|it| it.partitions.len()).sum::<usize>(),
+            )),
+        ),
+        (
+            "Groups",
+            link(format::count(visible_groups(view).count()), Href::new("/groups")),
+        ),
+        (
+            "On disk",
+            or_dash(
+                sizes
+                    .copied()
+                    .reduce(u64::saturating_add)
+                    .map(cli_io::terminal::table::format_bytes),
+            ),
+        ),
+    ])
+}
+
+fn traffic(view: &ClusterView<'_>) -> Markup {
+    let (traffic, empty) = (&view.state.traffic, "No samples yet");
+    let charts = [
+        Chart {
+            title: "Throughput",
+            format: format::byte_rate,
+            combine: Combine::Mean,
+            empty,
+            lines: vec![
+                ("in", points(&traffic.bytes_in)),
+                ("out", points(&traffic.bytes_out)),
+            ],
+        },
+        Chart {
+            title: "Records",
+            format: format::record_rate,
+            combine: Combine::Mean,
+            empty,
+            lines: vec![("in", points(&traffic.records_in))],
+        },
+        Chart {
+            title: "Produce latency",
+            format: format::millis,
+            combine: Combine::Max,
+            empty: "No Produce requests yet",
+            lines: vec![
+                ("p50", points(&traffic.produce_p50_ms)),
+                ("p99", points(&traffic.produce_p99_ms)),
+            ],
+        },
+    ];
+    columns(charts.iter().map(Chart::render))
+}

@@ -1,0 +1,233 @@
+//! The overview's tables: brokers, controllers, restarts, reassignments and feature levels.
+
+use std::collections::BTreeMap;
+
+use cli_admin::status::from_image;
+use cli_admin::status::render::broker_state;
+use cli_admin::status::view::StatusView;
+use cli_client::describe::BrokerView;
+use cli_client::quorum_status::{ControllerView, QuorumView};
+use cli_io::terminal::table::{format_bytes, format_ids};
+use metadata::feature::{format_level, supported_features};
+use metadata::image::Image;
+
+use crate::monitor::state::ClusterState;
+use crate::request::{ClusterView, PageRequest};
+use crate::ui::format;
+use crate::ui::href::Href;
+use crate::ui::markup::{Link, Markup, Tone, badge, code, link, meter, muted, or_dash, prose, text};
+use crate::ui::panels::{Card, columns};
+use crate::ui::table::Table;
+
+/// Returns the cards.
+pub fn cards(view: &ClusterView<'_>, request: &PageRequest) -> Vec<Markup> {
+    let unknown = StatusView::default();
+    let status = view.state.status.current().unwrap_or(&unknown);
+    let small = [
+        restarts(view, status.quorum.as_ref()),
+        reassignments(view, status, request),
+        features(view.state.image()),
+    ];
+    vec![
+        broker_table(view, status, request),
+        quorum(status.quorum.as_ref()),
+        columns(small),
+    ]
+}
+
+/// Returns the brokers by rack. The metadata knows that a broker is fenced sooner than the next status does.
+pub fn brokers(state: &ClusterState) -> Vec<BrokerView> {
+    let listed = state.status.value.as_ref().and_then(|it| it.brokers.clone());
+    let mut brokers = listed
+        .or_else(|| state.image().map(from_image::brokers))
+        .unwrap_or_default();
+    let has_responded = state.status.current().is_some_and(|it| it.broker_responded);
+    for broker in &mut brokers {
+        let registered = state
+            .metadata
+            .current()
+            .and_then(|it| it.image.brokers.get(&ids::BrokerId(broker.id)));
+        broker.fenced = registered.map_or(broker.fenced, |it| it.fenced);
+        broker.answers = if has_responded {
+            broker.answers
+        } else {
+            Some(false)
+        };
+    }
+    brokers.sort_by(|one, other| (&one.rack, one.id).cmp(&(&other.rack, other.id)));
+    brokers
+}
+
+fn broker_table(view: &ClusterView<'_>, status: &StatusView, request: &PageRequest) -> Markup {
+    let (mut leaders, mut replicas) = (BTreeMap::<i32, usize>::new(), BTreeMap::<i32, usize>::new());
+    for partition in view.state.topics().flat_map(|topic| &topic.partitions) {
+        partition
+            .leader
+            .iter()
+            .for_each(|id| *leaders.entry(*id).or_default() += 1);
+        partition
+            .replicas
+            .iter()
+            .for_each(|id| *replicas.entry(*id).or_default() += 1);
+    }
+    let row = |broker: &BrokerView| {
+        let count = |counts: &BTreeMap<i32, usize>| text(format::count(counts.get(&broker.id).unwrap_or(&0)));
+        let state = match broker_state(status, broker).as_str() {
+            "unfenced" => badge(Tone::Good, "serving"),
+            other if broker.fenced || broker.answers == Some(false) => {
+                badge(Tone::Bad, other.trim_start_matches("unfenced, "))
+            }
+            other => badge(Tone::Warning, other.trim_start_matches("unfenced, ")),
+        };
+        vec![
+            or_dash(broker.rack.as_ref()),
+            link(
+                format!("Broker\u{a0}{}", broker.id),
+                Href::config(format!("broker:{}", broker.id)),
+            ),
+            state,
+            code(&broker.endpoint),
+            count(&leaders),
+            count(&replicas),
+            disk(status, broker.id),
+            or_dash(broker.release.as_ref()),
+        ]
+    };
+    let labels = [
+        "rack", "broker", "state", "address", "leaders", "replicas", "disk", "release",
+    ];
+    let table = Table::new(&labels, text("No broker is known.")).numeric(4..6);
+    let defaults = Link::new("Cluster-wide configuration", Href::config("brokers"));
+    Card::new("brokers", "Brokers")
+        .link(Some(defaults))
+        .around([table.page(request.position("brokers"), &brokers(&view.state), row)])
+}
+
+/// Shows the fullest disk, because free space elsewhere does not help the logs on it.
+fn disk(status: &StatusView, broker: i32) -> Markup {
+    let dirs = status.log_dirs.iter().filter(|dir| dir.broker == broker);
+    match dirs.min_by_key(|dir| (dir.offline.is_none(), dir.usable_bytes)) {
+        Some(dir) if dir.offline.is_some() => badge(Tone::Bad, "offline"),
+        dir => dir
+            .and_then(|it| it.usable_bytes.zip(it.total_bytes))
+            .map_or_else(
+                || muted("–"),
+                |(free, total)| {
+                    meter(
+                        total.saturating_sub(free),
+                        total,
+                        &format!("{} free", format_bytes(free)),
+                    )
+                },
+            ),
+    }
+}
+
+fn quorum(quorum: Option<&QuorumView>) -> Markup {
+    let row = |it: &ControllerView| {
+        let state = match it.id.is_some() && it.id == quorum.and_then(|it| it.leader) {
+            _ if it.is_failed() => [badge(Tone::Bad, "unavailable"), muted(&it.state)]
+                .into_iter()
+                .collect(),
+            _ if it.quarantine.is_some() => badge(Tone::Bad, "read-only"),
+            true => badge(Tone::Good, "active"),
+            false => badge(if it.learns { Tone::Warning } else { Tone::Neutral }, &it.state),
+        };
+        let (name, address) = (
+            format!("Controller\u{a0}{}", it.name()),
+            it.address.as_deref().map(code).unwrap_or_default(),
+        );
+        let [end, lag] = [it.log_end, it.lag].map(|number| or_dash(number.map(format::count)));
+        vec![text(name), state, address, end, lag, or_dash(it.release.as_ref())]
+    };
+    let table = Table::new(
+        &["controller", "state", "address", "log end", "lag", "release"],
+        text("The quorum cannot be queried."),
+    );
+    let rows = quorum
+        .iter()
+        .flat_map(|it| it.controllers.iter().chain(&it.observers))
+        .map(row);
+    let term = quorum
+        .and_then(|it| it.term)
+        .map_or_else(String::new, |term| format!(", term {term}"));
+    let note = quorum.map_or_else(String::new, |it| it.leader_text() + &term);
+    Card::new("quorum", "Controller quorum")
+        .note(&note)
+        .around([table.numeric(3..5).rows(rows)])
+}
+
+fn restarts(view: &ClusterView<'_>, quorum: Option<&QuorumView>) -> Markup {
+    let sees_reasons = view.access.sees_everything(&view.state);
+    let leases = quorum.iter().flat_map(|it| &it.restarts).map(|it| {
+        let state = badge(Tone::Warning, if it.waiting { "waits" } else { "holds a lease" });
+        let reason = prose(if sees_reasons || !it.waiting {
+            &it.reason
+        } else {
+            ""
+        });
+        vec![
+            text(format::sentence(&format!("{}\u{a0}{}", it.role, it.id))),
+            [state, reason].into_iter().collect(),
+        ]
+    });
+    let maintenance = quorum.iter().flat_map(|it| &it.maintenance_brokers);
+    let maintenance = maintenance.map(|id| {
+        vec![
+            text(format!("Broker\u{a0}{id}")),
+            badge(Tone::Warning, "in maintenance"),
+        ]
+    });
+    let empty = text(if quorum.is_some() {
+        "No node is restarting."
+    } else {
+        "The quorum cannot be queried."
+    });
+    Card::new("restarts", "Restart leases")
+        .around([Table::new(&["node", "state"], empty).rows(leases.chain(maintenance))])
+}
+
+fn reassignments(view: &ClusterView<'_>, status: &StatusView, request: &PageRequest) -> Markup {
+    let all = status.partitions.as_ref().and_then(|it| it.reassigning.as_ref());
+    let visible: Vec<_> = all
+        .into_iter()
+        .flatten()
+        .filter(|it| view.access.sees_topic(&it.topic))
+        .collect();
+    let empty = text(if all.is_some() {
+        "No partition is being moved."
+    } else {
+        "Reassignments need an active controller."
+    });
+    let table = Table::new(&["partition", "adding", "removing"], empty).page(
+        request.position("reassignments"),
+        &visible,
+        |it| {
+            vec![
+                link(format!("{}-{}", it.topic, it.partition), Href::topic(&it.topic)),
+                text(format_ids(&it.adding)),
+                text(format_ids(&it.removing)),
+            ]
+        },
+    );
+    Card::new("reassignments", "Reassignments").around([table])
+}
+
+fn features(image: Option<&Image>) -> Markup {
+    let rows = image.into_iter().flat_map(|image| {
+        supported_features().into_iter().map(|(name, supported)| {
+            let level = image.feature_level(&name);
+            let newer =
+                (level < supported.max).then(|| muted(&format!("of {}", format_level(&name, supported.max))));
+            vec![
+                text(&name),
+                [text(format_level(&name, level))]
+                    .into_iter()
+                    .chain(newer)
+                    .collect(),
+            ]
+        })
+    });
+    let table = Table::new(&["feature", "level"], text("Feature levels need a controller.")).numeric([1]);
+    Card::new("features", "Feature levels").around([table.rows(rows)])
+}

@@ -1,0 +1,211 @@
+//! One group: why it is stuck, its lag over time, its members and its partitions.
+
+use std::collections::BTreeMap;
+
+use axum::http::StatusCode;
+use cli_admin::group::members::MemberView;
+use cli_client::groups::{GroupDescription, PartitionSet, format_partitions};
+
+use super::findings::diagnosis;
+use super::group_state::explain;
+use super::lag::{self, visible_lag};
+use crate::monitor::groups::{GroupPartition, GroupState};
+use crate::request::{ClusterView, PageRequest};
+use crate::ui::chart::{Chart, Combine};
+use crate::ui::format;
+use crate::ui::href::Href;
+use crate::ui::markup::{Link, Markup, Tone, badge, code, link, muted, or_dash, text};
+use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
+use crate::ui::panels::{Card, loading, stats};
+use crate::ui::table::Table;
+
+/// Shows the group of the parameter `name`.
+pub fn show(request: &PageRequest) -> Result<Page, PageError> {
+    let (view, name) = (request.view()?, request.params.get("name"));
+    let Some(history) = &view.state.groups else {
+        return Ok(Page::live("/groups", name).with([loading("Reading the groups…")]));
+    };
+    let Some(group) = history.by_name.get(name).filter(|_| view.access.sees_group(name)) else {
+        let error = PageError::new(
+            StatusCode::NOT_FOUND,
+            "This group does not exist, or you may not describe it.",
+        );
+        return Ok(Page {
+            refresh: Some(LIVE_INTERVAL),
+            ..error.into()
+        });
+    };
+    let topics = group.topics().filter(|(topic, _)| view.access.sees_topic(topic));
+    let partitions: Vec<&GroupPartition> = topics.flat_map(|(_, partitions)| partitions).collect();
+    let lag = visible_lag(&view, group);
+    let totals = stats(vec![
+        ("Lag", lag::records(&lag)),
+        ("Time behind", lag::time_behind(lag.behind)),
+        ("Members", text(group.members.len())),
+        (
+            "Assignor",
+            or_dash(Some(group.description.assignor()).filter(|it| !it.is_empty())),
+        ),
+        (
+            "Coordinator",
+            or_dash(group.coordinator.map(|id| format!("broker {id}"))),
+        ),
+    ]);
+    let badges = [
+        lag::state_badge(group),
+        badge(Tone::Neutral, group.description.kind()),
+    ]
+    .into_iter()
+    .collect();
+    let why = Card::new("why", "State").link(Some(Link::new(
+        "Configuration",
+        Href::config(format!("group:{name}")),
+    )));
+    Ok(Page {
+        badges,
+        ..Page::live("/groups", name)
+    }
+    .action("Reset offsets", Href::new("/change/offsets").with("group", name))
+    .with([
+        why.around([diagnosis(&explain(&view, group, &partitions), &view.access)]),
+        totals,
+        lag_chart(&view, group),
+        members(&view, group, request),
+        partition_table(&view, group, &partitions, request),
+    ]))
+}
+
+fn lag_chart(view: &ClusterView<'_>, group: &GroupState) -> Markup {
+    let mut sums: BTreeMap<u32, f32> = BTreeMap::new();
+    for (_, series) in group
+        .lag_by_topic
+        .iter()
+        .filter(|(topic, _)| view.access.sees_topic(topic))
+    {
+        series
+            .points()
+            .for_each(|point| *sums.entry(point.seconds).or_default() += point.value);
+    }
+    let lines = vec![("records", sums.into_iter().collect())];
+    Chart {
+        title: "Lag",
+        format: format::compact,
+        combine: Combine::Max,
+        empty: "No committed offsets yet",
+        lines,
+    }
+    .render()
+}
+
+fn members(view: &ClusterView<'_>, group: &GroupState, request: &PageRequest) -> Markup {
+    let visible = |mut set: PartitionSet| {
+        set.retain(|topic, partitions| !partitions.is_empty() && view.access.sees_topic(topic));
+        set
+    };
+    let row = |it: &MemberView| {
+        let current = visible(
+            it.partitions
+                .iter()
+                .map(|(topic, list)| (topic.clone(), list.iter().copied().collect()))
+                .collect(),
+        );
+        let target = it
+            .target_partitions
+            .clone()
+            .map(visible)
+            .filter(|target| *target != current);
+        let (current, target) = match &it.streams {
+            Some(it) => (
+                it.tasks.format(),
+                (it.target_tasks != it.tasks).then(|| it.target_tasks.format()),
+            ),
+            None => (
+                format_partitions(&current).replace(',', ", "),
+                target.as_ref().map(format_partitions),
+            ),
+        };
+        let target = target.map(|target| muted(&format!("→ {target}")));
+        let instance = it.instance.as_ref().map(|id| muted(&format!("instance {id}")));
+        vec![
+            [code(&it.id)].into_iter().chain(instance).collect(),
+            text(&it.client),
+            text(it.host.trim_start_matches('/')),
+            or_dash(it.epoch),
+            [text(current)].into_iter().chain(target).collect(),
+        ]
+    };
+    let table = Table::new(
+        &["member", "client ID", "host", "epoch", "assignment"],
+        text("The group has no members."),
+    )
+    .numeric([3]);
+    Card::new("members", "Members").around([table.page(request.position("members"), &group.members, row)])
+}
+
+fn partition_table(
+    view: &ClusterView<'_>,
+    group: &GroupState,
+    partitions: &[&GroupPartition],
+    request: &PageRequest,
+) -> Markup {
+    let is_share = matches!(group.description, GroupDescription::Share(_));
+    let row = |partition: &&GroupPartition| {
+        let it = &partition.view;
+        let owner = match is_share {
+            false => or_dash(
+                group
+                    .members
+                    .iter()
+                    .find(|member| Some(&member.id) == it.member.as_ref())
+                    .map(|member| &member.client),
+            ),
+            true => {
+                let shared = group
+                    .share_partitions
+                    .iter()
+                    .find(|other| (&other.topic, other.partition) == (&it.topic, it.partition));
+                let in_flight = shared.and_then(|it| it.in_flight.as_ref());
+                or_dash(in_flight.map(|it| format!("{} acquired, {} available", it.acquired, it.available)))
+            }
+        };
+        vec![
+            link(&it.topic, Href::topic(&it.topic)),
+            text(it.partition),
+            it.committed.map_or_else(
+                || muted("–"),
+                |offset| {
+                    link(
+                        format::count(offset),
+                        Href::records_at(&it.topic, it.partition, offset),
+                    )
+                },
+            ),
+            or_dash(it.log_end.map(format::count)),
+            [or_dash(it.lag.map(format::count))]
+                .into_iter()
+                .chain(
+                    it.position_lag
+                        .map(|lag| muted(&format!("{} from the position", format::count(lag)))),
+                )
+                .collect(),
+            lag::time_behind(partition.time_behind(view.now_ms)),
+            owner,
+        ]
+    };
+    let (offset, owner) = if is_share {
+        ("start offset", "in flight")
+    } else {
+        ("committed", "client ID")
+    };
+    let labels = [
+        "topic",
+        "partition",
+        offset,
+        "high watermark",
+        "lag",
+        "time behind",
+        owner,
+    ];
+    let table = Table::new(&labels, text("The group has no offsets.")).numeric(1..6);
+    Card::new("partitions", "Partitions").around([table.page(request.position("page"), partitions, row)])
+}

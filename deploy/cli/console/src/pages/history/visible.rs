@@ -1,0 +1,211 @@
+//! Lists the changes between two images that a user may see. A failover changes thousands of partitions, so the delta
+//! is cut down before it is turned into text.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use askama::Template;
+use cli_io::terminal::table::pluralize;
+use ids::{PartitionId, TopicId};
+use metadata::delta::Delta;
+use metadata::history::{self, Change, Path};
+use metadata::image::{Image, Topic};
+use metadata::security::Acls;
+
+use crate::access::Access;
+use crate::ui::markup::{self, Markup};
+
+/// The start of a list of changes.
+#[derive(Debug)]
+pub struct ChangeList {
+    pub changes: Vec<Change>,
+    pub is_truncated: bool,
+    /// The number of visible partitions that existed before and have changed, including those left out.
+    partitions: usize,
+}
+
+#[derive(Template)]
+#[template(path = "history.html", block = "changes")]
+struct ChangesView<'a> {
+    list: &'a ChangeList,
+}
+
+/// The part of the metadata that a page shows.
+#[derive(Debug)]
+pub struct Scope<'a> {
+    pub access: &'a Access,
+    pub prefix: &'a Path,
+    /// The maximum number of partitions, and of topics of each kind.
+    pub limit: usize,
+}
+
+impl Scope<'_> {
+    /// Returns the visible changes of a delta.
+    pub fn changes(&self, before: &Image, after: &Image, delta: &Delta) -> ChangeList {
+        let partitions = self.partitions(after, delta);
+        let is_wanted = |(_, topic): &(&TopicId, &Arc<Topic>)| self.topic_path(&topic.name).is_some();
+        let topics = |all: &BTreeMap<_, _>| {
+            all.iter()
+                .filter(is_wanted)
+                .map(|(id, topic)| (*id, topic.clone()))
+                .collect::<Vec<_>>()
+        };
+        let (created, deleted) = (topics(&delta.topics_created), topics(&delta.topics_deleted));
+        let is_truncated = self.limit < partitions.len().max(created.len()).max(deleted.len());
+        let reduced = Delta {
+            partitions: partitions
+                .iter()
+                .take(self.limit)
+                .map(|id| (*id, delta.partitions[id].clone()))
+                .collect(),
+            topics_created: created.into_iter().take(self.limit).collect(),
+            topics_deleted: deleted
+                .into_iter()
+                .take(self.limit)
+                .map(|(id, topic)| (id, self.first_partitions(&topic)))
+                .collect(),
+            brokers: delta.brokers.clone(),
+            configs: delta.configs.clone(),
+            features: delta.features.clone(),
+            security: delta.security.clone(),
+            restarts: delta.restarts.clone(),
+            mirrors: delta.mirrors.clone(),
+            // The timeline omits remote logs and producer IDs.
+            next_producer_id: None,
+            ..Delta::between(&Image::default(), &Image::default())
+        };
+        let mut changes = history::changes(
+            &without_common_acls(before, after),
+            &without_common_acls(after, before),
+            &reduced,
+            self.prefix,
+        );
+        changes.retain(|change| self.access.sees_path(&change.path));
+        let lines_max = 8 * self.limit;
+        ChangeList {
+            is_truncated: is_truncated || lines_max < changes.len(),
+            changes: changes.into_iter().take(lines_max).collect(),
+            partitions: partitions
+                .iter()
+                .filter(|id| delta.partitions[id].before.is_some())
+                .count(),
+        }
+    }
+
+    fn topic_path(&self, name: &str) -> Option<Path> {
+        Some(Path::default().join("topics").join(name))
+            .filter(|path| path.overlaps(self.prefix) && self.access.sees_topic(name))
+    }
+
+    fn partitions(&self, after: &Image, delta: &Delta) -> Vec<PartitionId> {
+        let ids: Vec<PartitionId> = delta.partitions.keys().copied().collect();
+        let of_topic = |run: &[PartitionId]| {
+            let path = self
+                .topic_path(&after.topics.get(&run[0].topic)?.name)?
+                .join("partitions");
+            let is_wanted =
+                |id: &PartitionId| path.starts_with(self.prefix) || path.join(id.index).overlaps(self.prefix);
+            Some(Vec::from_iter(run.iter().copied().filter(is_wanted)))
+        };
+        ids.chunk_by(|one, next| one.topic == next.topic)
+            .filter_map(of_topic)
+            .flatten()
+            .collect()
+    }
+
+    fn first_partitions(&self, topic: &Topic) -> Arc<Topic> {
+        let partitions = topic
+            .partitions
+            .iter()
+            .take(self.limit)
+            .map(|(index, state)| (*index, state.clone()));
+        Arc::new(Topic {
+            partitions: partitions.collect(),
+            ..topic.clone()
+        })
+    }
+}
+
+/// Comparing two images as text would otherwise format every ACL twice.
+fn without_common_acls(image: &Image, other: &Image) -> Image {
+    let (mut reduced, mut acls) = (image.clone(), Acls::default());
+    for acl in image.security.acls.difference(&other.security.acls) {
+        acls.insert(acl.clone());
+    }
+    reduced.security.acls = acls;
+    reduced
+}
+
+impl ChangeList {
+    /// Renders the changes.
+    pub fn render(&self) -> Markup {
+        Markup::of(&ChangesView { list: self })
+    }
+
+    /// Sums the changes up in a few words.
+    pub fn summary(&self) -> String {
+        let mut parts: Vec<String> = self.changes.iter().filter_map(describe).collect();
+        parts.extend(
+            (0 < self.partitions).then(|| format!("{} changed", pluralize(self.partitions, "partition"))),
+        );
+        let mut seen = BTreeSet::new();
+        let is_implied = |part: &str, seen: &BTreeSet<String>| {
+            part.strip_prefix("partitions added to ")
+                .is_some_and(|name| seen.contains(&format!("topic {name} created")))
+        };
+        parts.retain(|part| !is_implied(part, &seen) && seen.insert(part.clone()));
+        if 3 < parts.len() {
+            parts.splice(2..parts.len() - 1, ["…".to_owned()]);
+        }
+        parts.join(", ")
+    }
+}
+
+fn describe(change: &Change) -> Option<String> {
+    let verb = if change.after.is_some() { "set" } else { "removed" };
+    Some(match Vec::from_iter(change.path.names())[..] {
+        ["topics", name, "id"] => format!(
+            "topic {name} {}",
+            if change.after.is_some() {
+                "created"
+            } else {
+                "deleted"
+            }
+        ),
+        ["topics", name, "partitions", _, "leader"] if change.before.is_none() => {
+            format!("partitions added to {name}")
+        }
+        ["topics", _, "partitions", ..] => return None,
+        ["brokers", "default", "config", key] => format!("{key} {verb} for all brokers"),
+        [kind, name, "config", key] => format!("{key} {verb} for {} {name}", kind.trim_end_matches('s')),
+        ["brokers", id, "state"] => format!(
+            "broker {id} {}",
+            change.after.as_deref().unwrap_or("unregistered")
+        ),
+        ["brokers", id, "epoch"] if change.after.is_some() => format!("broker {id} registered"),
+        ["brokers", id, "directories" | "cordoned"] if change.before.is_some() => {
+            format!("log directories of broker {id} changed")
+        }
+        ["brokers", id, "cordoned"] => format!("broker {id} cordoned"),
+        ["features", name] => format!("{name} {verb}"),
+        ["restarts", node, what] => format!("{what} of {node} {verb}"),
+        ["mirrors", name, "state"] => {
+            format!("mirror {name} {}", change.after.as_deref().unwrap_or("deleted"))
+        }
+        ["mirrors", name, ..] if change.before.is_some() && change.after.is_some() => {
+            format!("mirror {name} updated")
+        }
+        ["mirrors", ..] | ["topics", _, "mirror"] => return None,
+        ["users", name, _] => format!("password of {name} {verb}"),
+        ["acls", ..] => format!(
+            "ACL {}",
+            if change.after.is_some() {
+                "added"
+            } else {
+                "removed"
+            }
+        ),
+        ["quotas", ..] => format!("quota {verb}"),
+        _ => return None,
+    })
+}

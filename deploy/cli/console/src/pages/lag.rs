@@ -1,0 +1,88 @@
+//! Renders the state and the lag of groups, the same way on every page.
+
+use cli_io::terminal::times::format_duration;
+
+use crate::monitor::groups::{GroupState, LagSummary};
+use crate::monitor::offsets::TimeBehind;
+use crate::request::ClusterView;
+use crate::ui::format;
+use crate::ui::href::Href;
+use crate::ui::markup::{Markup, Tone, badge, link, or_dash, text};
+use crate::ui::table::Table;
+
+/// A group with its lag in some of its topics.
+#[derive(Debug)]
+pub struct GroupLag<'a> {
+    pub name: &'a str,
+    pub group: &'a GroupState,
+    pub lag: LagSummary,
+}
+
+/// Returns the groups that the user may see, by name.
+pub fn visible_groups<'a>(view: &'a ClusterView<'_>) -> impl Iterator<Item = (&'a str, &'a GroupState)> {
+    let all = view.state.groups.iter().flat_map(|it| &it.by_name);
+    all.filter(|(name, _)| view.access.sees_group(name))
+        .map(|(name, group)| (name.as_str(), group))
+}
+
+/// Returns a group's lag in the topics that the user may see.
+pub fn visible_lag(view: &ClusterView<'_>, group: &GroupState) -> LagSummary {
+    let topics = group.topics().filter(|(topic, _)| view.access.sees_topic(topic));
+    LagSummary::of(topics.flat_map(|(_, partitions)| partitions), view.now_ms)
+}
+
+/// Returns a table for the rows of [`group_row`].
+pub fn group_table(empty: Markup) -> Table {
+    Table::new(
+        &["group", "type", "state", "members", "lag", "time behind"],
+        empty,
+    )
+    .numeric(3..6)
+}
+
+/// Returns the cells of a group.
+pub fn group_row(GroupLag { name, group, lag }: &GroupLag<'_>) -> Vec<Markup> {
+    vec![
+        link(
+            if name.is_empty() { "(empty name)" } else { name },
+            Href::group(name),
+        ),
+        text(group.description.kind()),
+        state_badge(group),
+        text(group.members.len()),
+        records(lag),
+        time_behind(lag.behind),
+    ]
+}
+
+/// Returns the state of a group.
+pub fn state_badge(group: &GroupState) -> Markup {
+    match group.description.state() {
+        _ if group.coordinator.is_none() => badge(Tone::Bad, "No coordinator"),
+        state @ "Stable" => badge(Tone::Good, state),
+        state @ "Empty" => badge(Tone::Neutral, state),
+        state => badge(Tone::Warning, state),
+    }
+}
+
+/// Returns the lag in records.
+pub fn records(lag: &LagSummary) -> Markup {
+    or_dash(lag.records.map(|records| {
+        format!(
+            "{}{}",
+            if lag.is_partial { "≥ " } else { "" },
+            format::count(records)
+        )
+    }))
+}
+
+/// Returns the lag in time.
+pub fn time_behind(behind: Option<TimeBehind>) -> Markup {
+    or_dash(behind.map(|it| {
+        format!(
+            "{}{}",
+            if it.is_lower_bound { "≥ " } else { "" },
+            format_duration(it.millis)
+        )
+    }))
+}

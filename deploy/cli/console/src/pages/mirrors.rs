@@ -1,0 +1,88 @@
+//! The mirrors, with their lag and their problems.
+
+use cli_client::mirrors::{MirrorLag, MirrorView, MirroredPartition};
+use cli_io::terminal::times::format_duration;
+use metadata::mirror::MirrorState;
+
+use super::findings::freshness;
+use crate::request::{ClusterView, PageRequest};
+use crate::ui::format;
+use crate::ui::href::Href;
+use crate::ui::markup::{Markup, Tone, badge, link, muted, or_dash, progress, prose, text};
+use crate::ui::page::{Page, PageError};
+use crate::ui::panels::{Card, notice, paragraph, stats};
+use crate::ui::table::Table;
+
+const PROBLEMS_MAX: usize = 10;
+
+/// Shows what `millrace mirror status` shows.
+pub fn show(request: &PageRequest) -> Result<Page, PageError> {
+    let view = request.view()?;
+    if !view.access.sees_cluster() {
+        return Err(PageError::forbidden(
+            "Mirrors need the Describe permission on the cluster.",
+        ));
+    }
+    let page = Page::live("/mirrors", "Mirrors").with(freshness("the mirrors", &view.state.mirrors));
+    let Some(mirrors) = &view.state.mirrors.value else {
+        return Ok(page);
+    };
+    let none = mirrors.is_empty().then(|| {
+        let hint = "This cluster has no mirrors. A mirror copies topics from another cluster at the same offsets; start with `millrace mirror plan`.";
+        Card::new("mirror", "No mirrors").around([paragraph(prose(hint))])
+    });
+    Ok(page
+        .with(none)
+        .with(mirrors.iter().map(|mirror| card(request, &view, mirror))))
+}
+
+fn card(request: &PageRequest, view: &ClusterView<'_>, mirror: &MirrorView) -> Markup {
+    let problems = [mirror.problems.clone(), mirror.partition_problems()].concat();
+    let tone = match mirror.mirror.state {
+        MirrorState::Running if problems.is_empty() => Tone::Good,
+        MirrorState::Promoted => Tone::Good,
+        MirrorState::Running | MirrorState::Paused => Tone::Warning,
+    };
+    let [records, time, copied] = lag_cells(&mirror.partitions);
+    let summary = stats(vec![
+        ("state", badge(tone, mirror.state)),
+        ("lag in records", records),
+        ("time behind", time),
+        ("copied", copied),
+        ("groups", text(format::count(mirror.groups))),
+    ]);
+    let notices = problems
+        .iter()
+        .take(PROBLEMS_MAX)
+        .map(|it| notice(Tone::Bad, &view.access.redact(it)));
+    let topics: Vec<_> = mirror
+        .topics()
+        .filter(|it| view.access.sees_topic(&it[0].topic))
+        .collect();
+    let row = |all: &&[MirroredPartition]| {
+        let topic = [
+            link(&all[0].topic, Href::topic(&all[0].topic)),
+            text(format::count(all.len())),
+        ];
+        topic.into_iter().chain(lag_cells(all)).collect()
+    };
+    let table = Table::new(
+        &["topic", "partitions", "lag in records", "time behind", "copied"],
+        text("The mirror has no topics yet."),
+    );
+    let table = table.numeric(1..4).page(request.position("page"), &topics, row);
+    let note = format!("from {}", mirror.source);
+    Card::new("mirror", &mirror.name)
+        .note(&note)
+        .around([summary].into_iter().chain(notices).chain([table]))
+}
+
+fn lag_cells(partitions: &[MirroredPartition]) -> [Markup; 3] {
+    let lag = MirrorLag::of(partitions);
+    let millis = |seconds: u64| i64::try_from(seconds).unwrap_or(i64::MAX).saturating_mul(1000);
+    [
+        or_dash(lag.lag_records.map(format::count)),
+        or_dash(lag.lag_seconds.map(|seconds| format_duration(millis(seconds)))),
+        lag.percent_copied.map_or_else(|| muted("–"), progress),
+    ]
+}

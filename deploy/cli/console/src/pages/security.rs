@@ -1,0 +1,254 @@
+//! Users, ACLs and quotas, and `millrace acl explain`.
+
+use std::time::Duration;
+
+use cli_admin::acl::args::operation_name;
+use cli_admin::acl::pattern::type_name;
+use cli_admin::acl::{self, AclCommand};
+use cli_client::Cluster;
+use cli_client::quotas::entity_text;
+use metadata::security::{Operation, ResourceType};
+
+use super::findings::freshness;
+use crate::command_line::{CommandLine, FormCommand};
+use crate::request::{ClusterView, PageRequest, Params, within};
+use crate::ui::form::{Control, filter_form};
+use crate::ui::format;
+use crate::ui::href::Href;
+use crate::ui::markup::{Link, Markup, Tone, badge, link, text};
+use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
+use crate::ui::panels::{Card, banner, columns, command, notice};
+use crate::ui::table::Table;
+
+const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
+const RESOURCE_TYPES: [ResourceType; 4] = [
+    ResourceType::Topic,
+    ResourceType::Group,
+    ResourceType::TransactionalId,
+    ResourceType::Cluster,
+];
+
+fn security_page(current_tab: &str) -> Page {
+    let tabs = [
+        ("ACLs, users and quotas", "/security"),
+        ("Explain access", "/security/explain"),
+    ];
+    let tabs = tabs
+        .into_iter()
+        .map(|(label, path)| (Link::new(label, Href::new(path)), path == current_tab))
+        .collect();
+    Page {
+        tabs,
+        ..Page::new("/security", "Security")
+    }
+}
+
+/// Shows the ACLs, users and quotas that contain the parameter `search`.
+pub fn show(request: &PageRequest) -> Result<Page, PageError> {
+    let view = request.view()?;
+    let search = request
+        .params
+        .field("search", "Principal or resource contains")
+        .control(Control::Input("search"));
+    let section = |id, title, operation, body: fn(&ClusterView<'_>, &PageRequest) -> Vec<Markup>| {
+        let denied = || {
+            vec![empty(&format!(
+                "This needs the {} permission on the cluster.",
+                operation_name(operation)
+            ))]
+        };
+        Card::new(id, title).around(if view.access.allows_on_cluster(operation) {
+            body(&view, request)
+        } else {
+            denied()
+        })
+    };
+    Ok(Page {
+        refresh: Some(LIVE_INTERVAL),
+        ..security_page("/security")
+    }
+    .with([
+        filter_form("/security", vec![search], "Search"),
+        section("acls", "ACLs", Operation::Describe, acls),
+        columns([
+            section("users", "SCRAM users", Operation::Describe, users),
+            section("quotas", "Quotas", Operation::DescribeConfigs, quotas),
+        ]),
+    ]))
+}
+
+fn empty(message: &str) -> Markup {
+    Table::new(&[], text(message)).rows([])
+}
+
+fn is_searched(request: &PageRequest, text: &str) -> bool {
+    text.to_lowercase()
+        .contains(&request.params.get("search").trim().to_lowercase())
+}
+
+fn acls(view: &ClusterView<'_>, request: &PageRequest) -> Vec<Markup> {
+    let sampled = &view.state.security.authorization;
+    let table = sampled.value.as_ref().map(|authorization| {
+        let Some(authorization) = authorization else {
+            return empty("The cluster has no authorizer, so every client may do everything.");
+        };
+        let rows = acl::format::rows(
+            authorization
+                .acls
+                .iter()
+                .filter(|it| is_searched(request, &it.principal) || is_searched(request, &it.name)),
+        );
+        Table::new(&acl::format::HEADING, text("No ACLs.")).page(request.position("page"), &rows, |cells| {
+            let (permission, operations) = cells[2].split_once(' ').unwrap_or_default();
+            let rule = [
+                badge(
+                    if permission == "allow" {
+                        Tone::Good
+                    } else {
+                        Tone::Bad
+                    },
+                    permission,
+                ),
+                text(operations.replace(',', ", ")),
+            ];
+            vec![
+                text(&cells[0]),
+                explain_link(&cells[1], &cells[1]),
+                rule.into_iter().collect(),
+                text(&cells[3]),
+            ]
+        })
+    });
+    freshness("the ACLs", sampled).into_iter().chain(table).collect()
+}
+
+fn explain_link(label: &str, principal: &str) -> Markup {
+    link(label, Href::new("/security/explain").with("principal", principal))
+}
+
+fn users(view: &ClusterView<'_>, request: &PageRequest) -> Vec<Markup> {
+    let sampled = &view.state.security.users;
+    let table = sampled.value.as_ref().map(|users| {
+        let users: Vec<_> = users
+            .iter()
+            .filter(|(name, _)| is_searched(request, &format!("User:{name}")))
+            .collect();
+        Table::new(&["user", "mechanisms"], text("No SCRAM users.")).page(
+            request.position("users"),
+            &users,
+            |(name, credentials)| {
+                vec![
+                    explain_link(name, &format!("User:{name}")),
+                    credentials
+                        .keys()
+                        .map(|it| badge(Tone::Neutral, it.name()))
+                        .collect(),
+                ]
+            },
+        )
+    });
+    freshness("the users", sampled).into_iter().chain(table).collect()
+}
+
+fn quotas(view: &ClusterView<'_>, request: &PageRequest) -> Vec<Markup> {
+    let sampled = &view.state.security.quotas;
+    let table = sampled.value.as_ref().map(|quotas| {
+        let each = quotas
+            .iter()
+            .flat_map(|(entity, limits)| limits.iter().map(|limit| (entity_text(entity), limit)));
+        let limits: Vec<_> = each.filter(|(entity, _)| is_searched(request, entity)).collect();
+        let table = Table::new(&["entity", "quota", "limit"], text("No quotas.")).numeric([2]);
+        table.page(request.position("quotas"), &limits, |(entity, (key, rate))| {
+            let limit = if rate.get().fract() == 0.0 {
+                format::count(rate.get())
+            } else {
+                rate.get().to_string()
+            };
+            vec![text(entity), text(key.name()), text(limit)]
+        })
+    });
+    freshness("the quotas", sampled)
+        .into_iter()
+        .chain(table)
+        .collect()
+}
+
+/// Runs `millrace acl explain` with the user's credentials.
+pub async fn explain(request: &PageRequest) -> Result<Page, PageError> {
+    let params = &request.params;
+    let operations = Operation::ALL
+        .iter()
+        .filter(|it| **it != Operation::All)
+        .map(|it| (operation_name(*it), operation_name(*it)));
+    let fields = vec![
+        params
+            .field("principal", "Principal")
+            .placeholder("User:alice")
+            .required(),
+        params.field("operation", "Operation").options(operations),
+        params
+            .field("type", "Resource type")
+            .options(RESOURCE_TYPES.map(|it| (type_name(it), type_name(it)))),
+        params.field("name", "Resource name"),
+        params.field("from", "Client address").placeholder("any"),
+    ];
+    let page = security_page("/security/explain").with([filter_form("/security/explain", fields, "Explain")]);
+    if params.get("operation").is_empty() {
+        return Ok(page.with([notice(
+            Tone::Neutral,
+            "This checks whether a principal may perform an operation, and names the ACL that decides it.",
+        )]));
+    }
+    Ok(match evaluate(request).await {
+        Ok(blocks) => page.with(blocks),
+        Err(error) => page.with_error(&error),
+    })
+}
+
+fn explain_line(params: &Params) -> Result<CommandLine, PageError> {
+    let line = CommandLine::new(
+        "acl explain",
+        [params.get("principal").trim(), params.get("operation")],
+    );
+    let line = match RESOURCE_TYPES
+        .into_iter()
+        .find(|it| type_name(*it) == params.get("type"))
+    {
+        Some(ResourceType::Cluster) => line.flag("cluster"),
+        Some(kind) => line.each(&type_name(kind), [params.get("name").trim()]),
+        None => return Err(PageError::invalid("Choose a resource type.")),
+    };
+    Ok(line.option("from", params.get("from").trim()))
+}
+
+async fn evaluate(request: &PageRequest) -> Result<Vec<Markup>, PageError> {
+    let line = explain_line(&request.params)?;
+    let FormCommand::Acl(AclCommand::Explain { question, .. }) = line.parse()? else {
+        unreachable!("the command line starts with `acl explain`");
+    };
+    let query = question.validate()?;
+    let result = within(QUERY_TIMEOUT, async {
+        acl::explain::explain(&mut Cluster::connect(&request.conn_config()).await?, &query).await
+    })
+    .await?;
+    let (tone, title) = if result.allowed {
+        (Tone::Good, "Allowed")
+    } else {
+        (Tone::Bad, "Denied")
+    };
+    let sentence = result.sentence(&query);
+    let mut blocks = vec![banner(
+        tone,
+        title,
+        sentence.split_once(": ").map_or(&sentence, |(_, rest)| rest),
+    )];
+    blocks.extend(result.command.as_deref().map(command));
+    blocks.extend(
+        result
+            .unseen
+            .as_deref()
+            .map(|reason| notice(Tone::Warning, reason)),
+    );
+    blocks.push(Card::new("command", "The same in a terminal").around([request.command(&line)]));
+    Ok(blocks)
+}

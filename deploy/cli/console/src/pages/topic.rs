@@ -1,0 +1,227 @@
+//! One topic: its state and the reasons for it, its rate, its groups and its partitions.
+
+use std::sync::Arc;
+
+use axum::http::StatusCode;
+use cli_admin::explain::mirrors;
+use cli_admin::explain::tiering::{self, Subject};
+use cli_client::describe::{PartitionView, TopicView};
+use cli_io::terminal::table::{format_bytes, format_ids};
+use metadata::explain::{self, Health};
+
+use super::findings::{diagnosis, freshness, points};
+use super::lag::{GroupLag, group_row, group_table, visible_groups};
+use super::topics;
+use crate::monitor::groups::LagSummary;
+use crate::request::{ClusterView, PageRequest};
+use crate::ui::chart::{Chart, Combine};
+use crate::ui::format;
+use crate::ui::href::Href;
+use crate::ui::markup::{Link, Markup, Tone, badge, link, or_dash, text};
+use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
+use crate::ui::panels::{Card, stats};
+use crate::ui::table::Table;
+
+/// Returns an empty page with a topic's title and tabs.
+pub fn topic_page(name: &str, current_tab: &str) -> Page {
+    let tabs = [
+        ("Partitions", Href::topic(name)),
+        ("Records", Href::records(name)),
+        ("Configuration", Href::config(format!("topic:{name}"))),
+        (
+            "History",
+            Href::new("/history").with("path", format!("/topics/{name}")),
+        ),
+    ];
+    let tabs = tabs
+        .into_iter()
+        .map(|(label, href)| (Link::new(label, href), label == current_tab))
+        .collect();
+    Page {
+        tabs,
+        ..Page::new("/topics", name)
+    }
+    .action(
+        "Produce a record",
+        Href::new("/change/record").with("topic", name),
+    )
+}
+
+/// Returns a topic that the user may see.
+///
+/// # Errors
+/// The same error for a hidden topic as for one that does not exist.
+pub fn visible_topic(view: &ClusterView<'_>, name: &str) -> Result<Arc<TopicView>, PageError> {
+    if view.state.topics.value.is_none() {
+        let reason = view
+            .state
+            .topics
+            .error
+            .as_deref()
+            .unwrap_or("it has only just started");
+        return Err(PageError::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            format!("The console has not read the topics yet: {reason}"),
+        ));
+    }
+    let found = view
+        .state
+        .topic(name)
+        .filter(|_| view.access.sees_topic(name))
+        .cloned();
+    found.ok_or_else(|| {
+        PageError::new(
+            StatusCode::NOT_FOUND,
+            "This topic does not exist, or you may not describe it.",
+        )
+    })
+}
+
+/// Shows the topic of the parameter `name`.
+pub fn show(request: &PageRequest) -> Result<Page, PageError> {
+    let (view, name) = (request.view()?, request.params.get("name"));
+    let topic = match visible_topic(&view, name) {
+        Ok(topic) => topic,
+        // The console may not have seen a new topic yet.
+        Err(error) => {
+            return Ok(Page {
+                refresh: Some(LIVE_INTERVAL),
+                ..error.into()
+            });
+        }
+    };
+    let rate = view
+        .state
+        .offsets
+        .topic(name)
+        .map(|it| points(&it.rate))
+        .unwrap_or_default();
+    let chart = Chart {
+        title: "Records",
+        format: format::record_rate,
+        combine: Combine::Mean,
+        empty: "No samples yet",
+        lines: vec![("in", rate)],
+    };
+    let page = Page {
+        badges: topics::state_badge(&topic),
+        refresh: Some(LIVE_INTERVAL),
+        ..topic_page(name, "Partitions")
+    };
+    Ok(page
+        .with(freshness("the topic", &view.state.topics))
+        .with(problem(&view, name))
+        .with([
+            totals(&view, &topic),
+            chart.render(),
+            groups(&view, name, request),
+            partitions(&view, &topic, request),
+        ]))
+}
+
+fn problem(view: &ClusterView<'_>, name: &str) -> Option<Markup> {
+    let metadata = view.state.metadata.value.as_ref()?;
+    let mut explanation = explain::topic(&metadata.image, &metadata.events, name);
+    if let Some(brokers) = view
+        .state
+        .status
+        .current()
+        .and_then(|it| it.brokers.as_ref())
+        .filter(|_| view.access.sees_cluster())
+    {
+        let subject = Subject::Topic(name.to_owned(), None);
+        tiering::add_problems(&mut explanation, brokers, &metadata.image, &subject);
+        mirrors::add_findings(&mut explanation, brokers, &metadata.image, &subject);
+    }
+    (explanation.health != Health::Healthy)
+        .then(|| Card::new("problems", "Why").around([diagnosis(&explanation, &view.access)]))
+}
+
+fn totals(view: &ClusterView<'_>, topic: &TopicView) -> Markup {
+    let remote = Some(view.state.sizes.remote_bytes(&topic.name)).filter(|bytes| 0 < *bytes);
+    let mut items = vec![
+        ("Partitions", text(format::count(topic.partitions.len()))),
+        (
+            "Replication factor",
+            or_dash(topic.partitions.iter().map(|it| it.replicas.len()).min()),
+        ),
+        ("Storage", topics::storage(view, topic)),
+        (
+            "On disk, all replicas",
+            or_dash(
+                view.state
+                    .sizes
+                    .by_topic
+                    .get(&topic.name)
+                    .copied()
+                    .map(format_bytes),
+            ),
+        ),
+    ];
+    items.extend(remote.map(|bytes| ("In the object store", text(format_bytes(bytes)))));
+    stats(items)
+}
+
+fn groups(view: &ClusterView<'_>, topic: &str, request: &PageRequest) -> Markup {
+    let reading = visible_groups(view).filter_map(|(name, group)| {
+        let (_, partitions) = group.topics().find(|(other, _)| *other == topic)?;
+        Some(GroupLag {
+            name,
+            group,
+            lag: LagSummary::of(partitions.iter(), view.now_ms),
+        })
+    });
+    let mut groups: Vec<_> = reading.collect();
+    groups.sort_by_key(|it| std::cmp::Reverse(it.lag.records));
+    let table =
+        group_table(text("No group reads this topic.")).page(request.position("groups"), &groups, group_row);
+    Card::new("groups", "Groups").around([table])
+}
+
+fn partitions(view: &ClusterView<'_>, topic: &TopicView, request: &PageRequest) -> Markup {
+    let row = |it: &PartitionView| {
+        let end = view
+            .state
+            .offsets
+            .partition(&topic.name, it.partition)
+            .and_then(|it| it.high_watermark);
+        vec![
+            link(
+                it.partition.to_string(),
+                Href::records(&topic.name).with("partition", it.partition),
+            ),
+            it.leader.map_or_else(|| badge(Tone::Bad, "none"), text),
+            text(format_ids(&it.replicas)),
+            if it.in_sync.len() < it.replicas.len() {
+                badge(Tone::Warning, &format_ids(&it.in_sync))
+            } else {
+                text(format_ids(&it.in_sync))
+            },
+            or_dash(
+                it.eligible_leaders
+                    .as_deref()
+                    .filter(|ids| !ids.is_empty())
+                    .map(format_ids),
+            ),
+            or_dash(Some(format_ids(&it.offline)).filter(|_| !it.offline.is_empty())),
+            or_dash(it.leader_epoch),
+            or_dash(end.map(format::count)),
+        ]
+    };
+    let labels = [
+        "partition",
+        "leader",
+        "replicas",
+        "ISR",
+        "ELR",
+        "offline",
+        "leader epoch",
+        "high watermark",
+    ];
+    let table = Table::new(&labels, Markup::default()).numeric(6..8).page(
+        request.position("page"),
+        &topic.partitions,
+        row,
+    );
+    Card::new("partitions", "Partitions").around([table])
+}

@@ -1,0 +1,155 @@
+//! The list of topics.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use cli_client::describe::TopicView;
+use cli_io::terminal::table::{format_bytes, pluralize};
+use metadata::tiering::INTERNAL_TOPICS;
+
+use super::findings::freshness;
+use super::lag::{self, visible_groups};
+use crate::monitor::groups::LagSummary;
+use crate::request::{ClusterView, PageRequest};
+use crate::ui::form::{Control, Field, filter_form};
+use crate::ui::format;
+use crate::ui::href::Href;
+use crate::ui::markup::{Markup, Tone, badge, link, muted, or_dash, text};
+use crate::ui::page::{Page, PageError};
+use crate::ui::panels::Card;
+use crate::ui::table::Table;
+
+/// The groups that read a topic, and the one with the largest lag.
+#[derive(Clone, Copy, Debug, Default)]
+struct Readers<'a> {
+    count: usize,
+    slowest: &'a str,
+    lag: LagSummary,
+}
+
+/// Shows the topics whose names contain the parameter `search`.
+pub fn show(request: &PageRequest) -> Result<Page, PageError> {
+    let (view, params) = (request.view()?, &request.params);
+    let page = Page::live("/topics", "Topics").action("Create topic", Href::new("/change/topic"));
+    let (search, sort) = (params.get("search").trim().to_lowercase(), params.get("sort"));
+    let readers = readers(&view);
+    let mut topics: Vec<&TopicView> = view.state.topics().map(AsRef::as_ref).collect();
+    topics.retain(|it| it.name.to_lowercase().contains(&search) && view.access.sees_topic(&it.name));
+    let readers_of = |topic: &TopicView| readers.get(topic.name.as_str()).copied().unwrap_or_default();
+    topics.sort_by_cached_key(|it| {
+        Reverse(match sort {
+            "partitions" => it.partitions.len() as i64,
+            "size" => size(&view, &it.name).unwrap_or(0) as i64,
+            "rate" => (rate(&view, &it.name).unwrap_or(0.0) * 1000.0) as i64,
+            "lag" => readers_of(it).lag.records.unwrap_or(-1),
+            _ => -i64::from(INTERNAL_TOPICS.contains(&it.name.as_str())),
+        })
+    });
+    let empty = text(if search.is_empty() {
+        "There are no topics yet, or none that you may describe."
+    } else {
+        "No topic matches the search."
+    });
+    let labels = [
+        "topic",
+        "state",
+        "storage",
+        "partitions",
+        "size",
+        "records",
+        "largest lag",
+        "time behind",
+        "groups",
+    ];
+    let keys = [(0, ""), (3, "partitions"), (4, "size"), (5, "rate"), (6, "lag")];
+    let table = Table::new(&labels, empty)
+        .numeric(3..8)
+        .sortable(&request.here(), sort, &keys);
+    let table = table.page(request.position("page"), &topics, |topic| {
+        row(&view, topic, readers_of(topic))
+    });
+    let fields = vec![
+        params
+            .field("search", "Name contains")
+            .control(Control::Input("search")),
+        Field::hidden("sort", sort),
+    ];
+    Ok(page
+        .with([filter_form("/topics", fields, "Search")])
+        .with(freshness("the topics", &view.state.topics))
+        .with(
+            view.state
+                .topics
+                .value
+                .is_some()
+                .then(|| Card::new("topics", pluralize(topics.len(), "topic")).around([table])),
+        ))
+}
+
+fn readers<'a>(view: &'a ClusterView<'_>) -> BTreeMap<&'a str, Readers<'a>> {
+    let mut by_topic: BTreeMap<&str, Readers<'_>> = BTreeMap::new();
+    for (name, group) in visible_groups(view) {
+        for (topic, partitions) in group.topics() {
+            let (readers, lag) = (
+                by_topic.entry(topic).or_default(),
+                LagSummary::of(partitions.iter(), view.now_ms),
+            );
+            if readers.count == 0 || readers.lag.records < lag.records {
+                (readers.slowest, readers.lag) = (name, lag);
+            }
+            readers.count += 1;
+        }
+    }
+    by_topic
+}
+
+fn row(view: &ClusterView<'_>, topic: &TopicView, readers: Readers<'_>) -> Vec<Markup> {
+    let others = (1 < readers.count).then(|| muted(&format!("and {} more", readers.count - 1)));
+    let groups = (0 < readers.count).then(|| link(readers.slowest, Href::group(readers.slowest)));
+    vec![
+        link(&topic.name, Href::topic(&topic.name)),
+        state_badge(topic),
+        storage(view, topic),
+        text(format::count(topic.partitions.len())),
+        or_dash(size(view, &topic.name).map(format_bytes)),
+        or_dash(rate(view, &topic.name).map(format::record_rate)),
+        lag::records(&readers.lag),
+        lag::time_behind(readers.lag.behind),
+        groups.into_iter().chain(others).collect(),
+    ]
+}
+
+/// Returns the state of a topic's worst partition.
+pub fn state_badge(topic: &TopicView) -> Markup {
+    match &topic.partitions {
+        all if all.iter().any(|it| it.leader.is_none()) => badge(Tone::Bad, "no leader"),
+        all if all.iter().any(|it| it.in_sync.len() < it.replicas.len()) => {
+            badge(Tone::Warning, "under-replicated")
+        }
+        _ => badge(Tone::Good, "in sync"),
+    }
+}
+
+/// Returns the kind of a topic's storage.
+pub fn storage(view: &ClusterView<'_>, topic: &TopicView) -> Markup {
+    let kind = |image: &metadata::image::Image| match image.topic_by_name(&topic.name)?.id {
+        id if image.is_diskless(id) => Some("diskless"),
+        id if image.is_tiered(id) => Some("tiered"),
+        _ => Some("classic"),
+    };
+    or_dash(view.state.image().and_then(kind))
+}
+
+/// Returns the bytes on all replicas and in the object store.
+pub fn size(view: &ClusterView<'_>, topic: &str) -> Option<u64> {
+    view.state
+        .sizes
+        .by_topic
+        .get(topic)
+        .map(|local| local + view.state.sizes.remote_bytes(topic))
+}
+
+/// Returns the records per second.
+pub fn rate(view: &ClusterView<'_>, topic: &str) -> Option<f64> {
+    view.state.offsets.topic(topic)?.rate.latest()
+}

@@ -1,0 +1,146 @@
+//! The records that a user has asked for.
+
+use std::collections::BTreeMap;
+
+use cli_client::offsets::OffsetSpec;
+use memchr::memmem;
+use wire::batch::Record;
+
+/// A scan stops after this many records or bytes, and offers to continue.
+pub const SCANNED_RECORDS_MAX: u64 = 1_000_000;
+pub const SCANNED_BYTES_MAX: u64 = 256 << 20;
+
+/// The number of records on a page, by default and at most.
+pub const DEFAULT_COUNT: usize = 50;
+pub const COUNT_MAX: usize = 500;
+
+/// Where a scan starts, and which of the matching records it keeps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ScanMode {
+    /// The last records of the topic.
+    Newest,
+    /// The first records from a position.
+    From(OffsetSpec),
+    /// The records that arrive from now on.
+    Tail,
+}
+
+impl ScanMode {
+    /// Parses a position as `millrace consume --offset` takes it. A time needs no `@`, and no position means the newest
+    /// records.
+    ///
+    /// # Errors
+    /// Returns a message with the accepted forms.
+    pub fn from_position(text: &str) -> Result<Self, String> {
+        match text.trim() {
+            "" => Ok(Self::Newest),
+            text => text.parse().or_else(|_| format!("@{text}").parse()).map(Self::From).map_err(|_: String| {
+                format!("{text:?} is not a position. Enter `beginning`, an offset, `-100` for the last 100 records of each partition, or a time such as `2026-03-01T14:30` (UTC).")
+            }),
+        }
+    }
+}
+
+/// Text that the parts of a record must contain. An empty text matches everything.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RecordFilter {
+    pub key: String,
+    pub value: String,
+    /// Part of a header's name or value, or `NAME=TEXT` for part of the value of that header.
+    pub header: String,
+}
+
+impl RecordFilter {
+    /// Returns true if every record matches.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Returns true if the record matches. The comparison is by bytes, so case matters.
+    pub fn matches(&self, record: &Record<'_>) -> bool {
+        contains(record.key, &self.key) && contains(record.value, &self.value) && self.matches_header(record)
+    }
+
+    fn matches_header(&self, record: &Record<'_>) -> bool {
+        let (mut headers, named) = (record.headers, self.header.split_once('='));
+        self.header.is_empty()
+            || headers.any(|it| {
+                contains(Some(it.key), &self.header)
+                    || contains(it.value, &self.header)
+                    || named.is_some_and(|(name, text)| it.key == name.as_bytes() && contains(it.value, text))
+            })
+    }
+}
+
+fn contains(bytes: Option<&[u8]>, text: &str) -> bool {
+    memmem::find(bytes.unwrap_or_default(), text.as_bytes()).is_some()
+}
+
+/// A request for records.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordQuery {
+    pub topic: String,
+    /// `None` means all partitions.
+    pub partition: Option<i32>,
+    pub mode: ScanMode,
+    pub filter: RecordFilter,
+    pub count: usize,
+    /// The offsets at which the previous page ended. They take the place of the position.
+    pub resume: BTreeMap<i32, i64>,
+}
+
+/// Formats offsets as `0:15,1:20`.
+pub fn format_resume(offsets: &BTreeMap<i32, i64>) -> String {
+    Vec::from_iter(
+        offsets
+            .iter()
+            .map(|(partition, offset)| format!("{partition}:{offset}")),
+    )
+    .join(",")
+}
+
+/// Parses the output of [`format_resume`].
+pub fn parse_resume(text: &str) -> Option<BTreeMap<i32, i64>> {
+    let pair = |pair: &str| {
+        let (partition, offset) = pair.split_once(':')?;
+        partition.parse().ok().zip(offset.parse().ok())
+    };
+    text.split_terminator(',').map(pair).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn positions_are_those_of_consume() {
+        let from = |spec| Ok(ScanMode::From(spec));
+        assert_eq!(ScanMode::from_position(" "), Ok(ScanMode::Newest));
+        assert_eq!(ScanMode::from_position("17 "), from(OffsetSpec::Offset(17)));
+        assert_eq!(ScanMode::from_position("-5"), from(OffsetSpec::BeforeLatest(5)));
+        assert_eq!(
+            ScanMode::from_position("1970-01-02 00:00"),
+            from(OffsetSpec::Timestamp(86_400_000))
+        );
+        assert!(
+            ScanMode::from_position("yesterday")
+                .unwrap_err()
+                .contains("beginning")
+        );
+    }
+
+    proptest! {
+        #[test]
+        fn resume_offsets_round_trip(offsets: BTreeMap<i32, i64>) {
+            prop_assert_eq!(parse_resume(&format_resume(&offsets)), Some(offsets));
+        }
+
+        #[test]
+        fn any_text_is_parsed_or_rejected(text in "[-@:,T0-9 a-z]{0,24}") {
+            prop_assert_eq!(ScanMode::from_position(&text) == Ok(ScanMode::Newest), text.trim().is_empty());
+            prop_assert!(parse_resume(&text).is_none_or(|offsets| offsets.len() <= text.matches(':').count()));
+        }
+    }
+}

@@ -1,0 +1,307 @@
+//! Fetches the records of a query, a little with each request, so that the page can show the progress.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cli_client::TopicLeaders;
+use cli_client::client::Client;
+use cli_client::connection_config::ConnectionConfig;
+use cli_client::errors::check_error;
+use cli_client::fan_out::BrokerFanOut;
+use cli_client::fetch::{FETCH_VERSION, FetchLimits, fetch_request};
+use cli_client::offsets::{self, IsolationLevel, OffsetSpec, PartitionOffsets};
+use cli_client::unavailable::no_leader_message;
+use cli_io::error::CliError;
+use cli_records::consume::aborted::AbortedTransactions;
+use host::{Clock as _, OsClock};
+use ids::Moment;
+use wire::batch::Batches;
+use wire::messages::fetch::PartitionData;
+
+use super::query::{RecordQuery, SCANNED_RECORDS_MAX, ScanMode};
+use super::selection::{Cursor, Selection, TransactionState};
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// A request starts no further fetch after this time.
+const SLICE: Duration = Duration::from_millis(100);
+/// A tail fetches at most this often, however many pages show it.
+const TAIL_INTERVAL: Duration = Duration::from_secs(1);
+const LIMITS: FetchLimits = FetchLimits {
+    max_wait_ms: 0,
+    partition_bytes: 256 << 10,
+    response_bytes: 2 << 20,
+};
+/// The number of fetches without a record, after which a partition counts as unreadable. A leader may have to read the
+/// object store first.
+const EMPTY_FETCHES_MAX: u32 = 100;
+const EMPTY_FETCH_BACKOFF: Duration = Duration::from_millis(50);
+
+/// A query in progress.
+#[derive(Debug)]
+pub struct Scan {
+    pub selection: Selection,
+    /// The reasons why partitions could not be read.
+    pub problems: BTreeMap<i32, String>,
+    /// The partitions that have reached an open transaction, with their last stable offsets.
+    pub blocked: BTreeMap<i32, i64>,
+    /// The records that a tail has left out because it could not keep up.
+    pub skipped: i64,
+    /// True if a search for the newest records leaves out older ones.
+    pub is_windowed: bool,
+    query: RecordQuery,
+    brokers: BrokerFanOut,
+    topic: TopicLeaders,
+    empty_fetches: u32,
+    clock: OsClock,
+    fetched_at: Option<Moment>,
+}
+
+impl Scan {
+    /// Looks up the offsets at which the partitions start.
+    ///
+    /// # Errors
+    /// Fails if no broker responds, or the topic or the partition does not exist or is not authorized.
+    pub async fn start(conn_config: &ConnectionConfig, query: RecordQuery) -> Result<Self, CliError> {
+        let mut brokers = BrokerFanOut::connect(conn_config, REQUEST_TIMEOUT).await?;
+        let topic = brokers.cluster.topic(&query.topic).await?;
+        query
+            .partition
+            .map_or(Ok(()), |only| topic.check_partition(only))?;
+        let mut scan = Self {
+            selection: Selection::new(&query, BTreeMap::new()),
+            problems: BTreeMap::new(),
+            blocked: BTreeMap::new(),
+            skipped: 0,
+            is_windowed: false,
+            query,
+            brokers,
+            topic,
+            empty_fetches: 0,
+            clock: OsClock::new(),
+            fetched_at: None,
+        };
+        scan.add_cursors().await?;
+        Ok(scan)
+    }
+
+    /// Adds a cursor for each wanted partition that has none.
+    async fn add_cursors(&mut self) -> Result<(), CliError> {
+        let is_wanted = |it: &i32| {
+            self.query.partition.is_none_or(|only| only == *it) && !self.selection.cursors.contains_key(it)
+        };
+        let partitions: Vec<i32> = self.topic.leaders.keys().copied().filter(is_wanted).collect();
+        let spec = match self.query.mode {
+            ScanMode::From(spec) => spec,
+            ScanMode::Tail => OffsetSpec::Latest,
+            ScanMode::Newest if self.query.filter.is_empty() => {
+                // Transaction markers take up offsets too.
+                OffsetSpec::BeforeLatest(2 * self.query.count as i64)
+            }
+            ScanMode::Newest => {
+                OffsetSpec::BeforeLatest(SCANNED_RECORDS_MAX as i64 / partitions.len().max(1) as i64)
+            }
+        };
+        for (partition, range) in
+            offsets::try_resolve(&mut self.brokers.cluster, &self.topic, &partitions, spec).await?
+        {
+            match range {
+                Ok(range) => self.add_cursor(partition, range),
+                Err(reason) => drop(self.problems.insert(partition, reason)),
+            }
+        }
+        Ok(())
+    }
+
+    fn add_cursor(&mut self, partition: i32, range: PartitionOffsets) {
+        let start = self.query.resume.get(&partition).unwrap_or(&range.resolved);
+        let start = range.start.max(range.end.min(*start));
+        self.is_windowed |= self.query.mode == ScanMode::Newest && range.start < start;
+        let end = if self.is_tail() { i64::MAX } else { range.end };
+        self.selection.cursors.insert(partition, Cursor::new(start, end));
+    }
+
+    fn is_tail(&self) -> bool {
+        self.query.mode == ScanMode::Tail
+    }
+
+    /// Returns true if nothing more will be read.
+    pub fn is_finished(&self) -> bool {
+        !self.is_tail() && (self.selection.is_at_limit() || self.readable().next().is_none())
+    }
+
+    fn readable(&self) -> impl Iterator<Item = (i32, &Cursor)> {
+        let open = self
+            .selection
+            .cursors
+            .iter()
+            .filter(|(partition, it)| it.is_open() && !self.problems.contains_key(partition));
+        open.map(|(partition, cursor)| (*partition, cursor))
+    }
+
+    /// Reads for a short time.
+    ///
+    /// # Errors
+    /// Fails if a tail cannot look up the leaders, or its topic has been replaced.
+    pub async fn advance(&mut self) -> Result<(), CliError> {
+        let started = self.clock.now();
+        if !self.is_tail() {
+            while !self.is_finished() && self.clock.now().since(started) < SLICE {
+                self.fetch_round().await;
+            }
+        } else if self
+            .fetched_at
+            .is_none_or(|last| TAIL_INTERVAL <= started.since(last))
+        {
+            self.fetched_at = Some(started);
+            self.recover_tail().await?;
+            self.selection.round += 1;
+            self.fetch(IsolationLevel::ReadCommitted).await;
+        }
+        Ok(())
+    }
+
+    async fn recover_tail(&mut self) -> Result<(), CliError> {
+        if self.problems.is_empty() {
+            return Ok(());
+        }
+        self.brokers.forget_unreachable();
+        let topic = self.brokers.cluster.topic(&self.query.topic).await?;
+        if topic.id != self.topic.id {
+            return Err(CliError::Failed(format!(
+                "topic {} was deleted and created again",
+                topic.name
+            )));
+        }
+        self.topic = topic;
+        self.problems.clear();
+        self.add_cursors().await
+    }
+
+    /// Only `read_committed` reports which transactions were aborted, and only `read_uncommitted` goes past an open one.
+    async fn fetch_round(&mut self) {
+        let progress = |scan: &Self| {
+            (
+                scan.selection
+                    .cursors
+                    .values()
+                    .map(|it| it.position)
+                    .collect::<Vec<_>>(),
+                scan.blocked.clone(),
+            )
+        };
+        let before = progress(self);
+        self.fetch(IsolationLevel::ReadCommitted).await;
+        self.fetch(IsolationLevel::ReadUncommitted).await;
+        if progress(self) != before || self.is_finished() {
+            self.empty_fetches = 0;
+            return;
+        }
+        self.empty_fetches += 1;
+        tokio::time::sleep(EMPTY_FETCH_BACKOFF).await;
+        if EMPTY_FETCHES_MAX <= self.empty_fetches {
+            let reason = |(partition, it): (i32, &Cursor)| {
+                (
+                    partition,
+                    format!(
+                        "{}-{partition}: the leader returns no record at offset {}",
+                        self.topic.name, it.position
+                    ),
+                )
+            };
+            let stuck: Vec<_> = self.readable().map(reason).collect();
+            self.problems.extend(stuck);
+        }
+    }
+
+    async fn fetch(&mut self, isolation: IsolationLevel) {
+        let wants_blocked = isolation == IsolationLevel::ReadUncommitted;
+        let mut by_leader: BTreeMap<Option<i32>, BTreeMap<i32, i64>> = BTreeMap::new();
+        for (partition, cursor) in self.readable() {
+            if self.is_tail() || self.blocked.contains_key(&partition) == wants_blocked {
+                by_leader
+                    .entry(self.topic.leader(partition))
+                    .or_default()
+                    .insert(partition, cursor.position);
+            }
+        }
+        for partition in by_leader.remove(&None).unwrap_or_default().into_keys() {
+            self.problems
+                .insert(partition, no_leader_message(&self.topic.name, partition));
+        }
+        let (topic, round) = (&self.topic, self.selection.round as usize);
+        let send = async |leader, client: &mut Client| {
+            let mut request = fetch_request(topic, &by_leader[&Some(leader)], isolation, LIMITS);
+            // Only the first partitions are served when the response fills up, so they take turns in a tail.
+            let partitions = &mut request.topics[0].partitions;
+            let first = round % partitions.len();
+            partitions.rotate_left(first);
+            let (_, response) = client.call(FETCH_VERSION, &request).await?;
+            check_error(response.error_code, None, &topic.name).map(|()| response.responses)
+        };
+        let leaders: BTreeSet<i32> = by_leader.keys().flatten().copied().collect();
+        for (leader, result) in self.brokers.call_each(leaders, send).await {
+            match result {
+                Ok(topics) => topics.iter().flat_map(|it| &it.partitions).for_each(|data| {
+                    if let Err(error) = self.read_partition(data, isolation) {
+                        self.problems.insert(data.partition_index, error.to_string());
+                    }
+                }),
+                Err(reason) => self
+                    .problems
+                    .extend(by_leader[&Some(leader)].keys().map(|it| (*it, reason.clone()))),
+            }
+        }
+    }
+
+    fn read_partition(&mut self, data: &PartitionData, isolation: IsolationLevel) -> Result<(), CliError> {
+        let (partition, is_stable) = (data.partition_index, isolation == IsolationLevel::ReadCommitted);
+        let what = format!("{}-{partition}", self.topic.name);
+        if self.is_tail() && data.error_code == wire::ErrorCode::OFFSET_OUT_OF_RANGE {
+            self.selection.cursors.remove(&partition);
+        }
+        check_error(data.error_code, None, &what)?;
+        let Some(position) = self.selection.cursors.get(&partition).map(|it| it.position) else {
+            return Ok(());
+        };
+        let is_blocked = (0..=position).contains(&data.last_stable_offset)
+            && data.last_stable_offset < data.high_watermark;
+        self.blocked.remove(&partition);
+        self.blocked
+            .extend(is_blocked.then_some((partition, data.last_stable_offset)));
+        if !is_stable && !is_blocked {
+            return Ok(());
+        }
+        let (mut aborted, mut is_empty) = (AbortedTransactions::from_response(data), true);
+        for batch in Batches::new(data.records.bytes().cloned().unwrap_or_default()) {
+            let corrupt =
+                |error| CliError::Failed(format!("{what} cannot be read after offset {position}: {error}"));
+            let batch = batch.map_err(corrupt)?;
+            let state = match (is_stable, aborted.is_aborted(&batch.header)) {
+                (false, _) => TransactionState::Pending,
+                (true, true) => TransactionState::Aborted,
+                (true, false) => TransactionState::Committed,
+            };
+            let transaction = batch.header.attributes.is_transactional().then_some(state);
+            self.selection
+                .read_batch(partition, &batch, transaction)
+                .map_err(corrupt)?;
+            is_empty = false;
+            if self.selection.is_at_limit() || !self.selection.cursors[&partition].is_open() {
+                break;
+            }
+        }
+        if self.is_tail() && !is_empty {
+            self.skip_backlog(partition, data.last_stable_offset);
+        }
+        Ok(())
+    }
+
+    /// A tail shows what is new, so it skips ahead if one fetch has not reached the end.
+    fn skip_backlog(&mut self, partition: i32, stable_end: i64) {
+        if let Some(cursor) = self.selection.cursors.get_mut(&partition) {
+            let skipped = (stable_end - self.query.count as i64 - cursor.position).max(0);
+            cursor.position += skipped;
+            self.skipped += skipped;
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! `millrace broker`.
+
+use clap::{Args, Subcommand};
+use cli_admin::reassignment::cluster_state::ClusterState;
+use cli_admin::reassignment::executor::ThrottleArgs;
+use cli_admin::reassignment::{drain, proposal};
+use cli_client::client::Client;
+use cli_client::options::BootstrapArgs;
+use cli_io::command::CommandFuture;
+use cli_io::error::CliError;
+use cli_io::parse::{CommaList, flatten_lists};
+use cli_io::terminal::table::{format_ids, pluralize};
+use cli_io::terminal::{Style, print, print_json};
+use serde_json::json;
+
+use crate::roll::maintenance::{self, MaintenanceArgs};
+
+/// Broker subcommands.
+#[derive(Debug, Subcommand)]
+pub enum BrokerCommand {
+    /// Move all replicas off the given brokers, whether they are running or not, and unregister the brokers.
+    ///
+    /// Fails if the remaining brokers cannot hold all replicas. If the command is interrupted, reassignments in
+    /// progress continue; run it again to finish.
+    Drain(DrainArgs),
+    /// Move all partition leaderships away from a broker and keep them away, or give them back. No data is moved.
+    Maintenance(MaintenanceArgs),
+}
+
+/// Options of `drain`.
+#[derive(Debug, Args)]
+pub struct DrainArgs {
+    /// The node.id of each broker. List all brokers to be removed, so that no replica is copied twice.
+    #[arg(value_name = "ID", required = true)]
+    ids: Vec<CommaList<i32>>,
+    #[command(flatten)]
+    bootstrap: BootstrapArgs,
+    #[command(flatten)]
+    pace: ThrottleArgs,
+    /// Show the planned moves without making them.
+    #[arg(long)]
+    dry_run: bool,
+    /// Cancel a running or interrupted drain: the brokers keep their remaining replicas, and its cordons are removed.
+    #[arg(long, conflicts_with = "dry_run")]
+    cancel: bool,
+}
+
+/// Runs a `broker` subcommand.
+///
+/// # Errors
+/// Fails if the drain is rejected or the cluster does not respond.
+pub fn run(command: &BrokerCommand, style: Style) -> CommandFuture<'_> {
+    Box::pin(execute(command, style))
+}
+
+async fn execute(command: &BrokerCommand, style: Style) -> Result<(), CliError> {
+    match command {
+        BrokerCommand::Drain(args) => run_drain(args, style).await,
+        BrokerCommand::Maintenance(args) => maintenance::run(args, style).await,
+    }
+}
+
+async fn run_drain(args: &DrainArgs, style: Style) -> Result<(), CliError> {
+    let (conn_config, mut ids) = (args.bootstrap.conn_config()?, flatten_lists(&args.ids));
+    ids.sort_unstable();
+    ids.dedup();
+    let mut client = Client::connect(&conn_config).await?;
+    let state = ClusterState::fetch(&mut client).await?;
+    if let Some(id) = ids
+        .iter()
+        .find(|id| !state.is_member(**id) && !state.is_draining(**id))
+    {
+        return Err(CliError::Failed(format!(
+            "broker {id} is not registered and has no replicas; run `millrace status` to list the brokers"
+        )));
+    }
+    let id_list = format_ids(&ids);
+    let (text, fields) = if args.dry_run {
+        let plan = drain::validate(&mut client, &state, &ids).await?.plan;
+        (
+            proposal::lines(&plan.state, &plan.targets).join("\n"),
+            proposal::json(&plan.state, &plan.targets, false),
+        )
+    } else if args.cancel {
+        drain::cancel(&conn_config, &ids).await?;
+        (
+            format!("Cancelled the drain of brokers: {id_list}."),
+            json!({ "cancelled": ids }),
+        )
+    } else {
+        let moved = drain::run(&conn_config, &ids, args.pace).await?;
+        let text = format!(
+            "{} moved. These brokers are empty and unregistered, and can be stopped: {id_list}.",
+            pluralize(moved, "partition")
+        );
+        (text, json!({ "unregistered": ids, "moved": moved }))
+    };
+    match style {
+        Style::Text => text.lines().for_each(print),
+        Style::Json => print_json(&fields),
+    }
+    Ok(())
+}

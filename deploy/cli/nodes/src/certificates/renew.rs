@@ -1,0 +1,99 @@
+//! `certificates renew`: new keys and certificates for the same names.
+
+use cli_io::error::CliError;
+use cli_io::terminal::{Style, print};
+use host::{Clock as _, OsClock, WallMs};
+
+use super::args::RenewArgs;
+use super::certificate::format_date;
+use super::list::expires_within;
+use super::output::{CommandOutput, join_names};
+use super::pki_dir::{IssuedCertificate, PkiDir};
+use super::subject::Subject;
+
+/// Renews the named certificates, all of them, or those that expire soon.
+///
+/// # Errors
+/// Fails without renewing anything if a subject has no certificate or one from another CA.
+pub fn run(args: &RenewArgs, style: Style) -> Result<(), CliError> {
+    let mut pki = PkiDir::open(&args.dir)?;
+    let now = OsClock::new().wall();
+    let chosen = select_for_renewal(&pki, args, now)?;
+    let mut output = CommandOutput::default();
+    for issued in &chosen {
+        pki.issue(&issued.subject, &issued.certificate.sans, now, args.valid)?;
+        output.record_created(
+            pki.find(&issued.subject)
+                .expect("the certificate must exist, because it was just issued"),
+        );
+    }
+    output.record_synced(&pki.sync_derived_files()?);
+    if chosen.is_empty() && style == Style::Text {
+        let first = pki
+            .issued
+            .iter()
+            .min_by_key(|issued| issued.certificate.not_after);
+        let first = first.map(|issued| {
+            format!(
+                "; the next to expire is {}, on {}",
+                issued.subject,
+                format_date(issued.certificate.not_after)
+            )
+        });
+        print(&format!(
+            "No certificate expires soon{}.",
+            first.unwrap_or_default()
+        ));
+    }
+    if !chosen.is_empty() {
+        output.add_next_step(copy_instructions(chosen.iter().map(|issued| &issued.subject)));
+    }
+    if expires_within(
+        pki.signer().certificate.not_after,
+        now,
+        args.within.max(args.valid),
+    ) {
+        output.add_next_step(format!(
+            "The CA expires soon, and certificates cannot outlive it. Run `millrace certificates \
+             exchange {}` for the steps to replace it.",
+            args.dir.display()
+        ));
+    }
+    output.print(style);
+    Ok(())
+}
+
+/// Returns the instructions for distributing folders with new keys.
+pub fn copy_instructions<'a>(subjects: impl Iterator<Item = &'a Subject>) -> String {
+    format!(
+        "Copy these folders to their hosts again: {}. Nodes reload the files within seconds, without a \
+         restart. Restart Java clients, which read the files only at startup.",
+        join_names(subjects)
+    )
+}
+
+fn select_for_renewal(
+    pki: &PkiDir,
+    args: &RenewArgs,
+    now: WallMs,
+) -> Result<Vec<IssuedCertificate>, CliError> {
+    if let Some(unknown) = args.names.iter().find(|name| pki.find(name).is_none()) {
+        return Err(CliError::Failed(format!(
+            "{unknown} has no certificate in {}; create one with `millrace certificates create`",
+            args.dir.display()
+        )));
+    }
+    let is_chosen = |issued: &&IssuedCertificate| match args.names.is_empty() {
+        true => args.all || expires_within(issued.certificate.not_after, now, args.within),
+        false => args.names.contains(&issued.subject),
+    };
+    let chosen: Vec<IssuedCertificate> = pki.issued.iter().filter(is_chosen).cloned().collect();
+    match chosen.iter().find(|issued| !pki.has_signed(&issued.certificate)) {
+        None => Ok(chosen),
+        Some(foreign) => Err(CliError::Failed(format!(
+            "the certificate of {} was signed by {}, not by the CA in this directory; renew it with \
+             that CA, or replace it with `millrace certificates create --replace`",
+            foreign.subject, foreign.certificate.issuer
+        ))),
+    }
+}

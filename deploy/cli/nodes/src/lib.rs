@@ -1,0 +1,9 @@
+//! The commands that set up, start, stop and restart nodes, on one machine or on Kubernetes.
+#![deny(clippy::unwrap_used)]
+
+pub mod broker;
+pub mod certificates;
+pub mod kubernetes;
+pub mod node_control;
+pub mod roll;
+pub mod up;

@@ -1,0 +1,92 @@
+//! The command line of `roll`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand, ValueEnum};
+use cli_client::options::ControllerArgs;
+use cli_io::parse::parse_duration;
+use metadata::restart::ClusterNode;
+
+use crate::node_control::NodeControlArgs;
+
+/// Roll subcommands.
+#[derive(Debug, Subcommand)]
+pub enum RollCommand {
+    /// Show the order of a rolling restart, the brokers that may restart together, and what blocks it. Exits with code 3
+    /// if something does.
+    Plan(PlanArgs),
+    /// Restart the controllers, the active one last, and then the brokers. Each step waits for its restart leases.
+    ///
+    /// The command stops if another node fails. If it stops or is killed, run it again to continue.
+    Run(RunArgs),
+    /// Exit with code 0 if every node is up and in sync, so that the next one can be restarted; else print why not and exit
+    /// with code 3.
+    Check(ControllerArgs),
+    /// Release the restart lease of a node that will not be restarted, without waiting for it to expire.
+    Release {
+        /// The node.id of the broker or controller.
+        id: i32,
+        /// Connection options.
+        #[command(flatten)]
+        at: ControllerArgs,
+    },
+}
+
+/// A kind of node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum NodeKind {
+    /// The voters of the quorum.
+    #[value(alias = "controller")]
+    Controllers,
+    /// The registered brokers.
+    #[value(alias = "broker")]
+    Brokers,
+}
+
+/// Options of `plan`.
+#[derive(Debug, Args)]
+pub struct PlanArgs {
+    /// Restart only these nodes.
+    #[arg(long, value_enum, value_name = "NODES")]
+    pub only: Option<NodeKind>,
+    /// The most brokers to restart together; 1 restarts them one by one [default: half of the brokers]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    pub max_batch: Option<u16>,
+    /// The in-sync replicas that must remain beyond min.insync.replicas, where the replication factor allows it.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    pub isr_margin: u32,
+    /// Connection options.
+    #[command(flatten)]
+    pub at: ControllerArgs,
+}
+
+impl PlanArgs {
+    /// Returns true if the node is to be restarted.
+    pub fn selects(&self, node: ClusterNode) -> bool {
+        self.only
+            .is_none_or(|kind| (kind == NodeKind::Brokers) == node.broker().is_some())
+    }
+}
+
+/// Options of `run`.
+#[derive(Debug, Args)]
+pub struct RunArgs {
+    /// The options that shape the plan.
+    #[command(flatten)]
+    pub plan: PlanArgs,
+    /// The way to stop and start nodes.
+    #[command(flatten)]
+    pub nodes: NodeControlArgs,
+    /// The file that records the progress. It is deleted when the roll is complete.
+    #[arg(
+        long,
+        value_name = "FILE",
+        default_value = "millrace-roll.json",
+        env = "MILLRACE_ROLL_STATE"
+    )]
+    pub state: PathBuf,
+    /// Stop if a step waits this long for its lease, or for its nodes to be back in sync.
+    #[arg(long, value_name = "SECONDS", default_value = "600", value_parser = parse_duration)]
+    pub timeout: Duration,
+}

@@ -1,0 +1,128 @@
+//! `millrace roll`: rolling restarts that keep every partition writable.
+//!
+//! `view` reads the cluster, `plan` orders the restarts, and `runner` executes them and records them in `progress`. The
+//! active controller decides on each restart lease, so a plan that has become stale cannot cause an outage.
+
+mod args;
+pub mod maintenance;
+mod plan;
+mod preferred;
+mod progress;
+mod runner;
+mod view;
+
+use metadata::restart::ClusterNode;
+use serde_json::json;
+
+use self::args::PlanArgs;
+pub use self::args::RollCommand;
+use cli_client::options::ControllerArgs;
+use cli_client::restart_lease::RestartLeases;
+use cli_io::command::CommandFuture;
+use cli_io::error::CliError;
+use cli_io::terminal::{Style, print, print_json};
+
+use self::plan::Planner;
+use self::view::ClusterView;
+
+/// Runs a `roll` subcommand.
+///
+/// # Errors
+/// No controller is active, something blocks a restart, or the roll fails.
+pub fn run(command: &RollCommand, style: Style) -> CommandFuture<'_> {
+    Box::pin(execute(command, style))
+}
+
+async fn execute(command: &RollCommand, style: Style) -> Result<(), CliError> {
+    match command {
+        RollCommand::Plan(args) => show_plan(args, style).await,
+        RollCommand::Run(args) => runner::run(args, style).await,
+        RollCommand::Check(at) => check(at, style).await,
+        RollCommand::Release { id, at } => release(*id, at, style).await,
+    }
+}
+
+async fn show_plan(args: &PlanArgs, style: Style) -> Result<(), CliError> {
+    let view = ClusterView::fetch(&args.at.quorum().await?.addresses()).await?;
+    let nodes: Vec<ClusterNode> = view
+        .hosts
+        .keys()
+        .copied()
+        .filter(|node| args.selects(*node))
+        .collect();
+    let planner = Planner::new(&view, args);
+    let (steps, warnings) = (planner.steps(&nodes), plan::warnings(&view, &nodes));
+    let denials = nodes.iter().filter_map(|node| {
+        Some(format!(
+            "{node} cannot restart: {}",
+            planner.objection(node.broker()?, &[])?
+        ))
+    });
+    let blocked: Vec<String> = view
+        .obstacles()
+        .into_iter()
+        .map(|it| it.text)
+        .chain(denials)
+        .collect();
+    if style == Style::Json {
+        let to_json = |step: &Vec<ClusterNode>| {
+            step.iter()
+                .map(|node| node.role_and_id())
+                .map(|(role, id)| json!({ "role": role, "id": id }))
+                .collect()
+        };
+        let steps: Vec<Vec<_>> = steps.iter().map(to_json).collect();
+        let never_safe: Vec<_> = plan::never_safe(&view.image, &nodes)
+            .iter()
+            .map(|id| json!({ "topic": view.image.topics[&id.topic].name, "partition": id.index.0 }))
+            .collect();
+        print_json(
+            &json!({ "steps": steps, "blocked": blocked, "never_safe": never_safe, "warnings": warnings }),
+        );
+    } else {
+        (1..)
+            .zip(&steps)
+            .for_each(|(number, step)| print(&format!("{number}. {}", planner.describe(step))));
+        warnings
+            .iter()
+            .for_each(|line| print(&format!("warning: {line}")));
+        blocked.iter().for_each(|line| print(&format!("blocked: {line}")));
+    }
+    blocked.is_empty().then_some(()).ok_or(CliError::Negative)
+}
+
+async fn check(at: &ControllerArgs, style: Style) -> Result<(), CliError> {
+    let view = ClusterView::fetch(&at.quorum().await?.addresses()).await?;
+    let blocked: Vec<String> = view.obstacles().into_iter().map(|it| it.text).collect();
+    match style {
+        Style::Json => print_json(&json!({ "blocked": blocked })),
+        Style::Text if blocked.is_empty() => print("every node is up and in sync"),
+        Style::Text => blocked.iter().for_each(|line| print(line)),
+    }
+    blocked.is_empty().then_some(()).ok_or(CliError::Negative)
+}
+
+async fn release(id: i32, at: &ControllerArgs, style: Style) -> Result<(), CliError> {
+    let controllers = at.quorum().await?.addresses();
+    let leases = ClusterView::fetch(&controllers).await?.image.restarts.leases;
+    let Some((node, lease)) = leases.into_iter().find(|(node, _)| node.role_and_id().1 == id) else {
+        return Err(CliError::Failed(format!(
+            "node {id} holds no restart lease; `millrace status` lists the holders"
+        )));
+    };
+    RestartLeases {
+        controllers,
+        tool: lease.tool.clone(),
+        isr_margin: 0,
+    }
+    .release([node])
+    .await?;
+    match style {
+        Style::Json => print_json(&json!({ "released": node.to_string(), "purpose": lease.purpose() })),
+        Style::Text => print(&format!(
+            "released the lease that {node} held for {}",
+            lease.purpose()
+        )),
+    }
+    Ok(())
+}

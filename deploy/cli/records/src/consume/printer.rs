@@ -1,0 +1,78 @@
+//! Prints records to standard output.
+
+use std::io::Write as _;
+use std::rc::Rc;
+
+use cli_io::terminal::{Style, TrackedStdout};
+
+use super::args::ConsumeArgs;
+use super::format::{self, RecordFormat};
+use super::record::ConsumerRecord;
+use super::timeout::ReadTimeout;
+
+/// Prints records and tracks when to stop.
+pub struct Printer {
+    template: Option<RecordFormat>,
+    style: Style,
+    max_messages: Option<u64>,
+    read_timeout: Rc<ReadTimeout>,
+    stdout_closed: bool,
+}
+
+impl Printer {
+    /// Creates a printer for the command's format and record limit.
+    pub fn new(args: &ConsumeArgs, style: Style, read_timeout: Rc<ReadTimeout>) -> Self {
+        Self {
+            template: args.format.clone(),
+            style,
+            max_messages: args.max_messages,
+            read_timeout,
+            stdout_closed: false,
+        }
+    }
+
+    /// Returns the number of records that may still be printed.
+    pub fn records_left(&self) -> u64 {
+        match self.max_messages {
+            _ if self.stdout_closed => 0,
+            Some(max) => max.saturating_sub(self.read_timeout.printed()),
+            None => u64::MAX,
+        }
+    }
+
+    /// Prints as many records as the limit allows and returns their number, or 0 if standard output is closed.
+    pub fn print(&mut self, records: &[ConsumerRecord]) -> usize {
+        if records.is_empty() {
+            return 0;
+        }
+        self.read_timeout.record_progress(0);
+        let mut text = Vec::new();
+        let take = usize::try_from(self.records_left())
+            .unwrap_or(usize::MAX)
+            .min(records.len());
+        for record in records.iter().take(take) {
+            match (self.style, &self.template) {
+                (Style::Json, _) => {
+                    text.extend_from_slice(format::json(record).to_string().as_bytes());
+                    text.push(b'\n');
+                }
+                (Style::Text, Some(template)) => template.write(record, &mut text),
+                (Style::Text, None) => {
+                    text.extend_from_slice(record.value.as_deref().unwrap_or_default());
+                    text.push(b'\n');
+                }
+            }
+        }
+        if TrackedStdout
+            .write_all(&text)
+            .and_then(|()| TrackedStdout.flush())
+            .is_err()
+        {
+            // A closed output ends the command. Records that it did not accept must not be committed.
+            self.stdout_closed = true;
+            return 0;
+        }
+        self.read_timeout.record_progress(take as u64);
+        take
+    }
+}

@@ -1,0 +1,119 @@
+//! The heartbeats of a member of a share group.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+use cli_client::errors::check_error;
+use cli_client::{Cluster, coordinator};
+use cli_io::error::CliError;
+use cli_io::terminal::eprint;
+use host::{Entropy as _, OsEntropy};
+use ids::Uuid;
+use wire::ErrorCode;
+use wire::messages::ShareGroupHeartbeatRequest;
+
+use crate::consume::member::link::{CoordinatorLink, HEARTBEATING};
+use crate::consume::timeout::ReadTimeout;
+
+const JOIN_EPOCH: i32 = 0;
+const LEAVE_EPOCH: i32 = -1;
+
+/// A member that subscribes to one topic.
+pub struct Membership {
+    link: CoordinatorLink,
+    id: String,
+    epoch: i32,
+}
+
+impl Membership {
+    /// Creates a member that joins with its first heartbeat.
+    pub fn new(cluster: Cluster, group: &str, topic: &str, read_timeout: Rc<ReadTimeout>) -> Self {
+        let random_bits = u128::from(OsEntropy.next_u64()) << 64 | u128::from(OsEntropy.next_u64());
+        let mut link = CoordinatorLink::new(cluster, group, topic, read_timeout);
+        link.start_joining("the coordinator has not assigned a partition yet");
+        Self {
+            link,
+            id: Uuid::from_random_bits(random_bits).to_string(),
+            epoch: JOIN_EPOCH,
+        }
+    }
+
+    /// Returns the member ID.
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
+    /// Sends heartbeats and keeps `assigned` up to date. Returns only with an error.
+    pub async fn run(&mut self, assigned: &RefCell<BTreeSet<i32>>) -> Result<(), CliError> {
+        loop {
+            let Some((_, response)) = self.link.call(1, &self.heartbeat(self.epoch)).await? else {
+                continue;
+            };
+            match response.error_code {
+                code if coordinator::is_unavailable(code) => {
+                    self.link.on_coordinator_error(HEARTBEATING, code).await
+                }
+                ErrorCode::FENCED_MEMBER_EPOCH
+                | ErrorCode::UNKNOWN_MEMBER_ID
+                | ErrorCode::GROUP_ID_NOT_FOUND
+                    if self.epoch != JOIN_EPOCH =>
+                {
+                    self.epoch = JOIN_EPOCH;
+                }
+                code => {
+                    check_error(code, response.error_message.as_deref(), &self.link.group)?;
+                    self.link.finish(HEARTBEATING);
+                    self.epoch = response.member_epoch;
+                    if let Some(assignment) = response.assignment {
+                        self.assign(
+                            assigned,
+                            assignment
+                                .topic_partitions
+                                .into_iter()
+                                .flat_map(|it| it.partitions)
+                                .collect(),
+                        );
+                    }
+                    tokio::time::sleep(Duration::from_millis(
+                        response.heartbeat_interval_ms.unsigned_abs().into(),
+                    ))
+                    .await;
+                }
+            }
+        }
+    }
+
+    /// Leaves the group. If that fails, the member's session expires.
+    pub async fn leave(&mut self) {
+        if self.link.was_connected() {
+            self.link.await_pending_response().await;
+            let _ = self.link.call(1, &self.heartbeat(LEAVE_EPOCH)).await;
+        }
+    }
+
+    fn assign(&mut self, assigned: &RefCell<BTreeSet<i32>>, partitions: BTreeSet<i32>) {
+        if *assigned.borrow() != partitions {
+            self.link.finish_joining();
+            eprint(&format!(
+                "member {} of {}: partitions {:?}",
+                self.id,
+                self.link.group,
+                Vec::from_iter(&partitions)
+            ));
+            assigned.replace(partitions);
+        }
+    }
+
+    /// Every heartbeat names the topic, so that its response repeats an assignment that was missed.
+    fn heartbeat(&self, epoch: i32) -> ShareGroupHeartbeatRequest {
+        ShareGroupHeartbeatRequest {
+            group_id: self.link.group.clone(),
+            member_id: self.id.clone(),
+            member_epoch: epoch,
+            rack_id: None,
+            subscribed_topic_names: Some(vec![self.link.topic.clone()]),
+        }
+    }
+}

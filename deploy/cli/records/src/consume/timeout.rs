@@ -1,0 +1,92 @@
+//! Enforces `--timeout` for any wait between records, and stops immediately on Ctrl-C.
+
+use std::cell::{Cell, RefCell};
+use std::time::Duration;
+
+use cli_io::error::CliError;
+use cli_io::terminal::interrupt::Interrupt;
+use cli_io::terminal::table::pluralize;
+use host::{Clock, OsClock};
+use ids::Moment;
+use tokio::time::{MissedTickBehavior, interval};
+
+/// The interval at which the timeout is checked.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Tracks the time since the last record and the number of printed records.
+pub struct ReadTimeout {
+    clock: OsClock,
+    /// `None` means no timeout.
+    limit: Option<Duration>,
+    last_record_at: Cell<Moment>,
+    printed: Cell<u64>,
+    wait_reason: RefCell<Option<String>>,
+}
+
+impl ReadTimeout {
+    /// Starts the timer.
+    pub fn new(limit: Option<Duration>) -> Self {
+        let clock = OsClock::new();
+        Self {
+            limit,
+            last_record_at: Cell::new(clock.now()),
+            printed: Cell::new(0),
+            wait_reason: RefCell::default(),
+            clock,
+        }
+    }
+
+    /// Resets the timer and adds `printed` to the record count.
+    pub fn record_progress(&self, printed: u64) {
+        self.last_record_at.set(self.clock.now());
+        self.printed.set(self.printed.get() + printed);
+    }
+
+    /// Sets the reason to include in a timeout error. `None` means that there are simply no new records.
+    pub fn set_wait_reason(&self, what: Option<String>) {
+        self.wait_reason.replace(what);
+    }
+
+    /// Returns the number of printed records.
+    pub fn printed(&self) -> u64 {
+        self.printed.get()
+    }
+
+    /// Runs `work` and returns its result, or cancels it and returns `None` on Ctrl-C.
+    ///
+    /// # Errors
+    /// Fails if the timeout expires or `work` fails.
+    pub async fn run<T>(
+        &self,
+        interrupt: &mut Interrupt,
+        work: impl Future<Output = Result<T, CliError>>,
+    ) -> Result<Option<T>, CliError> {
+        let mut ticker = interval(CHECK_INTERVAL);
+        ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        tokio::pin!(work);
+        loop {
+            tokio::select! {
+                done = &mut work => return done.map(Some),
+                _ = ticker.tick() => self.check_expired()?,
+                () = interrupt.recv() => return Ok(None),
+            }
+        }
+    }
+
+    fn check_expired(&self) -> Result<(), CliError> {
+        let idle = self.clock.now().since(self.last_record_at.get());
+        match self.limit {
+            Some(limit) if limit < idle => {
+                let wait_reason = self.wait_reason.borrow();
+                let reason = wait_reason
+                    .as_ref()
+                    .map_or_else(String::new, |what| format!("; last status: {what}"));
+                let (limit, read) = (limit.as_secs_f64(), pluralize(self.printed(), "record"));
+                Err(CliError::Failed(format!(
+                    "no record received for {limit} s; {read} read{reason}"
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! The command line of `produce`.
+
+use std::time::Duration;
+
+use clap::Args;
+use cli_client::options::{Acks, BootstrapArgs, parse_key_value};
+use cli_io::parse::parse_duration;
+use encoding_rs::Encoding;
+use wire::codec::Codec;
+
+/// Options of `produce`.
+#[derive(Debug, Args)]
+pub struct ProduceArgs {
+    /// Connection options.
+    #[command(flatten)]
+    pub at: BootstrapArgs,
+    /// The topic, which must exist.
+    pub topic: String,
+    /// Separator between the key and the value in each line; by default, records have no key.
+    #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub key_separator: Option<String>,
+    /// Write all records to this partition. By default, records are partitioned by key, and records without a key go to
+    /// one partition per batch.
+    #[arg(long, value_name = "N")]
+    pub partition: Option<i32>,
+    /// Acknowledgements required before a record counts as written.
+    #[arg(long, value_enum, default_value_t = Acks::All)]
+    pub acks: Acks,
+    /// Compression codec: none, gzip, snappy, lz4 or zstd.
+    #[arg(long, value_name = "CODEC", default_value = "none", value_parser = parse_codec)]
+    pub compression: Codec,
+    /// Disable idempotence: a retry after a lost response may write duplicates.
+    #[arg(long)]
+    pub no_idempotence: bool,
+    /// Maximum records per second.
+    #[arg(long, value_name = "RECORDS", value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
+    pub throughput: Option<u64>,
+    /// Fail if records are not written within this many seconds.
+    #[arg(long, value_name = "SECONDS", default_value = "120", value_parser = parse_duration)]
+    pub timeout: Duration,
+    /// Encoding of the input, such as latin1 or shift_jis; it is converted to UTF-8. UTF-16 is detected automatically.
+    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
+    pub encoding: Option<&'static Encoding>,
+    /// Treat the input as binary: a record is every byte up to a line feed, including carriage returns and byte order
+    /// marks.
+    #[arg(long, conflicts_with = "encoding")]
+    pub raw: bool,
+    /// Skip empty or blank lines. With --key-separator, they are always skipped.
+    #[arg(long)]
+    pub skip_empty: bool,
+    /// Write one record with this value, which may have several lines, instead of reading standard input.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true,
+        conflicts_with_all = ["key_separator", "throughput", "encoding", "raw", "skip_empty"])]
+    pub value: Option<String>,
+    /// The key of the record of --value.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, requires = "value")]
+    pub key: Option<String>,
+    /// A header of the record of --value; may be repeated.
+    #[arg(long = "header", value_name = "NAME=VALUE", allow_hyphen_values = true, requires = "value", value_parser = parse_key_value)]
+    pub headers: Vec<(String, String)>,
+    /// Check the record of --value and show its partition, without writing it.
+    #[arg(long, requires = "value")]
+    pub dry_run: bool,
+}
+
+impl ProduceArgs {
+    /// Returns the time to wait for a response. `--timeout 0` means a single attempt, which still needs some time.
+    pub const fn request_timeout(&self) -> Duration {
+        if self.timeout.is_zero() {
+            Duration::from_secs(3)
+        } else {
+            self.timeout
+        }
+    }
+}
+
+fn parse_encoding(name: &str) -> Result<&'static Encoding, String> {
+    let named = |name: &str| Encoding::for_label_no_replacement(name.as_bytes());
+    let found = named(name).or_else(|| named(&name.replace('-', "")));
+    found.ok_or_else(|| {
+        "expected an encoding such as utf-8, utf-16le, latin1, windows-1251, shift_jis or gbk".to_owned()
+    })
+}
+
+/// Parses a codec name.
+///
+/// # Errors
+/// Returns a message that lists the valid names.
+pub fn parse_codec(name: &str) -> Result<Codec, String> {
+    let found = Codec::ALL.into_iter().find(|codec| codec.name() == name);
+    found.ok_or_else(|| "expected one of none, gzip, snappy, lz4, zstd".to_owned())
+}

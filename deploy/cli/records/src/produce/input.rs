@@ -1,0 +1,184 @@
+//! Splits the input into lines as an editor would show them.
+//!
+//! This module must not change the contents of a line, or wait for input beyond the next line.
+
+use std::io::{self, BufRead, BufReader, Cursor, Read};
+
+use cli_io::terminal::eprint;
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
+
+/// The maximum line length: ten times a broker's default request limit.
+const LINE_BYTES_MAX: u64 = 1 << 30;
+
+const RAW_HINT: &str = "use --raw to send the bytes unchanged";
+
+/// The format of the input.
+#[derive(Debug, Clone, Copy)]
+pub enum InputFormat {
+    /// Bytes separated by line feeds.
+    Raw,
+    /// Text in its detected encoding, otherwise in the given one, otherwise passed through unchanged.
+    Text(Option<&'static Encoding>),
+}
+
+/// Calls `on_line` for each line, without its line ending, until it returns false.
+///
+/// # Errors
+/// Fails if the next line cannot be read.
+pub fn for_each_line<'a>(
+    input: impl BufRead + 'a,
+    format: InputFormat,
+    mut on_line: impl FnMut(Vec<u8>) -> bool,
+) -> io::Result<()> {
+    let (mut input, end): (Box<dyn BufRead + 'a>, u8) = match format {
+        InputFormat::Raw => (Box::new(input), b'\n'),
+        InputFormat::Text(configured) => {
+            let mut input = decoding_reader(input, configured)?;
+            // A lone carriage return ends a line only if the input has no line feed at all. Otherwise it is data.
+            let first = read_until(b'\n', &mut input)?;
+            match first.ends_with(b"\n") {
+                true => (Box::new(Cursor::new(first).chain(input)), b'\n'),
+                false => {
+                    if first.contains(&b'\r') {
+                        eprint(&format!(
+                            "the input has no line feed, so it is split at carriage returns; {RAW_HINT}"
+                        ));
+                    }
+                    (Box::new(Cursor::new(first)), b'\r')
+                }
+            }
+        }
+    };
+    loop {
+        let mut line = read_until(end, &mut input)?;
+        if line.is_empty() {
+            return Ok(());
+        }
+        line.pop_if(|last| *last == end);
+        while matches!(format, InputFormat::Text(_)) && line.ends_with(b"\r") {
+            line.pop();
+        }
+        if !on_line(line) {
+            return Ok(());
+        }
+    }
+}
+
+fn read_until(end: u8, input: &mut impl BufRead) -> io::Result<Vec<u8>> {
+    let mut line = Vec::new();
+    match input.take(LINE_BYTES_MAX).read_until(end, &mut line)? as u64 {
+        LINE_BYTES_MAX => Err(io::Error::other("the line is longer than 1 GiB")),
+        _ => Ok(line),
+    }
+}
+
+fn decoding_reader<'a>(
+    mut input: impl BufRead + 'a,
+    configured: Option<&'static Encoding>,
+) -> io::Result<Box<dyn BufRead + 'a>> {
+    let mut first = read_until(b'\n', &mut input)?;
+    // A terminal reports end of input only once.
+    let rest = input.take(if first.ends_with(b"\n") { u64::MAX } else { 0 });
+    let (detected, bom_len) = host::detect_encoding(&first)?.unzip();
+    if let Some(detected) = detected.filter(|detected| *detected != UTF_8) {
+        // Warn, because binary data can start with the same bytes.
+        eprint(&format!(
+            "the input is {} and is converted to UTF-8; {RAW_HINT}",
+            detected.name()
+        ));
+    }
+    first.drain(..bom_len.unwrap_or(0));
+    let input = Cursor::new(first).chain(rest);
+    Ok(
+        match detected.or(configured).filter(|encoding| *encoding != UTF_8) {
+            None => Box::new(input),
+            Some(encoding) => Box::new(BufReader::new(DecodingReader {
+                input,
+                decoder: encoding.new_decoder_without_bom_handling(),
+                ended: None,
+            })),
+        },
+    )
+}
+
+/// Converts an input to UTF-8. Malformed input is an error; nothing is replaced.
+struct DecodingReader<R> {
+    input: R,
+    decoder: Decoder,
+    ended: Option<DecoderResult>,
+}
+
+impl<R: BufRead> Read for DecodingReader<R> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        while self.ended.is_none() {
+            let bytes = self.input.fill_buf()?;
+            let is_last = bytes.is_empty();
+            let (result, read, written) = self
+                .decoder
+                .decode_to_utf8_without_replacement(bytes, into, is_last);
+            self.input.consume(read);
+            self.ended =
+                Some(result).filter(|result| is_last || matches!(result, DecoderResult::Malformed(..)));
+            if 0 < written {
+                return Ok(written);
+            }
+        }
+        let name = self.decoder.encoding().name();
+        match self.ended {
+            Some(DecoderResult::Malformed(..)) => Err(io::Error::other(format!(
+                "the input is not valid {name}; {RAW_HINT}"
+            ))),
+            _ => Ok(0),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Reads an input that arrives in three-byte chunks.
+    fn read(bytes: &[u8], format: InputFormat) -> (Vec<Vec<u8>>, io::Result<()>) {
+        let mut found = Vec::new();
+        let ended = for_each_line(BufReader::with_capacity(3, bytes), format, |line| {
+            found.push(line);
+            true
+        });
+        (found, ended)
+    }
+
+    #[test]
+    fn bytes_within_a_line_are_preserved() {
+        assert_eq!(
+            read(b" a\rb \r\r\n\n\xc4\0", InputFormat::Text(None)).0,
+            [&b" a\rb "[..], b"", b"\xc4\0"]
+        );
+        assert_eq!(read(b"\xff\xfea\r\n", InputFormat::Raw).0, [b"\xff\xfea\r"]);
+        assert_eq!(
+            read(b"\xc4\n", InputFormat::Text(Some(encoding_rs::WINDOWS_1252))).0,
+            ["Ä".as_bytes()]
+        );
+    }
+
+    #[test]
+    fn malformed_input_fails_after_the_preceding_lines() {
+        for bytes in [&b"\xff\xfea\0\n\0\x00\xdcb\0\n\0"[..], b"\xff\xfea\0\n\0b"] {
+            let (found, ended) = read(bytes, InputFormat::Text(None));
+            assert_eq!(found, [b"a"]);
+            assert!(ended.unwrap_err().to_string().contains("UTF-16LE"));
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn lines_are_independent_of_encoding_and_line_ending(typed in proptest::collection::vec("[a ;Ä上😀]{0,6}", 0..6), end in "\n|\r\n|\r") {
+            let text = typed.iter().fold("\u{feff}".to_owned(), |text, line| text + line + &end);
+            let wide = |order: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(order).collect::<Vec<u8>>();
+            for saved in [text.as_bytes(), &text.as_bytes()[3..], &wide(u16::to_le_bytes), &wide(u16::to_be_bytes)] {
+                prop_assert_eq!(read(saved, InputFormat::Text(None)).0, typed.iter().map(String::as_bytes).collect::<Vec<_>>());
+            }
+        }
+    }
+}

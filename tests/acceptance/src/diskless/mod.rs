@@ -1,0 +1,39 @@
+//! `cargo show diskless`: exactly-once processing, speed, recovery and costs of diskless topics on MinIO.
+
+mod costs;
+mod fixture;
+mod recovery;
+mod speed;
+mod workload;
+
+use tests::cluster::Cluster;
+
+use crate::exactly_once;
+use crate::report::Report;
+use costs::Period;
+use recovery::Fault;
+
+/// Runs all checks, each on its own cluster.
+pub fn run_suite(report: &mut Report) {
+    report.check("exactly-once", || {
+        let tiered = fixture::start(Cluster::builder().brokers(3), 3, &[])?;
+        exactly_once::diskless::run(tiered.cluster)
+    });
+    report.check("latency: produce", speed::produce_latency);
+    report.check("latency: transaction", speed::transaction_latency);
+    report.check("throughput", speed::throughput);
+    report.check("failover: kill", || recovery::failover(Fault::KillAndWipe, 3.0));
+    report.check("failover: pause", || recovery::failover(Fault::Pause, 4.5));
+    report.check("failover: SIGTERM", || recovery::failover(Fault::Sigterm, 1.5));
+    report.check("failover: store", || recovery::failover(Fault::StoreOutage, 6.0));
+    report.check("new broker: 100 MiB", || recovery::new_broker(100));
+    report.check("new broker: 5 GiB", || recovery::new_broker(5 << 10));
+    report.check("cost: network", costs::network);
+    report.check("cost: 12 partitions", || costs::per_gib(12, Period::FLUSH, 0.002));
+    report.check("cost: 1000 partitions", || {
+        costs::per_gib(1_000, Period::MERGE, 0.006)
+    });
+    report.check("cost: trickle", costs::trickle);
+    report.check("cost: idle", costs::idle);
+    report.check("restore", recovery::restore);
+}

@@ -1,0 +1,153 @@
+//! `cargo show NAME`: runs an acceptance suite, prints one line per check, and exits with success only if all pass.
+//!
+//! ```text
+//! cargo show path                      every check
+//! cargo show path --only kill          checks whose name has this prefix
+//! cargo show path --mutant NAME        the tests that must catch a mutant
+//! cargo show whole                     what a user's first application needs, including its mutants
+//! cargo show access                    every SASL mechanism, and tool output compared with Apache Kafka
+//! cargo show hosts                     three replicas under load while disks, descriptors and brokers fail; needs root
+//! cargo show network                   six hosts over TLS, certificate rotation, clients accepted and rejected; needs root
+//! cargo show kubernetes                StatefulSets under load while pods, volumes and nodes fail; needs a spare cluster
+//! cargo show membership                adds and removes nodes under load; the last checks also need a spare cluster
+//! cargo show compaction                compacted topics, with Apache Kafka's tools and compared with Apache Kafka
+//! cargo show versions                  Kafka's tools on both, upgrade and rollback, explanations, and a million partitions
+//! cargo show exactly-once              Streams, Connect and copiers while nodes are killed; tools, scenarios, and speed against Apache Kafka
+//! cargo show consumer-groups           the consumer protocol (KIP-848): three clients under faults, migration, tools, and speed against Apache Kafka
+//! cargo show share-groups              share groups (KIP-932): Java and librdkafka workers under faults, tools, and speed against Apache Kafka
+//! cargo show tiered --size PERCENT     tiered storage under faults, its costs, and speed against Apache Kafka; the default size is 100
+//! cargo show diskless                  diskless topics: exactly-once while all brokers are wiped, latency, failover, costs and restore
+//! cargo show mirrors                   mirrors: the move from Apache Kafka under faults, a lost source, and speed
+//! cargo show streams-groups            Kafka Streams with group.protocol=streams under faults, its tools, and client telemetry
+//! cargo show console                   the web console: the time until it names a failure, and its cost with 10,000 partitions
+//! cargo show drills                    the cost of a lost host against Apache Kafka, and no fencing on benign faults; one check needs root
+//! cargo show roll                      `millrace roll run` under load, in batches and one by one, and with a second operator
+//! cargo show partitions                the cost of 3,000 and 30,000 idle partitions: at rest, under light load and in bulk operations
+//! cargo show mutants                   every mutant, with the check that catches it
+//! cargo show sim --minutes N           the duration of the seed search; the check fails under ten minutes
+//! ```
+#![allow(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a command that talks to a terminal"
+)]
+
+mod application;
+mod compaction;
+mod comparison;
+mod console;
+mod consumer_groups;
+mod data_path;
+mod diskless;
+mod drills;
+mod exactly_once;
+mod group_clusters;
+mod host_faults;
+mod kubernetes;
+mod membership;
+mod mirrors;
+mod mutants;
+mod namespace;
+mod partitions;
+mod report;
+mod roll;
+mod security;
+mod share_groups;
+mod simulator;
+mod streams_groups;
+mod tiered;
+mod tls_cluster;
+mod tool_comparison;
+mod versions;
+
+use std::process::ExitCode;
+
+use report::Report;
+
+fn main() -> ExitCode {
+    let mut args = std::env::args().skip(1);
+    let Some(name) = args.next() else { return usage() };
+    if name == kubernetes::in_pod::NAME {
+        return kubernetes::in_pod::run(&args.collect::<Vec<_>>());
+    }
+    if name == consumer_groups::librdkafka_member::NAME {
+        return consumer_groups::librdkafka_member::run(&args.collect::<Vec<_>>());
+    }
+    let (mut only, mut mutant, mut minutes) = (Vec::new(), None, None);
+    let mut size_percent = 100;
+    while let Some(arg) = args.next() {
+        match (arg.as_str(), args.next()) {
+            ("--only", Some(prefix)) => only.push(prefix),
+            ("--mutant", Some(chosen)) => mutant = Some(chosen),
+            ("--minutes", Some(count)) => match count.parse() {
+                Ok(count) => minutes = Some(count),
+                Err(_) => return usage(),
+            },
+            ("--size", Some(percent)) => match percent.parse() {
+                Ok(percent @ 1..=1_000) => size_percent = percent,
+                _ => return usage(),
+            },
+            _ => return usage(),
+        }
+    }
+    let mut report = Report::new(only);
+    let mounts = matches!(name.as_str(), "hosts" | "network")
+        || name == "drills" && report.is_selected(drills::ON_PROCESSES);
+    if mounts && !namespace::is_inside() {
+        return run_in_namespace(&name);
+    }
+    match (name.as_str(), mutant) {
+        ("path", None) => data_path::run_suite(&mut report),
+        ("whole", None) => application::run_suite(&mut report),
+        ("access", None) => security::run_suite(&mut report),
+        ("compaction", None) => compaction::run_suite(&mut report),
+        ("console", None) => console::run_suite(&mut report),
+        ("consumer-groups", None) => consumer_groups::run_suite(&mut report),
+        ("share-groups", None) => share_groups::run_suite(&mut report),
+        ("diskless", None) => diskless::run_suite(&mut report),
+        ("drills", None) => drills::run_suite(&mut report, minutes),
+        ("exactly-once", None) => exactly_once::run_suite(&mut report),
+        ("hosts", None) => host_faults::run_suite(&mut report),
+        ("kubernetes", None) => kubernetes::run_suite(&mut report),
+        ("membership", None) => membership::run_suite(&mut report),
+        ("mirrors", None) => mirrors::run_suite(&mut report),
+        ("streams-groups", None) => streams_groups::run_suite(&mut report),
+        ("network", None) => tls_cluster::run_suite(&mut report),
+        ("partitions", None) => partitions::run_suite(&mut report),
+        ("roll", None) => roll::run_suite(&mut report),
+        ("tiered", None) => tiered::run_suite(&mut report, size_percent),
+        ("versions", None) => versions::run_suite(&mut report),
+        ("mutants", None) => mutants::checks(&mut report, mutants::ALL),
+        ("path", Some(mutant)) => data_path::mutants::check_one(&mut report, &mutant),
+        ("sim", None) => simulator::run_suite(&mut report, minutes),
+        _ => return usage(),
+    }
+    if report.finish() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
+}
+
+/// Reruns this command in a namespace, so that its mounts disappear when it exits.
+fn run_in_namespace(name: &str) -> ExitCode {
+    match namespace::run() {
+        Ok(Some(status)) if status.success() => ExitCode::SUCCESS,
+        Ok(_) => ExitCode::FAILURE,
+        Err(error) => {
+            eprintln!("cargo show {name}: {error:#}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn usage() -> ExitCode {
+    eprintln!("cargo show path|whole [--only PREFIX]… [--mutant NAME]");
+    eprintln!(
+        "cargo show access|compaction|console|consumer-groups|diskless|exactly-once|hosts|kubernetes|membership|mirrors|network|partitions|roll|share-groups|streams-groups|versions [--only PREFIX]…"
+    );
+    eprintln!("cargo show mutants [--only PREFIX]…");
+    eprintln!("cargo show drills|sim [--only PREFIX]… [--minutes N]");
+    eprintln!("cargo show tiered [--only PREFIX]… [--size PERCENT]");
+    ExitCode::from(2)
+}

@@ -1,0 +1,109 @@
+//! `cargo show membership`: adding and removing controllers and brokers, on processes, in both simulators and on
+//! Kubernetes.
+
+use anyhow::{Context, Result, ensure};
+use interop::conformance;
+use interop::scenarios::{reassignment, voters};
+use sim::coverage::Mark;
+use sim::plan::Constraints;
+use sim::seed_search::{SearchConfig, search_seeds};
+
+use crate::report::{Report, at_least};
+use crate::simulator::{expect_no_failure, test_output_line};
+use crate::{kubernetes, mutants};
+
+const MUTANTS: [&str; 4] = [
+    "two_changes_at_once",
+    "silent_newcomer_counted",
+    "old_incarnation_votes",
+    "reassigned_before_in_sync",
+];
+
+/// Runs all checks.
+pub fn run_suite(report: &mut Report) {
+    report.check("controllers 1, 3, 5, 3", voters::scale_out_and_in);
+    report.check("controllers of an older release", || {
+        let dir = std::env::var_os("MILLRACE_SHOW_RELEASED");
+        voters::static_to_dynamic_quorum(Some(
+            dir.context("MILLRACE_SHOW_RELEASED is needed: see tests/README.md")?
+                .into(),
+        ))
+    });
+    report.check("brokers 3, 5, 3", || reassignment::scale_out_and_in(300));
+    report.check(
+        "brokers: kafka-reassign-partitions",
+        reassignment::with_kafka_tool,
+    );
+    report.check(
+        "brokers: drain interrupted",
+        tests::scenarios::reassignment::drain_interrupted,
+    );
+    report.check(
+        "brokers: drain of a dead one",
+        tests::scenarios::reassignment::drain_dead_broker,
+    );
+    report.check(
+        "brokers: drain of a coordinator",
+        tests::scenarios::reassignment::drain_coordinator,
+    );
+    report.check("BC-030", voters::removed_stays_out);
+    report.check("BC-031", tests::scenarios::voters::more_listeners);
+    report.check("BC-044", tests::scenarios::reassignment::duplicate_id);
+    report.check("BC-045", || {
+        test_output_line("--test it transcripts", " 1 passed")
+    });
+    report.check("BC-051", voters::renamed);
+    report.check("probes", probes);
+    report.check("sim reassignments", reassignments);
+    report.check("sim voters", || {
+        test_output_line(
+            "--config env.TURMOIL_SEEDS='30' --test turmoil seeds_keep -- --nocapture",
+            "no law broken",
+        )
+    });
+    for mutant in mutants::ALL
+        .iter()
+        .filter(|mutant| MUTANTS.contains(&mutant.name))
+    {
+        mutants::checks(report, std::slice::from_ref(mutant));
+    }
+    kubernetes::membership(report);
+}
+
+fn probes() -> Result<String> {
+    let cluster = conformance::cluster()?.start()?;
+    let counts = conformance::check(&cluster.bootstrap(), &["quorum/", "reassign/"])?;
+    let output = format!("{} same\n{}", counts.same, counts.lines.join("\n"));
+    ensure!(
+        10 <= counts.same && counts.differs + counts.not_served == 0,
+        "{output}"
+    );
+    Ok(output)
+}
+
+fn reassignments() -> Result<String> {
+    let found = search_seeds(&SearchConfig {
+        first: 1,
+        count: 1_000,
+        until: None,
+        jobs: 2,
+        limits: Constraints::default(),
+    });
+    expect_no_failure(&found)?;
+    let reached = |mark: Mark| {
+        Ok(format!(
+            "{} {}",
+            mark.name(),
+            at_least(mark.name(), found.coverage.count(mark), 20)?
+        ))
+    };
+    let marks: Result<Vec<String>> = [Mark::Reassigned, Mark::ReassignmentCancelled, Mark::DiskWiped]
+        .into_iter()
+        .map(reached)
+        .collect();
+    Ok(format!(
+        "{} seeds with all faults: {}",
+        found.runs.len(),
+        marks?.join(", ")
+    ))
+}

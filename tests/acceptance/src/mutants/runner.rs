@@ -1,0 +1,133 @@
+//! Runs a checker without its mutant, when it must pass, and with it, when it must fail for the named reason.
+
+use std::process::{Command, Output};
+
+use anyhow::{Context, Result, bail, ensure};
+use tests::binaries::{mutants, workspace};
+use tests::cluster::{Cluster, Role};
+
+use super::{Checker, Mutant};
+
+/// Describes how a mutant was caught.
+///
+/// # Errors
+/// The mutant was not caught, was caught for another reason, or the checker fails without it.
+pub fn check_caught(mutant: &Mutant) -> Result<String> {
+    let name = mutant.name;
+    match &mutant.checker {
+        Checker::Seeds {
+            max_seeds,
+            options,
+            invariant,
+        } => run_seeds(name, (*max_seeds, options), invariant),
+        Checker::Test {
+            package,
+            program,
+            test,
+            message,
+        } => run_test(name, &format!("{package}-{program}"), test, message),
+        Checker::Scenario {
+            roles,
+            brokers,
+            scenario: case,
+            message,
+            ..
+        } => run_scenario(name, (roles, *brokers), *case, message),
+    }
+    .with_context(|| {
+        format!(
+            "{}: {}",
+            mutant.checker.description(),
+            mutant.checker.command(name)
+        )
+    })
+}
+
+fn program(name: &str) -> Result<Command> {
+    let mut command = Command::new(mutants()?.join(name));
+    command.current_dir(workspace()).env_remove("MILLRACE_MUTANT");
+    Ok(command)
+}
+
+fn text(output: &Output) -> String {
+    let all = [output.stdout.as_slice(), &output.stderr].concat();
+    String::from_utf8_lossy(&all).into_owned()
+}
+
+fn run_seeds(name: &str, (max_seeds, options): (u64, &str), invariant: &str) -> Result<String> {
+    let sim = |first: &str, more: &[&str]| -> Result<Output> {
+        let mut command = program("sim")?;
+        command.args([first, "--brief"]).args(more);
+        Ok(command.args(options.split_whitespace()).output()?)
+    };
+    let with = sim(
+        "1",
+        &["--seeds", &max_seeds.to_string(), "--fail-fast", "--mutant", name],
+    )?;
+    let output = text(&with);
+    let line = output
+        .lines()
+        .find_map(|line| line.strip_prefix("seed ")?.split_once(" BROKEN: "));
+    let (seed, violation) = line.with_context(|| format!("not caught in {max_seeds} seeds: {output}"))?;
+    ensure!(
+        violation.starts_with(invariant),
+        "seed {seed} breaks something else: {violation}"
+    );
+    let without = sim(seed, &[])?;
+    ensure!(
+        without.status.success(),
+        "seed {seed} does not hold without the fault: {}",
+        text(&without)
+    );
+    Ok(format!("seed {seed}: {}", short(violation)))
+}
+
+fn run_test(name: &str, file: &str, test: &str, message: &str) -> Result<String> {
+    let run = |command: &mut Command| command.args([test, "--exact", "--test-threads=1"]).output();
+    let without = run(&mut program(file)?)?;
+    let output = text(&without);
+    ensure!(
+        without.status.success() && output.contains("1 passed"),
+        "it does not hold without the fault: {output}"
+    );
+    let with = run(program(file)?.env("MILLRACE_MUTANT", name))?;
+    let output = text(&with);
+    ensure!(!with.status.success(), "not caught: {output}");
+    let line = output.lines().find(|line| line.contains(message));
+    Ok(short(line.with_context(|| {
+        format!("it fails for another reason: {output}")
+    })?))
+}
+
+fn run_scenario(
+    name: &str,
+    (roles, brokers): (&[Role], u32),
+    case: fn(&mut Cluster) -> Result<String>,
+    message: &str,
+) -> Result<String> {
+    let start = |mutated: &[Role]| {
+        let mut builder = Cluster::builder().brokers(brokers).binaries(mutants()?);
+        for role in mutated {
+            builder = builder.environment(*role, "MILLRACE_MUTANT", name);
+        }
+        // A cluster that fails to start does not count as a catch.
+        let mut cluster = builder.start().context("the cluster did not start")?;
+        cluster.expect_in_logs("");
+        Ok::<_, anyhow::Error>(cluster)
+    };
+    case(&mut start(&[])?).context("it does not hold without the fault")?;
+    match case(&mut start(roles)?) {
+        Ok(summary) => bail!("not caught: {summary}"),
+        Err(error) => {
+            let output = format!("{error:#}");
+            let line = output.lines().find(|line| line.contains(message));
+            Ok(short(line.with_context(|| {
+                format!("it fails for another reason: {output}")
+            })?))
+        }
+    }
+}
+
+fn short(line: &str) -> String {
+    line.trim().chars().take(160).collect()
+}

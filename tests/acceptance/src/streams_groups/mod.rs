@@ -1,0 +1,32 @@
+//! `cargo show streams-groups`: streams groups (KIP-1071) with Kafka Streams under faults, Apache Kafka's tools, and
+//! client telemetry (KIP-714) from many clients.
+
+mod application;
+mod faults;
+mod telemetry;
+mod tools;
+
+use anyhow::ensure;
+use interop::conformance;
+
+use crate::report::Report;
+
+/// Runs all checks.
+pub fn run_suite(report: &mut Report) {
+    report.check("probes", || {
+        let counts = conformance::check(
+            &conformance::cluster()?.start()?.bootstrap(),
+            &["streams/", "cluster/"],
+        )?;
+        ensure!(
+            counts.lines.is_empty() && 0 < counts.same,
+            "{}",
+            counts.lines.join("\n")
+        );
+        Ok(format!("{} cases get Apache Kafka's responses", counts.same))
+    });
+    report.check("faults", faults::run);
+    report.check("migration", faults::migrate);
+    tools::checks(report);
+    report.check("telemetry", telemetry::run);
+}

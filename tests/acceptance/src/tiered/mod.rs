@@ -1,0 +1,23 @@
+//! `cargo show tiered`: tiered storage under faults, its speed and request counts on MinIO, its speed beside Apache
+//! Kafka's, and the size of its metadata.
+
+mod faults;
+mod metadata_size;
+mod on_directory;
+mod on_minio;
+mod transactions;
+mod workload;
+
+use crate::report::Report;
+use workload::Workload;
+
+/// Runs all checks. `size_percent` scales the measured logs; the goals are stated for 100.
+pub fn run_suite(report: &mut Report, size_percent: u32) {
+    let workload = Workload::new(size_percent);
+    report.check("faults", faults::run);
+    if report.selects_any("speed: MinIO") {
+        on_minio::checks(report, &workload);
+    }
+    report.check("speed: beside Apache Kafka", || on_directory::compare(&workload));
+    report.check("metadata", || metadata_size::measure(size_percent));
+}

@@ -1,0 +1,136 @@
+//! `cargo show versions`: Apache Kafka's tools on both systems, an upgrade and its rollback, explanations, and a
+//! million partitions.
+
+mod scale;
+mod tools;
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use interop::conformance;
+use interop::scenarios::versions::levels;
+use sim::corpus;
+use sim::plan::{Constraints, FaultKind};
+use sim::seed_search::{SearchConfig, search_seeds};
+use tests::cluster::Cluster;
+use tests::scenarios::versions::{dry_runs, explained, history, leaders, store};
+use tests::scenarios::{configs, elections, quorum};
+
+use crate::mutants;
+use crate::report::{Report, at_least};
+use crate::simulator::{expect_no_failure, test_output_line};
+
+const PROBES: [&str; 5] = ["features/", "elections/", "configs/", "quorum/", "cluster/"];
+const MUTANTS: [&str; 3] = [
+    "finalised_past_old_broker",
+    "written_below_its_level",
+    "unclean_takes_the_first",
+];
+
+/// Runs all checks.
+pub fn run_suite(report: &mut Report) {
+    tools::checks(report);
+    report.check("probes", probes);
+    report.check("upgrade drill, BC-132", || {
+        let dir = std::env::var_os("MILLRACE_SHOW_RELEASED");
+        levels::drill(Path::new(
+            &dir.context("MILLRACE_SHOW_RELEASED is needed: see tests/README.md")?,
+        ))
+    });
+    report.check("explain", explained::situations);
+    report.check("history", history::changes_are_attributed);
+    report.check("dry runs", dry_runs::effects);
+    report.check("scale 100,000", scale::hundred_thousand);
+    report.check("scale 1,000,000", scale::million);
+    scenarios(report);
+    report.check("sim with all faults", || seeds(300, None, 5));
+    report.check("sim upgrades and unclean elections", || {
+        seeds(
+            100,
+            Some(vec![
+                FaultKind::Upgrade,
+                FaultKind::LoseIsr,
+                FaultKind::TransferLeadership,
+            ]),
+            20,
+        )
+    });
+    for mutant in mutants::ALL.iter().filter(|it| MUTANTS.contains(&it.name)) {
+        mutants::checks(report, std::slice::from_ref(mutant));
+    }
+}
+
+fn probes() -> Result<String> {
+    let cluster = conformance::cluster()?.start()?;
+    let counts = conformance::check(&cluster.bootstrap(), &PROBES)?;
+    let output = format!(
+        "{} the same, {} accepted\n{}",
+        counts.same,
+        counts.accepted,
+        counts.lines.join("\n")
+    );
+    ensure!(
+        50 <= counts.same && counts.differs + counts.not_served == 0,
+        "{output}"
+    );
+    Ok(output)
+}
+
+fn scenarios(report: &mut Report) {
+    let nodes = || Cluster::builder().controllers(3).brokers(3);
+    report.check("BC-014", leaders::last_replica_standing);
+    report.check("BC-016, 019, 133, 138, 159", || {
+        test_output_line("--test it transcripts", " 1 passed")
+    });
+    report.check("BC-018", leaders::best_log);
+    report.check("BC-022", || leaders::two_brokers_killed(20));
+    report.check("BC-025", || elections::unclean_at_run_time(&mut nodes().start()?));
+    report.check("BC-026", || store::snapshots_deleted(2_000));
+    report.check("BC-027", || {
+        quorum::isolated_leader(&mut nodes().partitionable().start()?, Duration::from_secs(20))
+    });
+    report.check("BC-032", store::huge_requests);
+    report.check("BC-034", || {
+        let builder = nodes().set("metadata.log.max.record.bytes.between.snapshots", 200_000);
+        configs::busy_configs(&mut builder.start()?, 40, 12)
+    });
+    report.check("BC-035, 038", || store::restarts_from_snapshots(10));
+    report.check("BC-041", || {
+        test_output_line("--test it a_record_of_a_newer_release", " 1 passed")
+    });
+    report.check("BC-042, 137", store::written_by_a_newer_release);
+    report.check("BC-053", dry_runs::static_and_dynamic_config);
+    report.check(
+        "BC-133 on processes",
+        tests::scenarios::versions::levels::upgrade_and_downgrade,
+    );
+    report.check("BC-161", || store::store_stays_small(50_000, 5_000));
+}
+
+/// Runs `count` seeds with these faults. Each rare branch must be reached at least `min` times.
+fn seeds(count: u64, only: Option<Vec<FaultKind>>, min: u64) -> Result<String> {
+    let limits = Constraints {
+        only,
+        ..Constraints::default()
+    };
+    let found = search_seeds(&SearchConfig {
+        first: 1,
+        count,
+        until: None,
+        jobs: 2,
+        limits,
+    });
+    expect_no_failure(&found)?;
+    let reached = corpus::VERSION_MARKS.iter().map(|mark| {
+        Ok(format!(
+            "{} {}",
+            mark.name(),
+            at_least(mark.name(), found.coverage.count(*mark), min)?
+        ))
+    });
+    Ok(format!(
+        "{count} seeds: {}",
+        reached.collect::<Result<Vec<_>>>()?.join(", ")
+    ))
+}

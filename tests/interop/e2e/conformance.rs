@@ -1,0 +1,60 @@
+//! Compares Millrace with the recorded responses of Apache Kafka. `cargo show path` runs all cases.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use interop::conformance;
+use tests::clients::millrace;
+use tests::cluster::broker;
+use tests::raw::Connection;
+use tests::wait;
+use wire::messages::ApiVersionsRequest;
+
+#[test]
+fn tiered_storage_matches_apache_kafka() {
+    let counts = conformance::check_tiered().unwrap();
+
+    assert_eq!(
+        (counts.same, counts.accepted, counts.differs),
+        (40, 1, 0),
+        "{:#?}",
+        counts.lines
+    );
+}
+
+/// Returns the key and the versions of each API that Apache Kafka advertises on a listener of these kinds.
+fn advertised_by_kafka(listeners: &[&str]) -> BTreeSet<[i16; 3]> {
+    let rows = include_str!("../../conformance/tables/api-versions.tsv")
+        .lines()
+        .map(|line| line.split('\t').collect::<Vec<_>>());
+    let apis = rows.filter(|row| listeners.contains(&row[0]) && row[2] == "api");
+    apis.map(|row| [3, 5, 6].map(|column| row[column].parse().unwrap()))
+        .collect()
+}
+
+#[test]
+fn api_versions_streams_groups_and_telemetry_match_apache_kafka() {
+    let cluster = conformance::cluster().unwrap().start().unwrap();
+    let mut connection = Connection::open(&cluster.address(broker(1)).unwrap()).unwrap();
+    let mut advertised = || {
+        let apis = connection.call(0, &ApiVersionsRequest::default())?.api_keys;
+        Ok(apis
+            .iter()
+            .map(|it| [it.api_key, it.min_version, it.max_version])
+            .collect::<BTreeSet<_>>())
+    };
+    assert_eq!(advertised().unwrap(), advertised_by_kafka(&["broker"]));
+
+    let counts = conformance::check(&cluster.bootstrap(), &["streams/", "cluster/telemetry"]).unwrap();
+    assert_eq!((counts.same, counts.lines), (6, Vec::new()));
+
+    millrace(&cluster.bootstrap(), "config set client-metrics:all metrics=*").unwrap();
+    let with_telemetry = advertised_by_kafka(&["broker", "broker+telemetry"]);
+    wait::until_equal(
+        "the APIs with a subscription",
+        Duration::from_secs(60),
+        with_telemetry,
+        advertised,
+    )
+    .unwrap();
+}

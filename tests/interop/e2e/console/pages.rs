@@ -1,0 +1,167 @@
+//! The main path through the overview, the topics, the security page and the history, and the look of every page.
+
+use interop::browser::{Browser, ENTER, TAB};
+use tests::console::{Console, TIMEOUT};
+use tests::fixtures::console::{append, commit, millrace, millrace_with_input, small_cluster};
+use tests::raw::batch::Batch;
+use tests::wait;
+
+const PAGES: [&str; 17] = [
+    "/",
+    "/topics",
+    "/topic?name=orders",
+    "/records?topic=orders",
+    "/config?target=topic:orders",
+    "/config?target=broker:1",
+    "/groups",
+    "/group?name=billing",
+    "/transactions",
+    "/mirrors",
+    "/security",
+    "/security/explain",
+    "/history",
+    "/history/diff?from=now",
+    "/change/topic",
+    "/change/offsets?group=billing",
+    "/missing",
+];
+
+#[test]
+fn a_user_finds_a_topic_its_configuration_and_its_history() {
+    let cluster = small_cluster();
+    let at = cluster.bootstrap();
+    millrace(&at, "topic create refunds");
+    millrace(&at, "config set topic:orders retention.ms=86400000");
+    millrace_with_input(
+        &at,
+        &["user", "set", "alice", "--password-file", "/dev/stdin"],
+        b"correct-horse",
+    );
+    millrace(&at, "quota set --user alice producer_byte_rate=1048576");
+    append(&cluster, 0, &Batch::new(&[b"a", b"b", b"c"]));
+    commit(&cluster, "billing", 1);
+    let console = Console::start(&at, &[]).unwrap();
+    let browser = Browser::open(&console.url).unwrap();
+
+    check_overview(&browser);
+    wait::until("the overview shows traffic", TIMEOUT, || {
+        append(&cluster, 1, &Batch::new(&[b"more"]));
+        let legends = browser.text(".legend")?;
+        anyhow::ensure!(legends.contains(" ms") && !legends.contains("in 0"), "{legends}");
+        Ok(())
+    })
+    .unwrap();
+    check_topics(&browser);
+    check_history(&browser);
+    browser.follow("Security").unwrap();
+    browser.wait_for("#users", "alice SCRAM-SHA-").unwrap();
+    browser
+        .wait_for("#quotas", "user alice producer_byte_rate 1,048,576")
+        .unwrap();
+    browser.wait_for("#acls", "has no authorizer").unwrap();
+    check_keyboard_and_theme(&browser);
+    browser.use_narrow_screen().unwrap();
+    for path in PAGES {
+        browser.visit(path).unwrap();
+        assert_eq!(
+            browser
+                .evaluate("document.documentElement.scrollWidth <= innerWidth")
+                .unwrap(),
+            true,
+            "{path} is too wide"
+        );
+        let foreign =
+            "performance.getEntriesByType('resource').filter(it => !it.name.startsWith(origin)).length";
+        assert_eq!(browser.evaluate(foreign).unwrap(), 0, "{path}");
+    }
+    assert_eq!(browser.script_errors().unwrap(), [""; 0]);
+}
+
+fn check_overview(browser: &Browser) {
+    browser.wait_for("#verdict", "Healthy").unwrap();
+    assert_eq!(
+        browser.evaluate("location.search").unwrap(),
+        "",
+        "the token leaves the address bar"
+    );
+    let brokers = browser.wait_for("#brokers", " free").unwrap();
+    assert!(brokers.contains("Broker 1 serving"), "{brokers}");
+    browser.wait_for("#quorum", "Controller 101 active").unwrap();
+    browser.wait_for("#features", "metadata.version 4.4").unwrap();
+    browser
+        .wait_for(
+            "#restarts, #reassignments",
+            "No node is restarting. Reassignments No partition is being moved.",
+        )
+        .unwrap();
+}
+
+fn check_topics(browser: &Browser) {
+    browser.follow("Topics").unwrap();
+    browser.wait_for("#topics", "refunds").unwrap();
+    browser.submit(&[("search", " ORD")], "Search").unwrap();
+    let list = browser.wait_for("#topics", "billing").unwrap();
+    assert!(
+        list.contains("orders in sync classic 2 ") && !list.contains("refunds"),
+        "{list}"
+    );
+    wait::until("the topic has a size", TIMEOUT, || {
+        let size = browser.text("#topics td:nth-child(5)")?;
+        anyhow::ensure!(size.ends_with('B') && size != "0 B", "{size}");
+        Ok(())
+    })
+    .unwrap();
+    assert_eq!(browser.text("#topics td:nth-child(7)").unwrap(), "2");
+    browser.follow("orders").unwrap();
+    browser.wait_for("#partitions tbody", "0 1 1 1 – – 0 3").unwrap();
+    browser.follow("Configuration").unwrap();
+    browser
+        .wait_for(
+            "#overrides",
+            "retention.ms 86400000 User:ANONYMOUS (millrace from 127.0.0.1) 20",
+        )
+        .unwrap();
+    browser
+        .wait_for("#inherited", "cleanup.policy delete default")
+        .unwrap();
+}
+
+/// Starts at the configuration of `orders`.
+fn check_history(browser: &Browser) {
+    browser.click("#overrides td:last-child a").unwrap();
+    let entry = browser
+        .wait_for("details[open]", "+ /topics/orders/config/retention.ms 86400000")
+        .unwrap();
+    assert!(
+        entry.contains("retention.ms set for topic orders by User:ANONYMOUS"),
+        "{entry}"
+    );
+    browser.wait_for("#timeline", "topic refunds created").unwrap();
+    browser.follow("From here until now").unwrap();
+    let diff = browser.wait_for("#diff", "/users/alice/").unwrap();
+    assert!(
+        diff.contains("retention.ms") && diff.contains("(secret") && !diff.contains("refunds"),
+        "{diff}"
+    );
+    browser.submit(&[("from", "soon")], "Compare").unwrap();
+    browser
+        .wait_for(".notice", "is not a metadata log offset")
+        .unwrap();
+}
+
+fn check_keyboard_and_theme(browser: &Browser) {
+    browser.visit("/topics").unwrap();
+    browser.press(&[TAB]).unwrap();
+    assert_eq!(browser.text(":focus").unwrap(), "Skip to the content");
+    browser.press(&["/", "r", "e", "f", ENTER]).unwrap();
+    browser.wait_for("#topics h2", "1 topic").unwrap();
+    let background = || {
+        browser
+            .evaluate("getComputedStyle(document.body).backgroundColor")
+            .unwrap()
+    };
+    let light = background();
+    browser.click("#theme").unwrap();
+    browser.visit("/groups").unwrap();
+    assert_ne!(background(), light);
+}

@@ -1,0 +1,238 @@
+//! Browsing, searching and tailing records.
+
+use interop::browser::Browser;
+use tests::cluster::Cluster;
+use tests::console::{self, Console};
+use tests::fixtures::console::{append, commit, millrace, millrace_with_input, small_cluster};
+use tests::raw::Connection;
+use tests::raw::batch::Batch;
+use tests::raw::consumer_groups::ConsumerMember;
+use tests::raw::transactions::{TxnIdentity, TxnResult};
+use tests::{queries, wait};
+use wire::ErrorCode;
+
+fn values(browser: &Browser) -> String {
+    browser.text(".records summary .value").unwrap()
+}
+
+/// Returns a batch of numbered records. Record 0 is an hour old, and the others follow one second apart.
+fn numbered(first: i64, count: i64) -> Batch {
+    let values: Vec<String> = (first..first + count)
+        .map(|number| format!("n{number}"))
+        .collect();
+    let mut batch = Batch::new(&Vec::from_iter(values.iter().map(String::as_bytes)));
+    batch.base_timestamp = tests::raw::batch::now_ms() - 3_600_000 + first * 1000;
+    batch.max_timestamp = batch.base_timestamp + (count - 1) * 1000;
+    batch
+        .records
+        .iter_mut()
+        .for_each(|record| record.timestamp_delta = record.offset_delta * 1000);
+    batch
+}
+
+#[test]
+fn records_are_browsed_searched_and_tailed() {
+    let cluster = small_cluster();
+    let at = cluster.bootstrap();
+    let (first, second) = (numbered(0, 40), numbered(40, 40));
+    append(&cluster, 1, &first);
+    append(&cluster, 0, &second);
+    millrace(
+        &at,
+        r#"produce orders --partition 0 --key k7 --value {"z":1,"a":[true]} --header trace=abc"#,
+    );
+    append(&cluster, 1, &Batch::new(&[b"\x00\xffAB"]));
+    let console = Console::start(&at, &[]).unwrap();
+    let browser = Browser::open(&console.url).unwrap();
+    browser.follow("Topics").unwrap();
+    browser.follow("orders").unwrap();
+
+    browser.follow("Records").unwrap();
+    browser
+        .wait_for(
+            ".records summary .value",
+            r#"00 ff 41 42 {"z":1,"a":[true]} n79 n78"#,
+        )
+        .unwrap();
+    browser.click("#record-0-40 summary").unwrap();
+    assert_eq!(
+        browser
+            .evaluate("document.querySelectorAll('#record-0-40 pre')[1].innerText")
+            .unwrap(),
+        "{\n  \"z\": 1,\n  \"a\": [\n    true\n  ]\n}"
+    );
+    browser.wait_for("#record-0-40 dl", "trace abc").unwrap();
+
+    browser.follow("From the beginning").unwrap();
+    browser.wait_for(".pager", "Next").unwrap();
+    assert_eq!(
+        values(&browser),
+        Vec::from_iter((0..50).map(|number| format!("n{number}"))).join(" ")
+    );
+    browser.follow("Next").unwrap();
+    browser.wait_for("#records h2", "32 records").unwrap();
+    assert!(values(&browser).starts_with("n50 n51"));
+
+    let time = format!("@{}", second.base_timestamp + 38_000);
+    let searches: [(&[(&str, &str)], &str); 5] = [
+        (&[("from", &time), ("partition", "0"), ("value", "n")], "n78 n79"),
+        (&[("from", "38"), ("value", "n")], "n38 n39 n78 n79"),
+        (&[("value", "n33")], "n33"),
+        (&[("key", "k7")], r#"{"z":1,"a":[true]}"#),
+        (&[("header", "trace=b")], r#"{"z":1,"a":[true]}"#),
+    ];
+    for (fields, expected) in searches {
+        browser.visit("/records?topic=orders").unwrap();
+        browser.submit(fields, "Show").unwrap();
+        wait::until_equal("the search ends", console::TIMEOUT, expected.to_owned(), || {
+            Ok(values(&browser))
+        })
+        .unwrap();
+    }
+    check_tail(&cluster, &browser);
+}
+
+/// Starts at the results of a search by header.
+fn check_tail(cluster: &Cluster, browser: &Browser) {
+    browser
+        .submit(&[("header", ""), ("mode", "tail")], "Show")
+        .unwrap();
+    browser.wait_for("#records", "Waiting for new records").unwrap();
+    append(cluster, 0, &Batch::new(&[b"live-1"]));
+    browser.wait_for(".records", "live-1").unwrap();
+    append(cluster, 1, &numbered(-100, 1));
+    browser
+        .wait_for(".records summary .value", "n-100 live-1")
+        .unwrap();
+    assert_eq!(
+        browser
+            .evaluate("document.querySelector('details[open]').id")
+            .unwrap(),
+        "record-0-41",
+        "an update closes no record"
+    );
+    assert_eq!(browser.script_errors().unwrap(), [""; 0]);
+}
+
+/// Writes one record to `orders-0` in a new transaction.
+fn begin(broker: &mut Connection, bootstrap: &str, value: &str) -> TxnIdentity {
+    let started = wait::until("the transaction starts", console::TIMEOUT, || {
+        Connection::open(bootstrap)?.find_transaction_coordinator(value)?;
+        let (code, identity) = broker.init_txn_producer(&TxnIdentity::named(value), 600_000)?;
+        anyhow::ensure!(code == ErrorCode::NONE, "{code}");
+        Ok(identity)
+    });
+    let identity = started.unwrap();
+    assert_eq!(
+        broker.add_partition(&identity, ("orders", 0)).unwrap(),
+        ErrorCode::NONE
+    );
+    assert_eq!(
+        broker
+            .produce_txn(9, &identity, ("orders", 0), (0, &[value]))
+            .unwrap(),
+        ErrorCode::NONE
+    );
+    identity
+}
+
+#[test]
+fn transactions_are_marked_in_the_records_and_listed_with_what_they_block() {
+    let cluster = small_cluster();
+    let at = cluster.bootstrap();
+    let mut broker = Connection::open(&at).unwrap();
+    for (value, result, end) in [("kept", TxnResult::Commit, 2), ("dropped", TxnResult::Abort, 4)] {
+        let identity = begin(&mut broker, &at, value);
+        assert_eq!(broker.end_txn(3, &identity, result).unwrap().0, ErrorCode::NONE);
+        wait::until_equal("the marker is written", console::TIMEOUT, end, || {
+            Ok(broker.list_offset("orders", 0, -1)?.2)
+        })
+        .unwrap();
+    }
+    begin(&mut broker, &at, "undecided");
+    append(&cluster, 0, &Batch::new(&[b"plain"]));
+    commit(&cluster, "billing", 4);
+    let console = Console::start(&at, &[]).unwrap();
+    let browser = Browser::open(&console.url).unwrap();
+
+    browser.follow("Transactions").unwrap();
+    browser
+        .wait_for("#transactions tbody", "undecided orders-0 4 2 ")
+        .unwrap();
+    browser
+        .wait_for(
+            "#transactions tbody",
+            "billing by its producer, or by its timeout",
+        )
+        .unwrap();
+    browser.follow("billing").unwrap();
+    browser
+        .wait_for("#why", "orders-0: read_committed consumers cannot pass offset 4")
+        .unwrap();
+    browser.visit("/records?topic=orders&from=0").unwrap();
+    browser
+        .wait_for(
+            ".records summary .value",
+            "committed kept aborted dropped pending undecided plain",
+        )
+        .unwrap();
+}
+
+#[test]
+fn markup_in_a_record_a_group_and_a_client_id_stays_text() {
+    const MARKUP: &str = r#""><img/src=x/onerror=alert(1)><script>document.title='x'</script>"#;
+    let cluster = small_cluster();
+    let at = cluster.bootstrap();
+    millrace_with_input(
+        &at,
+        &[
+            "produce",
+            "orders",
+            "--key",
+            MARKUP,
+            "--value",
+            MARKUP,
+            "--header",
+            &MARKUP.replace("src=", "src"),
+        ],
+        b"",
+    );
+    let mut coordinator = queries::loaded_coordinator(&at, MARKUP)
+        .unwrap()
+        .with_client_id(&format!("client{MARKUP}"));
+    let mut member = ConsumerMember::new(MARKUP, "member<i>", &["orders"]);
+    member.wait_for_partitions(&mut coordinator, 2).unwrap();
+    let changes = [("retention.ms", tests::raw::admin::ConfigOp::Set("1000000"))];
+    assert_eq!(coordinator.alter_config(2, "orders", &changes).unwrap(), 0);
+    let console = Console::start(&at, &[]).unwrap();
+    let browser = Browser::open(&console.url).unwrap();
+    let check = |selector: &str, expected: &str| {
+        browser.wait_for(selector, expected).unwrap();
+        assert_eq!(
+            browser
+                .evaluate("document.querySelectorAll('main img, main script, main i').length")
+                .unwrap(),
+            0
+        );
+    };
+
+    browser.follow("Groups").unwrap();
+    check("#groups", MARKUP);
+    browser.click("#groups tbody a").unwrap();
+    check("h1", MARKUP);
+    check("#members", &format!("member<i> client{MARKUP}"));
+    browser.follow("Reset offsets").unwrap();
+    assert_eq!(
+        browser
+            .evaluate("document.querySelector('[name=group]').value")
+            .unwrap(),
+        MARKUP
+    );
+    browser.visit("/records?topic=orders").unwrap();
+    check("details pre", &format!("{MARKUP} {MARKUP}"));
+    browser.follow("Configuration").unwrap();
+    check("#overrides", &format!("client{MARKUP}"));
+    browser.visit("/history").unwrap();
+    check("#timeline", &format!("client{MARKUP}"));
+    assert_eq!(browser.script_errors().unwrap(), [""; 0]);
+}

@@ -1,0 +1,43 @@
+//! The second tier of tests, which need outside clients or tools. A module has the name of the one in `tests/e2e` that
+//! tests the same subject without them.
+
+mod admin;
+mod bootstrap_controller;
+mod certificates;
+mod chart;
+mod chart_features;
+mod cli;
+mod cli_usage;
+mod clients;
+mod compaction;
+mod conformance;
+mod console;
+mod consumer_protocol;
+mod directories;
+mod diskless;
+mod groups;
+mod image;
+mod installed_tools;
+mod kills;
+mod membership;
+mod metrics;
+mod mirrors;
+mod offsets;
+mod output_parsers;
+mod pki_dir;
+mod pods;
+mod racks;
+mod readiness;
+mod recovery;
+mod restarts;
+mod roll;
+mod sasl;
+mod share_groups;
+mod strangers;
+mod telemetry;
+mod tiered;
+mod tls_files;
+mod transactions;
+mod up;
+mod validation;
+mod volumes;

@@ -1,0 +1,3 @@
+//! Share groups with records that librdkafka wrote.
+
+mod delivery;

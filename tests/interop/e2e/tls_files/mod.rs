@@ -1,0 +1,8 @@
+//! Keys and certificates made by openssl and keytool.
+
+mod cli;
+mod java;
+#[path = "../../../../proto/tls/tests/tls/pki.rs"]
+mod pki;
+mod self_check;
+mod stores;
