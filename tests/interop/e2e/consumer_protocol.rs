@@ -37,7 +37,10 @@ fn librdkafka_member(cluster: &Cluster) -> BaseConsumer {
 fn share_more_records(cluster: &Cluster, members: &[&BaseConsumer]) -> Result<()> {
     let bootstrap = cluster.bootstrap();
     let written = KeyedProducer::new(&bootstrap, &[])?.write("orders", keyed::round(100, 0))?;
-    let mut unread: BTreeSet<(i32, i64)> = written.iter().map(|it| (it.partition, it.offset)).collect();
+    let mut unread: BTreeSet<(i32, i64)> = written
+        .iter()
+        .map(|record| (record.partition, record.offset))
+        .collect();
     wait::until("the members share, read and commit the records", TIMEOUT, || {
         let mut shares = Vec::new();
         for member in members {
@@ -56,10 +59,12 @@ fn share_more_records(cluster: &Cluster, members: &[&BaseConsumer]) -> Result<()
         let is_committed = |partition, offset| {
             committed
                 .iter()
-                .any(|it| it.partition == partition && offset < it.offset)
+                .any(|commit| commit.partition == partition && offset < commit.offset)
         };
         ensure!(
-            written.iter().all(|it| is_committed(it.partition, it.offset)),
+            written
+                .iter()
+                .all(|record| is_committed(record.partition, record.offset)),
             "{committed:?}"
         );
         Ok(())
@@ -73,7 +78,9 @@ fn stable_members(cluster: &Cluster) -> BTreeSet<(String, i8)> {
         coordinator.stable_consumer_group(GROUP)
     });
     let members = group.unwrap().members.into_iter();
-    members.map(|it| (it.member_id, it.member_type)).collect()
+    members
+        .map(|member| (member.member_id, member.member_type))
+        .collect()
 }
 
 #[test]
@@ -85,7 +92,7 @@ fn librdkafka_members_share_a_topic_and_survive_a_coordinator_kill() {
     share_more_records(&cluster, &[&one, &two]).unwrap();
     let before = stable_members(&cluster);
     assert_eq!(
-        before.iter().map(|it| it.1).collect::<Vec<_>>(),
+        before.iter().map(|member| member.1).collect::<Vec<_>>(),
         [CONSUMER_MEMBER; 2]
     );
 

@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 fn logs_in(directory: &Path) -> anyhow::Result<Vec<String>> {
     let names = fs::read_dir(directory)?
         .flatten()
-        .map(|it| it.file_name().to_string_lossy().into_owned());
+        .map(|entry| entry.file_name().to_string_lossy().into_owned());
     Ok(names.filter(|name| name.starts_with("orders")).collect())
 }
 

@@ -72,7 +72,7 @@ fn topic_recreated_while_a_broker_was_down_gets_its_replica_there() {
     let mut connection = Connection::open(&cluster.address(broker(1)).unwrap()).unwrap();
     connection.delete_topics(&["orders"]).unwrap();
     let new_topic = NewTopic::new("orders", 1, 3).assigned(&[(0, &[1, 2, 3])]);
-    wait::until("the topic is made anew", TIMEOUT, || {
+    wait::until("the topic is created again", TIMEOUT, || {
         let responses = connection.create_topics(std::slice::from_ref(&new_topic))?;
         anyhow::ensure!(responses[0].1 == 0, "{responses:?}");
         Ok(())

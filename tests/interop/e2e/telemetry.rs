@@ -111,7 +111,7 @@ fn expect_both_clients(cluster: &Cluster) {
     let listed: Vec<Value> = serde_json::from_str(&run(cluster, "clients --json").success()).unwrap();
     let java = listed
         .iter()
-        .find(|it| it["client_id"] == "console-consumer")
+        .find(|client| client["client_id"] == "console-consumer")
         .unwrap();
     let fields = json!([
         java["library"],

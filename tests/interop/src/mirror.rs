@@ -36,7 +36,7 @@ impl From<&BorrowedMessage<'_>> for ConsumedRecord {
             key: message.key().map(<[u8]>::to_vec),
             value: message.payload().map(<[u8]>::to_vec),
             headers: headers
-                .map(|it| (it.key.to_owned(), it.value.map(<[u8]>::to_vec)))
+                .map(|header| (header.key.to_owned(), header.value.map(<[u8]>::to_vec)))
                 .collect(),
         }
     }

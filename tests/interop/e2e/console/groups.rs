@@ -16,7 +16,9 @@ fn chart_ends(browser: &Browser) -> [f64; 2] {
 fn the_chart_of_a_lagging_group_rises_and_its_time_behind_is_the_age_of_the_next_record() {
     let cluster = small_cluster();
     let mut old = Batch::new(&[b"read", b"unread"]);
-    (old.base_timestamp, old.max_timestamp) = (now_ms() - 7_200_000, now_ms() - 7_200_000);
+    let two_hours_ago = now_ms() - 7_200_000;
+    old.base_timestamp = two_hours_ago;
+    old.max_timestamp = two_hours_ago;
     append(&cluster, 0, &old);
     commit(&cluster, "billing", 1);
     let console = Console::start(&cluster.bootstrap(), &[]).unwrap();

@@ -105,5 +105,5 @@ fn read_committed_hides_an_aborted_transaction_that_spans_flushes_eviction_and_a
     producer.write(ORDERS, &["after"]).unwrap();
     producer.complete(TxnResult::Commit).unwrap();
     let reads = read_all(&tiered.bootstrap, "orders", 1, Reader(1), TIMEOUT).unwrap();
-    assert_eq!(reads.iter().map(|it| it.offset).collect::<Vec<_>>(), [0, 7]);
+    assert_eq!(reads.iter().map(|read| read.offset).collect::<Vec<_>>(), [0, 7]);
 }

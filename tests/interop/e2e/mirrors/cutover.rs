@@ -21,7 +21,7 @@ fn committed_values(cluster: &Cluster) -> String {
     let records = mirror::read_topic(&cluster.bootstrap(), "orders", IsolationLevel::Committed).unwrap();
     let values = records
         .into_iter()
-        .map(|it| String::from_utf8(it.value.unwrap()).unwrap());
+        .map(|record| String::from_utf8(record.value.unwrap()).unwrap());
     values.collect::<Vec<_>>().join(" ")
 }
 

@@ -129,7 +129,7 @@ fn the_pool_sizes_limit_concurrent_uploads_downloads_and_deletions() {
     });
     let deletions = concurrency(
         proxy,
-        |it| matches!(it.operation, Operation::List | Operation::Delete),
+        |request| matches!(request.operation, Operation::List | Operation::Delete),
         7,
         || {
             set_topic_key(&tiered, "orders", "retention.ms", "1");

@@ -31,6 +31,6 @@ fn an_unsupported_ca_key_or_digest_is_named() {
         let problem = open_endpoint(&identity, &text("ca.pem")).own_certificate_problem();
 
         assert_eq!(problem.is_none(), is_supported, "{curve} {digest}");
-        assert!(problem.is_none_or(|it| it.is_unsupported && it.message.contains("P-521")));
+        assert!(problem.is_none_or(|problem| problem.is_unsupported && problem.message.contains("P-521")));
     }
 }

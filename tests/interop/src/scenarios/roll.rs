@@ -62,7 +62,11 @@ pub fn roll(cluster: &mut Cluster, load: &Load, options: &str) -> Result<RollTim
     );
     wait::until("the preferred replicas lead", TIMEOUT, || {
         let partitions = queries::partitions(&cluster.address(broker(1))?, TOPIC)?;
-        ensure!(partitions.iter().all(|it| it.leader == it.replicas[0]));
+        ensure!(
+            partitions
+                .iter()
+                .all(|partition| partition.leader == partition.replicas[0])
+        );
         ensure!(load.acknowledgements().partitions_since(to) == partitions.len());
         Ok(())
     })?;

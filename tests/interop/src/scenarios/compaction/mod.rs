@@ -12,7 +12,9 @@ use tests::wait;
 pub fn wait_for_log_line(cluster: &Cluster, id: NodeId, words: &[&str]) -> Result<String> {
     wait::until(&format!("{id} logs {words:?}"), TIMEOUT, || {
         let log = cluster.log(id)?;
-        let line = log.lines().find(|line| words.iter().all(|it| line.contains(it)));
+        let line = log
+            .lines()
+            .find(|line| words.iter().all(|word| line.contains(word)));
         line.map(str::to_owned).ok_or_else(|| anyhow::anyhow!("not yet"))
     })
 }

@@ -20,7 +20,10 @@ pub fn latest_values_on_every_replica() -> Result<String> {
     for (number, codec) in ["none", "gzip", "snappy", "lz4", "zstd"].into_iter().enumerate() {
         let writer = KeyedProducer::new(&bootstrap, &[("compression.type", codec)])?;
         let pairs = round(600 - 100 * number, number).enumerate();
-        let pairs = pairs.map(|(at, (key, value))| (key, value.filter(|_| at % 7 != number)));
+        let pairs = pairs.map(|(at, (key, value))| {
+            let is_tombstone = at % 7 == number;
+            if is_tombstone { (key, None) } else { (key, value) }
+        });
         written.extend(writer.write("users", pairs)?);
     }
     let expected = latest_per_key(&written);

@@ -37,7 +37,12 @@ fn commit(bootstrap: &str, group: &str, offsets: impl IntoIterator<Item = i64>) 
 /// Returns the number of records in the offsets topic for each group.
 fn records_of<const N: usize>(bootstrap: &str, groups: [&str; N]) -> Result<[i64; N]> {
     let records = read(bootstrap, OFFSETS_TOPIC, 1)?;
-    Ok(groups.map(|group| records.iter().filter(|it| it.pair.0.contains(group)).count() as i64))
+    Ok(groups.map(|group| {
+        records
+            .iter()
+            .filter(|record| record.pair.0.contains(group))
+            .count() as i64
+    }))
 }
 
 fn fast_cleaner(count: u32) -> ClusterBuilder {
