@@ -110,6 +110,8 @@ pub struct StoredLog {
     pub high_watermark: i64,
     #[prost(bool, tag = "10")]
     pub has_remote_records: bool,
+    #[prost(uint64, tag = "11")]
+    pub size_bytes: u64,
 }
 /// How far a broker has followed a metadata history. Earlier releases know only this part of a lineage.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -991,6 +993,14 @@ pub struct BrokerReport {
     /// If requested: the lags that consumers have pushed to this broker.
     #[prost(message, repeated, tag = "12")]
     pub position_lags: ::prost::alloc::vec::Vec<PositionLag>,
+    /// The topics whose retention waits for an operator after a metadata rollback. Absent if retention is not paused.
+    #[prost(message, optional, tag = "13")]
+    pub paused_retention: ::core::option::Option<PausedRetention>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PausedRetention {
+    #[prost(string, repeated, tag = "1")]
+    pub topics: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The open connections of a broker's client listeners.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1769,6 +1779,12 @@ pub struct LogReport {
     /// The offset below which the broker knows all records to be committed, even if it does not have them.
     #[prost(int64, tag = "6")]
     pub committed_end: i64,
+    /// The offset at which `last_epoch` starts. Absent if the log has no epoch.
+    #[prost(int64, optional, tag = "7")]
+    pub last_epoch_start: ::core::option::Option<i64>,
+    /// The leader epoch of the record before `last_epoch_start`, if the log has that record.
+    #[prost(int32, optional, tag = "8")]
+    pub previous_epoch: ::core::option::Option<i32>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HeartbeatReply {
@@ -5460,6 +5476,14 @@ pub struct AcceptReply {
     #[prost(int64, tag = "2")]
     pub visible_at: i64,
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ResumeRetentionRequest {}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReplaceRemoteLogRequest {
+    /// An encoded `metadata::remote::RemoteChange::Log`. Its leader epoch is not checked.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub change: ::prost::bytes::Bytes,
+}
 /// Generated client implementations.
 pub mod rollback_client {
     #![allow(
@@ -5619,6 +5643,50 @@ pub mod rollback_client {
                 .insert(GrpcMethod::new("millrace.v1.Rollback", "Accept"));
             self.inner.unary(req, path, codec).await
         }
+        /// Resumes the retention that a rollback has paused.
+        pub async fn resume_retention(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ResumeRetentionRequest>,
+        ) -> std::result::Result<tonic::Response<super::AcceptReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Rollback/ResumeRetention",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Rollback", "ResumeRetention"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Commits the pointer to a rebuilt manifest.
+        pub async fn replace_remote_log(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReplaceRemoteLogRequest>,
+        ) -> std::result::Result<tonic::Response<super::AcceptReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Rollback/ReplaceRemoteLog",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Rollback", "ReplaceRemoteLog"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -5649,6 +5717,16 @@ pub mod rollback_server {
         async fn accept(
             &self,
             request: tonic::Request<super::AcceptRequest>,
+        ) -> std::result::Result<tonic::Response<super::AcceptReply>, tonic::Status>;
+        /// Resumes the retention that a rollback has paused.
+        async fn resume_retention(
+            &self,
+            request: tonic::Request<super::ResumeRetentionRequest>,
+        ) -> std::result::Result<tonic::Response<super::AcceptReply>, tonic::Status>;
+        /// Commits the pointer to a rebuilt manifest.
+        async fn replace_remote_log(
+            &self,
+            request: tonic::Request<super::ReplaceRemoteLogRequest>,
         ) -> std::result::Result<tonic::Response<super::AcceptReply>, tonic::Status>;
     }
     /// The operator's side of the recovery from a metadata rollback: what the brokers have, and the decision to continue.
@@ -5842,6 +5920,96 @@ pub mod rollback_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AcceptSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Rollback/ResumeRetention" => {
+                    #[allow(non_camel_case_types)]
+                    struct ResumeRetentionSvc<T: Rollback>(pub Arc<T>);
+                    impl<
+                        T: Rollback,
+                    > tonic::server::UnaryService<super::ResumeRetentionRequest>
+                    for ResumeRetentionSvc<T> {
+                        type Response = super::AcceptReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ResumeRetentionRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Rollback>::resume_retention(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ResumeRetentionSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Rollback/ReplaceRemoteLog" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReplaceRemoteLogSvc<T: Rollback>(pub Arc<T>);
+                    impl<
+                        T: Rollback,
+                    > tonic::server::UnaryService<super::ReplaceRemoteLogRequest>
+                    for ReplaceRemoteLogSvc<T> {
+                        type Response = super::AcceptReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReplaceRemoteLogRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Rollback>::replace_remote_log(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReplaceRemoteLogSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

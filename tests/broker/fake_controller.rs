@@ -180,6 +180,7 @@ impl FakeController {
                     isr: vec![leader],
                     elr: vec![],
                     last_known_leader: None,
+                    last_known_elr: Vec::new(),
                     last_unclean_epoch: None,
                     adding_replicas: vec![],
                     removing_replicas: vec![],

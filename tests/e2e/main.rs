@@ -29,6 +29,7 @@ mod pki_dir;
 mod pods;
 mod racks;
 mod readiness;
+mod recovery;
 mod restarts;
 mod roll;
 mod round_trips;

@@ -3,6 +3,8 @@
 //! constants.
 
 metadata::define_mutants! {
+    /// A follower truncates committed records without a copy.
+    TruncatedRecordsNotKept = "truncated_records_not_kept",
     /// The high watermark advances although the ISR is below its minimum size (breaks F-35).
     WatermarkIgnoresMinIsr = "watermark_ignores_min_isr",
     /// A diverging follower keeps one record too many (breaks F-23).

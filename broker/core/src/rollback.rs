@@ -35,6 +35,7 @@ pub fn inventory_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
     snapshot_records(image).filter(|record| match record {
         Record::ConfigChanged { resource, key, .. } => !is_secret(resource, key),
         Record::FeatureLevelSet { .. }
+        | Record::RollbackSet(_)
         | Record::TopicCreated { .. }
         | Record::PartitionCreated(_)
         | Record::AclAdded(_)

@@ -83,6 +83,7 @@ pub fn partition_state(leader: Option<i32>, replicas: &[i32]) -> Partition {
         isr: brokers(replicas),
         elr: Vec::new(),
         last_known_leader: None,
+        last_known_elr: Vec::new(),
         last_unclean_epoch: None,
         adding_replicas: Vec::new(),
         removing_replicas: Vec::new(),

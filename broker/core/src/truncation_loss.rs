@@ -6,6 +6,8 @@
 
 use ids::{LeaderEpoch, Offset};
 
+use crate::mutants::{self, Mutant};
+
 /// What a follower knows about its log before it truncates.
 #[derive(Clone, Copy, Debug)]
 pub struct LogBeforeTruncation {
@@ -41,6 +43,20 @@ impl LogBeforeTruncation {
             true => Some(TruncationLoss::AtMost(possible)),
             false => (0 < known).then_some(TruncationLoss::Exactly(known)),
         }
+    }
+
+    /// Returns true if truncating to `new_end` may remove committed records, which are then copied first. A follower's
+    /// high watermark lags behind its leader's, so this is true more often than [`Self::loss`] counts something.
+    #[must_use]
+    pub fn may_lose_committed(&self, new_end: Offset, last_unclean_epoch: Option<LeaderEpoch>) -> bool {
+        if mutants::is_selected(Mutant::TruncatedRecordsNotKept) {
+            return false;
+        }
+        let is_below = |end: Offset| new_end < end.min(self.log_end);
+        let missed_unclean_election = self.last_epoch < last_unclean_epoch;
+        is_below(self.high_watermark)
+            || self.recovered_end.is_some_and(is_below)
+            || (missed_unclean_election && is_below(self.log_end))
     }
 }
 

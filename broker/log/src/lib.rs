@@ -34,6 +34,7 @@ mod recovery;
 mod roll_markers;
 mod segment;
 mod summary;
+mod truncated;
 mod types;
 
 pub use checkpoint::CleanShutdown;
@@ -51,7 +52,7 @@ pub use leader_epoch_cache::{EpochEnd, EpochEntry, LeaderEpochCache};
 pub use log::{
     AbortedTransaction, ActiveProducer, AppendInfo, AppendOrigin, AppendOutcome, BatchBuffer, BatchList,
     CleanableRange, CleaningReason, ClosedSegment, CompletedCopy, CopyProgress, DeletedSegment,
-    DeletionReason, EmptyTail, FileSlice, FirstBatch, FollowerAppendInfo, FullScan, FutureLog,
+    DeletionReason, EmptyTail, FileSlice, FirstBatch, FollowerAppendInfo, FullScan, FutureLog, KeptTail,
     LeaderAppendParams, ListLimits, ListedBatch, Log, LogBounds, LogExcerpt, LogTail, ProduceVersionLimits,
     ReadView, ReplacedFiles, RestartPoint, RetentionLimits, ScratchEnvironment, ScratchLog, SyncAction,
     SyncJob, SyncReceipt, TimestampedOffset, Writeback, check_payload, mirrored_header,
@@ -60,4 +61,5 @@ pub use producer_state::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard,
 pub use recovery::{OpenOptions, OpenReport, TruncatedTail};
 pub use segment::AbortedTxn;
 pub use summary::LogSummary;
+pub use truncated::{TRUNCATED_SUFFIX, TruncatedFile};
 pub use types::{CoordinatorEpoch, ProducerEpoch, TopicPartition};

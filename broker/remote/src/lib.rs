@@ -13,6 +13,7 @@
 //! - [`Collector`] verifies the store, keeps a copy of the metadata in it, and deletes the objects of deleted topics.
 //! - [`WalManager`] writes the write-ahead log of a broker's diskless partitions, and takes them over.
 //! - [`PackQueue`] combines the small uploads of diskless partitions into shared objects.
+//! - [`RebuildPlan`] rebuilds a lost manifest from the segments.
 //! - [`RemoteReader`] serves reads from the [`RemoteCache`], which lists the downloads that they need.
 //!
 //! This crate is pure. The broker and the simulator execute its steps.
@@ -30,7 +31,9 @@ pub mod mutants;
 mod pack_catalog;
 mod pack_queue;
 mod reader;
+mod rebuild;
 mod replica;
+mod segment_chain;
 mod settings;
 mod step;
 mod wal;
@@ -43,6 +46,7 @@ pub use leader::{CompactionStep, LeaderContext, LeaderStep, LeaderTask};
 pub use pack_catalog::PackCatalog;
 pub use pack_queue::PackQueue;
 pub use reader::{Expiry, RemoteBatches, RemoteRead, RemoteReader};
+pub use rebuild::{RebuildClient, RebuildError, RebuildPlan, VerifiedSegments};
 pub use replica::{LocalLog, may_lead, remote_tier};
 pub use settings::{CompactionPolicy, PackSettings, RemoteSettings, TopicPolicy, WalSettings};
 pub use step::{Outcome, StoreRequest};

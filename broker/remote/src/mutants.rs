@@ -35,6 +35,8 @@ metadata::define_mutants! {
     WalDeletedBeforeMetadataCopy = "wal_deleted_before_metadata_copy",
     /// The recovery from a rollback does not look for manifests in packs.
     PackedManifestsIgnored = "packed_manifests_ignored",
+    /// A leader takes its remote log for empty after a rollback.
+    RecoveryIgnoresSegments = "recovery_ignores_segments",
     /// A merged segment lists no aborted transactions.
     MergeOmitsAborts = "merge_omits_aborts",
 }

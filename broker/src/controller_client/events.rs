@@ -8,6 +8,8 @@ use metadata::witness_report::WitnessReport;
 /// An input for the lifecycle manager.
 #[derive(Clone, Debug)]
 pub enum LifecycleInput {
+    /// The lanes are about to receive the first metadata image.
+    MetadataPublished,
     /// Every lane has applied the metadata below this offset.
     Applied(MetadataOffset),
     /// A log directory failed.

@@ -155,6 +155,7 @@ impl LifecycleManager {
                         events.extend(self.event_for_applied(offset));
                         Event::Applied(offset)
                     }
+                    Some(Incoming::Input(LifecycleInput::MetadataPublished)) => Event::MetadataPublished,
                     Some(Incoming::Input(LifecycleInput::DirectoryFailed(directory))) => Event::DirectoryFailed(directory),
                     Some(Incoming::Input(LifecycleInput::DirectoriesFull(full))) => Event::DirectoriesFull(full),
                     Some(Incoming::Input(LifecycleInput::AllDirectoriesFailed)) => Event::EveryDirectoryFailed,

@@ -113,7 +113,12 @@ impl MetadataStream {
             } => self.open(stream, next_offset, last_term),
             Effect::Close { .. } => self.close(),
             Effect::ClusterIdLearned(cluster_id) => info!(%cluster_id, "learned the cluster ID"),
-            Effect::Publish { before, after } => self.publish(&before, &after).await,
+            Effect::Publish { before, after } => {
+                if before.is_empty() {
+                    let _ = self.session.send(LifecycleInput::MetadataPublished);
+                }
+                self.publish(&before, &after).await;
+            }
             // The receiver lives as long as the node.
             Effect::Applied(offset) => {
                 self.node.set_applied_offset(offset);

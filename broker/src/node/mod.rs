@@ -300,7 +300,7 @@ impl Node {
     }
 
     /// Renames and keeps the logs that are not assigned to this broker (L-22). Deletes those of diskless partitions,
-    /// which only the process that wrote them may use.
+    /// which only the process that wrote them may use. Those are a cache: a record is acknowledged only once it is stored.
     pub fn rename_stray_logs(&self, image: &Image) {
         for partition in self.dirs.partitions_on_disk() {
             let index = ids::PartitionIndex(partition.partition);

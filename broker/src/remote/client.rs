@@ -12,6 +12,7 @@ use store::{Store, StoreError, StoreErrorKind};
 use tokio::sync::Notify;
 use tracing::{debug, info, warn};
 
+use super::identity_guard::IdentityGuard;
 use super::limits::Limits;
 
 /// After this many attempts the caller decides whether it still needs the request.
@@ -24,6 +25,7 @@ pub struct StoreClient {
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn Entropy>,
     pools: [RequestPool; 4],
+    pub identity: IdentityGuard,
 }
 
 /// The requests of one kind.
@@ -64,6 +66,7 @@ impl StoreClient {
             clock,
             entropy,
             pools: Default::default(),
+            identity: IdentityGuard::default(),
         }
     }
 
@@ -136,15 +139,18 @@ impl StoreClient {
 
     /// No response of a store may end the process.
     async fn attempt(&self, request: &StoreRequest) -> Result<Outcome, StoreError> {
-        AssertUnwindSafe(execute(&self.store, request))
-            .catch_unwind()
-            .await
-            .unwrap_or_else(|_| {
-                Err(StoreError {
-                    kind: StoreErrorKind::Unavailable,
-                    message: "the client library panicked".to_owned(),
-                })
+        AssertUnwindSafe(
+            self.identity
+                .run(&self.store, request, execute(&self.store, request)),
+        )
+        .catch_unwind()
+        .await
+        .unwrap_or_else(|_| {
+            Err(StoreError {
+                kind: StoreErrorKind::Unavailable,
+                message: "the client library panicked".to_owned(),
             })
+        })
     }
 }
 

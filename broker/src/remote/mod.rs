@@ -3,6 +3,7 @@
 //! All requests run on threads of their own, so that a slow store or a large checksum delays no client connection.
 
 mod client;
+mod identity_guard;
 mod limits;
 
 use std::sync::Arc;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use broker_core::fetch::ReplicaSelector;
 use broker_core::replica::{Replica, ReplicaAssignment, ReplicaView, ServingState};
-use ids::{BrokerId, LeaderEpoch, PartitionId};
+use ids::{BrokerId, LeaderEpoch, Offset, PartitionId};
 use metadata::image::{LogEndPosition, LogReport, Partition};
 use parking_lot::{Mutex, RwLock};
 use partition_log::{ReadView, TopicPartition};
@@ -64,7 +64,11 @@ impl PartitionHandle {
         // Read the epoch first: once it is visible, the fetcher has stopped and the log no longer changes.
         let view = &self.snapshot.load().view;
         let bounds = self.log.bounds();
-        let last_epoch = self.log.epochs().last_written(bounds.log_end).map(|it| it.epoch);
+        let epochs = self.log.epochs();
+        let position = |end: Offset| LogEndPosition {
+            last_epoch: epochs.last_written(end).map(|entry| entry.epoch),
+            end_offset: end.0,
+        };
         let is_leader = matches!(view.serving, ServingState::Leader { .. });
         let committed_end = match i64::try_from(self.lag.load(Ordering::Relaxed)) {
             Ok(lag @ 1..) if !is_leader => bounds.log_end.0.saturating_add(lag),
@@ -72,10 +76,10 @@ impl PartitionHandle {
         };
         LogReport {
             leader_epoch: view.leader_epoch,
-            log_end: LogEndPosition {
-                last_epoch,
-                end_offset: bounds.log_end.0,
-            },
+            log_end: position(bounds.log_end),
+            before_last_epoch: epochs
+                .last_written(bounds.log_end)
+                .map(|entry| position(entry.start)),
             committed_end,
         }
     }

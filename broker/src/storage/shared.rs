@@ -109,13 +109,18 @@ impl LaneContext {
 pub fn topic_settings(config: &NodeConfig, image: &Image, topic: TopicId) -> TopicSettings {
     let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
     let name = image.topics.get(&topic).map(|topic| topic.name.clone());
-    let topic = name.and_then(|name| overrides(ConfigResource::Topic(name)));
-    TopicSettings::effective(&ConfigLayers {
-        topic: &topic as &dyn ConfigLayer,
+    let topic_overrides = name.and_then(|name| overrides(ConfigResource::Topic(name)));
+    let settings = TopicSettings::effective(&ConfigLayers {
+        topic: &topic_overrides as &dyn ConfigLayer,
         node_dynamic: &overrides(ConfigResource::Broker(BrokerId(config.node_id().0))),
         cluster: &overrides(ConfigResource::ClusterDefault),
         node: config,
-    })
+    });
+    if image.is_retention_paused(topic) {
+        settings.with_retention_paused()
+    } else {
+        settings
+    }
 }
 
 /// The log configs for one image, cached per topic because a change may affect thousands of its partitions.

@@ -91,6 +91,7 @@ pub(super) fn image(flush_messages: &str) -> Arc<Image> {
         isr: vec![BrokerId(1), BrokerId(2)],
         elr: Vec::new(),
         last_known_leader: None,
+        last_known_elr: Vec::new(),
         last_unclean_epoch: None,
         adding_replicas: Vec::new(),
         removing_replicas: Vec::new(),

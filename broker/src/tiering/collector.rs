@@ -56,9 +56,13 @@ pub(super) async fn run(node: Arc<Node>, remote: Arc<RemoteStorage>, committer: 
 }
 
 fn publish_state(remote: &RemoteStorage, collector: &Collector, image: &Image) {
+    let is_verified = collector.is_store_verified(image);
+    let store_id = image.remote.store.map(|store| store.id);
     remote
-        .is_verified
-        .store(collector.is_store_verified(image), Ordering::Relaxed);
+        .client
+        .identity
+        .set_expected(if is_verified { store_id } else { None });
+    remote.is_verified.store(is_verified, Ordering::Relaxed);
     let before = std::mem::replace(
         &mut *remote.identity_problem.lock(),
         collector.problem().map(str::to_owned),

@@ -55,16 +55,7 @@ pub(super) async fn run(
     packer: Arc<Packer>,
     (partition, leader_epoch): (PartitionId, LeaderEpoch),
 ) {
-    let handle = loop {
-        match node
-            .partitions
-            .get(partition)
-            .filter(|it| it.snapshot.load().view.leader_epoch == leader_epoch)
-        {
-            Some(handle) => break handle,
-            None => tokio::time::sleep(RECHECK_INTERVAL).await,
-        }
-    };
+    let handle = wait_for_replica(&node, partition, leader_epoch).await;
     let mut task = LeaderTask::new(leader_epoch, remote.settings, node.now());
     let leader = Leader {
         node,
@@ -93,6 +84,13 @@ pub(super) async fn run(
                 .await
                 .flatten()
                 .map_or(Outcome::Rejected, Outcome::Excerpt),
+            LeaderStep::ReadProducers(offset) => leader
+                .read_log(move |log| log.producer_snapshot_at(offset))
+                .await
+                .map_or(Outcome::Rejected, Outcome::Read),
+            LeaderStep::Roll => {
+                wal::send_command(&leader.node, partition, leader_epoch, LogCommand::Roll).await
+            }
             LeaderStep::Pack(item) => leader.packer.pack(item, leader.node.now()).await,
             LeaderStep::Store(request) => leader.send(&request).await,
             LeaderStep::Commit(change) => leader.committer.commit(change).await,
@@ -110,6 +108,21 @@ pub(super) async fn run(
             }
         };
         task.complete(outcome, leader.node.now());
+    }
+}
+
+async fn wait_for_replica(
+    node: &Node,
+    partition: PartitionId,
+    leader_epoch: LeaderEpoch,
+) -> Arc<PartitionHandle> {
+    loop {
+        if let Some(handle) = node.partitions.get(partition)
+            && handle.snapshot.load().view.leader_epoch == leader_epoch
+        {
+            return handle;
+        }
+        tokio::time::sleep(RECHECK_INTERVAL).await;
     }
 }
 

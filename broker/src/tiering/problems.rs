@@ -36,8 +36,8 @@ pub fn store_problem(node: &Node, image: &Image) -> Option<TieringProblem> {
         ));
     }
     if let Some(why) = &*remote.identity_problem.lock() {
-        let next_step =
-            "give all brokers the same object.store.url, with a prefix that no other cluster uses";
+        let next_step = "give all brokers the same object.store.url, with a prefix that no other cluster uses; \
+             if only the object `identity` is lost, run `millrace store rebuild-identity`";
         return Some(problem(
             format!("it does not write to the object store {}: {why}", remote.url),
             next_step,
@@ -84,7 +84,10 @@ pub fn partition_problem(node: &Node, image: &Image, handle: &PartitionHandle) -
     if let Some(object) = handle.remote.unreadable(node.now()) {
         return Some(problem(
             object.to_string(),
-            "restore the object, or discard its records with kafka-delete-records",
+            &format!(
+                "restore the object, or run `millrace store rebuild-manifest {}` to see what remains without it",
+                handle.name
+            ),
         ));
     }
     if let Some(fault) = &handle.remote.leader.lock().log_fault {

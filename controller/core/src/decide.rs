@@ -13,7 +13,7 @@ use crate::reassignment;
 use crate::refusal::Refusal;
 use crate::remote;
 use crate::restart::{expiry, lease, maintenance, shutdown};
-use crate::rollback::{accept, deferred, rejoin, reset};
+use crate::rollback::{accept, deferred, rejoin, reset, retention};
 use crate::security::{alter_client_quotas, alter_user_scram_credentials, create_acls, delete_acls};
 use crate::topics::{create_partitions, create_topics, delete_topics};
 
@@ -86,6 +86,8 @@ fn dispatch(
         Command::AlterMirror { command, entropy } => mirror::alter(context, command, *entropy),
         Command::RecordRollback => reset::record_recovery(context),
         Command::AcceptRollback(command) => accept::accept(context, liveness, command),
+        Command::ResumeRetention => Ok(retention::resume(context.image)),
+        Command::ReplaceRemoteLog { partition, log } => remote::replace(context.image, *partition, log),
         Command::ElectDeferredLeaders => Ok(deferred::elect(context)),
     }
 }

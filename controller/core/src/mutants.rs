@@ -29,6 +29,8 @@ metadata::define_mutants! {
     WrittenBelowItsLevel = "written_below_its_level",
     /// An unclean election chooses the first replica, regardless of its log.
     UncleanTakesTheFirst = "unclean_takes_the_first",
+    /// A last known leader that has crashed is elected without waiting for the other logs.
+    CrashedLeaderTrusted = "crashed_leader_trusted",
     /// One witness is enough to fence a broker.
     FencesOnOneWitness = "fences_on_one_witness",
     /// Time in which the controller was paused counts against broker sessions.

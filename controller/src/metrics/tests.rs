@@ -35,6 +35,7 @@ fn partition() -> Partition {
         isr: [1, 2].map(BrokerId).to_vec(),
         elr: vec![BrokerId(3)],
         last_known_leader: None,
+        last_known_elr: Vec::new(),
         last_unclean_epoch: None,
         adding_replicas: Vec::new(),
         removing_replicas: Vec::new(),

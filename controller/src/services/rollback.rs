@@ -1,4 +1,5 @@
-//! The service behind `millrace metadata restore`: collects the brokers' inventories, and accepts a rollback.
+//! The service behind `millrace metadata restore`: collects the brokers' inventories, accepts a rollback, and takes the
+//! operator's later steps.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,6 +9,7 @@ use controller_core::refusal::Refusal;
 use metadata::feature::RequiredLevel;
 use metadata::feature_update::{ControllerFeatures, blockers};
 use metadata::image::Image;
+use metadata::remote::RemoteChange;
 use millrace_proto::v1;
 use tonic::{Request, Response, Status};
 
@@ -44,16 +46,40 @@ impl v1::rollback_server::Rollback for RollbackService {
     }
 
     async fn accept(&self, request: Request<v1::AcceptRequest>) -> Result<Response<v1::AcceptReply>, Status> {
-        let mut reply = v1::AcceptReply::default();
-        match self.execute_accept(request.into_inner()).await {
-            Ok(visible_at) => reply.visible_at = visible_at,
-            Err(refusal) => reply.refusal = Some(self.0.encode_refusal(&refusal)),
-        }
-        Ok(Response::new(reply))
+        Ok(self.reply(self.execute_accept(request.into_inner()).await))
+    }
+
+    async fn resume_retention(
+        &self,
+        _: Request<v1::ResumeRetentionRequest>,
+    ) -> Result<Response<v1::AcceptReply>, Status> {
+        let result = self.submit(Command::ResumeRetention, "millrace metadata resume-retention");
+        Ok(self.reply(result.await))
+    }
+
+    async fn replace_remote_log(
+        &self,
+        request: Request<v1::ReplaceRemoteLogRequest>,
+    ) -> Result<Response<v1::AcceptReply>, Status> {
+        let Ok(RemoteChange::Log { partition, log, .. }) = RemoteChange::decode(&request.into_inner().change)
+        else {
+            return Err(Status::invalid_argument("the request has no valid pointer"));
+        };
+        let command = Command::ReplaceRemoteLog { partition, log };
+        Ok(self.reply(self.submit(command, "millrace store rebuild-manifest").await))
     }
 }
 
 impl RollbackService {
+    fn reply(&self, result: Result<i64, Refusal>) -> Response<v1::AcceptReply> {
+        let mut reply = v1::AcceptReply::default();
+        match result {
+            Ok(visible_at) => reply.visible_at = visible_at,
+            Err(refusal) => reply.refusal = Some(self.0.encode_refusal(&refusal)),
+        }
+        Response::new(reply)
+    }
+
     async fn execute_accept(&self, request: v1::AcceptRequest) -> Result<i64, Refusal> {
         let context = &self.0;
         context.check_controllers_can_recover().await?;
@@ -67,8 +93,15 @@ impl RollbackService {
                 set_aside: request.adopt_set_aside.into_iter().collect(),
             },
         });
-        let (mut origin, arrived) = (CommandOrigin::default(), context.inbox.now());
-        origin.provenance.actor = "millrace metadata restore".to_owned();
+        self.submit(command, "millrace metadata restore").await
+    }
+
+    /// Returns the metadata offset at which the decision is visible.
+    async fn submit(&self, command: Command, actor: &str) -> Result<i64, Refusal> {
+        let context = &self.0;
+        let arrived = context.inbox.now();
+        let mut origin = CommandOrigin::default();
+        actor.clone_into(&mut origin.provenance.actor);
         let outcome = context
             .inbox
             .submit(command, origin, None, arrived)

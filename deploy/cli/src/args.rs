@@ -165,7 +165,7 @@ pub enum Command {
         #[command(subcommand)]
         command: KubernetesCommand,
     },
-    /// Check the object store for tiered and diskless topics.
+    /// Check the object store for tiered and diskless topics, and rebuild lost objects.
     #[command(subcommand)]
     Store(StoreCommand),
     /// Inspect the files of a partition log.

@@ -91,6 +91,9 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
             command: LogCommand::Dump(args),
         } => log_dump::run(args, style),
         Command::Status(args) => status::run(args, style).await,
+        Command::Log {
+            command: LogCommand::Truncated { dirs },
+        } => cli_admin::log_truncated::run(dirs, style),
         Command::Store(command) => store::run(command, style).await,
         Command::Ready { node } => ready::run(node, style).await,
         Command::Bench(args) => bench::run(args, style).await,

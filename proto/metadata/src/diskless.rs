@@ -2,6 +2,7 @@
 
 use ids::{MetadataOffset, PartitionId, TopicId};
 
+use crate::feature::RequiredLevel;
 use crate::image::{Image, Topic};
 use crate::record::{ConfigResource, Record};
 use crate::remote::COMMIT_CHANGES_MAX;
@@ -52,6 +53,12 @@ impl Image {
     pub fn is_diskless(&self, topic: TopicId) -> bool {
         self.topic_overrides(topic)
             .is_some_and(|overrides| is_enabled(overrides, DISKLESS_ENABLE))
+    }
+
+    /// Returns true if the topic's remote logs keep their producer snapshots when all records are deleted.
+    #[must_use]
+    pub fn keeps_producers(&self, topic: TopicId) -> bool {
+        self.is_diskless(topic) && RequiredLevel::FOR_KEPT_PRODUCERS.is_met(self)
     }
 
     /// Returns the diskless topics, ordered by name.

@@ -14,8 +14,8 @@ use crate::image::Image;
 use crate::min_isr;
 use crate::mirror::MirrorImage;
 use crate::reassignment_keys::{ALL, CORDONED_LOG_DIRS};
-use crate::record::{ConfigResource, LevelRange, Record};
-use crate::remote::{REMOTE_STORAGE_ENABLE, RemoteImage};
+use crate::record::{ConfigResource, LevelRange, PartitionChanged, Record};
+use crate::remote::{REMOTE_STORAGE_ENABLE, RemoteImage, RemoteLog};
 use crate::snapshot::snapshot_records;
 use crate::tiering::pointer_records;
 use crate::wal::WalImage;
@@ -209,6 +209,12 @@ pub fn feature_update_records(image: &Image, name: &str, level: i16, controller_
             lease: None,
         }));
     }
+    if name == RequiredLevel::FOR_LAST_KNOWN_ELR.feature && level < RequiredLevel::FOR_LAST_KNOWN_ELR.level {
+        records.extend(last_known_elr_removals(image));
+    }
+    if name == RequiredLevel::FOR_KEPT_PRODUCERS.feature && level < RequiredLevel::FOR_KEPT_PRODUCERS.level {
+        records.extend(kept_producer_removals(image));
+    }
     if name == RequiredLevel::FOR_DISKLESS.feature && level < RequiredLevel::FOR_DISKLESS.level {
         records.extend(diskless::removal_records(&image.wal));
     }
@@ -219,6 +225,37 @@ pub fn feature_update_records(image: &Image, name: &str, level: i16, controller_
     let name = name.to_owned();
     records.push(Record::FeatureLevelSet { name, level });
     records
+}
+
+/// Without its last known ELR, a partition whose replicas have all crashed waits for every replica.
+fn last_known_elr_removals(image: &Image) -> impl Iterator<Item = Record> + '_ {
+    let affected = image
+        .partitions()
+        .filter(|(_, state)| !state.last_known_elr.is_empty());
+    affected.map(|(id, _)| {
+        Record::PartitionChanged(PartitionChanged {
+            last_known_elr: Some(Vec::new()),
+            ..PartitionChanged::new(id)
+        })
+    })
+}
+
+fn kept_producer_removals(image: &Image) -> Vec<Record> {
+    let affected = image
+        .remote
+        .logs
+        .iter()
+        .filter(|(_, log)| log.keeps_only_producers());
+    pointer_records(affected.map(|(id, log)| {
+        let emptied = RemoteLog {
+            version: image.next_offset,
+            segments: 0,
+            manifest: None,
+            packs: None,
+            ..*log
+        };
+        (*id, Some(emptied))
+    }))
 }
 
 fn config_record(resource: ConfigResource, key: &str, value: Option<String>) -> Record {

@@ -30,6 +30,7 @@ pub mod partition_index;
 pub mod principal;
 pub mod reassignment_keys;
 pub mod record;
+pub mod recovery_quorum;
 pub mod remote;
 pub mod replay;
 pub mod restart;

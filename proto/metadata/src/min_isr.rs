@@ -6,7 +6,7 @@
 use ids::BrokerId;
 
 use crate::feature::{ELIGIBLE_LEADER_REPLICAS, MIN_ISR_CONFIG};
-use crate::image::Image;
+use crate::image::{Image, Partition, Topic};
 use crate::record::{ConfigResource, Record};
 
 /// Returns the cluster-wide value, if one is set.
@@ -22,6 +22,18 @@ pub fn by_broker(image: &Image) -> impl Iterator<Item = (BrokerId, Option<u32>)>
         let overridden = dynamic(image, &ConfigResource::Broker(*id)).or_else(|| cluster_wide(image));
         (*id, overridden.or(broker.static_min_isr))
     })
+}
+
+/// Returns the highest value that a replica of the partition applies when it leads.
+#[must_use]
+pub fn highest_in_force(image: &Image, topic: &Topic, state: &Partition) -> usize {
+    let of_replicas = || {
+        let replicas = by_broker(image).filter(|(id, _)| state.replicas.contains(id));
+        replicas.filter_map(|(_, value)| value).max()
+    };
+    let configured = dynamic(image, &ConfigResource::Topic(topic.name.clone())).or_else(of_replicas);
+    let configured = usize::try_from(configured.unwrap_or(1)).unwrap_or(usize::MAX);
+    configured.min(state.replicas.len() - state.adding_replicas.len())
 }
 
 /// Returns the cluster-wide value that enabling the ELR writes, or `None` if the current one stays. `controller` is the

@@ -13,6 +13,9 @@ pub struct Partition {
     pub isr: Vec<BrokerId>,
     /// Eligible leader replicas: outside the ISR, but known to hold all committed data (R3.30).
     pub elr: Vec<BrokerId>,
+    /// The replicas that had all committed data until an unclean shutdown removed them from the ISR or the ELR. Each
+    /// still has that data unless it lost power. Empty while the ISR is large enough to commit more.
+    pub last_known_elr: Vec<BrokerId>,
     /// Kept while there is no leader (R3.16).
     pub last_known_leader: Option<BrokerId>,
     /// Being added by a reassignment.
@@ -82,6 +85,9 @@ pub struct LogReport {
     /// The partition's leader epoch at the time of the report.
     pub leader_epoch: LeaderEpoch,
     pub log_end: LogEndPosition,
+    /// The end of the log without its last leader epoch. `None` if the log has no epoch, or the broker runs an older
+    /// release.
+    pub before_last_epoch: Option<LogEndPosition>,
     /// The offset below which the broker knows that all records were committed, whether or not it has them.
     pub committed_end: i64,
 }

@@ -99,6 +99,8 @@ pub enum Record {
     },
     /// The term history. Only snapshots contain it; replay derives it from the batches.
     TermsListed(TermHistory),
+    /// Some of [`crate::rollback::RollbackImage::deleted_topics`]. Only snapshots contain it.
+    DeletedTopicsListed(Vec<TopicId>),
     /// The metadata was rolled back, and every counter continues at its floor, the metadata offset included.
     EpochsRaised {
         floor: Counters,
@@ -207,12 +209,14 @@ pub struct PartitionCreated {
 #[doc(alias = "PartitionChangeRecord")]
 pub struct PartitionChanged {
     pub partition: PartitionId,
-    /// The ISR. It may become empty only if the ELR is enabled (R3.17).
+    /// The ISR. Without the ELR, it becomes empty only after its last member has crashed (R3.17).
     pub isr: Option<Vec<BrokerId>>,
     /// `Some` increments the leader epoch, even if the leader stays the same (R3.2).
     pub leader: Option<LeaderChange>,
     /// The eligible leader replicas (R3.30).
     pub elr: Option<Vec<BrokerId>>,
+    /// See [`Partition::last_known_elr`].
+    pub last_known_elr: Option<Vec<BrokerId>>,
     /// The last known leader, kept while there is none (R3.16).
     pub last_known_leader: Option<Option<BrokerId>>,
     pub replicas: Option<Vec<BrokerId>>,
@@ -234,6 +238,7 @@ impl PartitionChanged {
             isr: None,
             leader: None,
             elr: None,
+            last_known_elr: None,
             last_known_leader: None,
             replicas: None,
             directories: None,

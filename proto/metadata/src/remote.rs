@@ -49,10 +49,18 @@ pub struct RemoteLog {
     pub segments: u32,
     /// No remote segment is newer than this timestamp.
     pub largest_timestamp: i64,
-    /// `None` if the remote log is empty.
+    /// `None` if the remote log is empty. A diskless partition keeps a manifest for its producer snapshot.
     pub manifest: Option<ObjectRef>,
     /// Set if the manifest and some of the segments are in packs. Only diskless partitions use packs.
     pub packs: Option<PackUsage>,
+}
+
+impl RemoteLog {
+    /// Returns true if every record has been deleted, and the manifest remains for the producer snapshot.
+    #[must_use]
+    pub fn keeps_only_producers(&self) -> bool {
+        self.manifest.is_some() && self.end <= self.start
+    }
 }
 
 /// The packs that a remote log depends on. A pack is an object that holds small objects of many partitions.

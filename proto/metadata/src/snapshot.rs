@@ -11,10 +11,11 @@ use std::collections::BTreeMap;
 use crate::diskless::wal_records;
 use crate::image::{Broker, Image, Topic};
 use crate::record::{BrokerRegistered, ConfigResource, PartitionCreated, Record};
+use crate::remote::COMMIT_CHANGES_MAX;
 use crate::replay::{ChangedKeys, ReplayError};
 use crate::security::SecurityImage;
 use crate::tiering::pointer_records;
-use ids::{BrokerEpoch, BrokerId, MetadataOffset, PartitionId, ProducerId, Term};
+use ids::{BrokerEpoch, BrokerId, MetadataOffset, PartitionId, ProducerId, Term, TopicId};
 
 /// The log position of a snapshot, which contains every record below `next_offset`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -155,7 +156,12 @@ fn rollback_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
             logs: logs.clone(),
         });
     let terms = (!image.terms.starts().is_empty()).then(|| Record::TermsListed(image.terms.clone()));
-    last.into_iter().chain(deferred).chain(terms)
+    let deleted: Vec<TopicId> = image.rollback.deleted_topics.iter().copied().collect();
+    let deleted: Vec<Record> = deleted
+        .chunks(COMMIT_CHANGES_MAX)
+        .map(|topics| Record::DeletedTopicsListed(topics.to_vec()))
+        .collect();
+    last.into_iter().chain(deferred).chain(deleted).chain(terms)
 }
 
 fn security_records(security: &SecurityImage) -> impl Iterator<Item = Record> + '_ {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ids::{MetadataOffset, PartitionId, TopicId};
+use ids::{MetadataOffset, PartitionId, PartitionIndex, TopicId};
 
 use crate::image::{Image, Topic};
 use crate::record::{ConfigResource, Record};
@@ -56,6 +56,20 @@ impl Image {
     #[must_use]
     pub fn is_remote_log_stale(&self, id: PartitionId) -> bool {
         self.predates_rollback(id, self.remote.log(id).version)
+    }
+
+    /// Returns true if retention and compaction of this topic wait for an operator after a rollback. The coordinators
+    /// depend on the compaction of the internal topics, which continues.
+    #[must_use]
+    pub fn is_retention_paused(&self, topic: TopicId) -> bool {
+        self.rollback.is_retention_paused()
+            && self.is_topic_from_before_rollback(topic)
+            && !INTERNAL_TOPICS.contains(&self.topics[&topic].name.as_str())
+    }
+
+    pub(crate) fn is_topic_from_before_rollback(&self, topic: TopicId) -> bool {
+        let index = PartitionIndex(0);
+        self.predates_rollback(PartitionId { topic, index }, MetadataOffset(0))
     }
 
     /// Returns true if both the partition and a fact about it, recorded at `offset`, are from before the last rollback.

@@ -15,6 +15,11 @@ impl From<(PartitionId, LogReport)> for v1::LogReport {
             last_epoch: report.log_end.last_epoch.map(|epoch| epoch.0),
             log_end: report.log_end.end_offset,
             committed_end: report.committed_end,
+            last_epoch_start: report.before_last_epoch.map(|position| position.end_offset),
+            previous_epoch: report
+                .before_last_epoch
+                .and_then(|position| position.last_epoch)
+                .map(|epoch| epoch.0),
         }
     }
 }
@@ -29,6 +34,10 @@ impl TryFrom<v1::LogReport> for (PartitionId, LogReport) {
                 last_epoch: message.last_epoch.map(LeaderEpoch),
                 end_offset: message.log_end,
             },
+            before_last_epoch: message.last_epoch_start.map(|end_offset| LogEndPosition {
+                last_epoch: message.previous_epoch.map(LeaderEpoch),
+                end_offset,
+            }),
             committed_end: message.committed_end,
         };
         Ok((parse_partition(&message.topic_id, message.partition)?, report))

@@ -86,6 +86,7 @@ impl From<&StoredLog> for v1::StoredLog {
             directory: stored.directory.to_string(),
             is_stray: stored.is_stray,
             has_remote_records: stored.has_remote_records,
+            size_bytes: stored.size_bytes,
             last_epoch: stored.log.last_epoch.map(|epoch| epoch.0),
             last_epoch_start: stored.log.last_epoch_start.0,
             log_end: stored.log.log_end.0,
@@ -104,6 +105,7 @@ impl TryFrom<v1::StoredLog> for StoredLog {
             topic_name: message.topic,
             is_stray: message.is_stray,
             has_remote_records: message.has_remote_records,
+            size_bytes: message.size_bytes,
             log: ReplicaLog {
                 last_epoch: message.last_epoch.map(LeaderEpoch),
                 last_epoch_start: Offset(message.last_epoch_start),

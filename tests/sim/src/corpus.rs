@@ -22,13 +22,19 @@ pub const CLEANER_MARKS: &[Mark] = &[
 /// Marks for upgrades and unclean elections, which dedicated runs must reach.
 pub const VERSION_MARKS: &[Mark] = &[
     Mark::BetterLogElected,
+    Mark::TruncatedRecordsKept,
     Mark::LevelRaised,
     Mark::LevelLowered,
     Mark::NewRecordWritten,
 ];
 
 /// Marks for metadata rollbacks, which dedicated runs must reach.
-pub const ROLLBACK_MARKS: &[Mark] = &[Mark::QuorumRecovered, Mark::VolumeRestored, Mark::TopicAdopted];
+pub const ROLLBACK_MARKS: &[Mark] = &[
+    Mark::QuorumRecovered,
+    Mark::VolumeRestored,
+    Mark::TopicAdopted,
+    Mark::RetentionResumed,
+];
 
 /// Marks for the consumer rebalance protocol, which dedicated runs must reach.
 pub const CONSUMER_GROUP_MARKS: &[Mark] = &[
@@ -88,6 +94,7 @@ pub const DISKLESS_MARKS: &[Mark] = &[
     Mark::CoordinatorReadRemote,
     Mark::AllDisksWiped,
     Mark::ClusterRestored,
+    Mark::ProducersKept,
 ];
 
 /// Marks for mirrors, which dedicated runs must reach.
@@ -106,6 +113,7 @@ pub const NOT_REQUIRED: &[Mark] = &[
     Mark::LogFullyTruncated,
     Mark::IsolatedUntilTimeout,
     Mark::DisklessTopicLost,
+    Mark::ManifestRebuilt,
 ];
 
 /// The names of the required marks that were not reached.

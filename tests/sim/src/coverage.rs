@@ -240,6 +240,16 @@ marks! {
     AllDisksWiped = "all_disks_wiped",
     /// The cluster continued from the object store alone.
     ClusterRestored = "cluster_restored",
+    /// A diskless partition stored its producers after all of its records were deleted.
+    ProducersKept = "producers_kept",
+    /// An operator rebuilt a manifest that a leader could not recover.
+    ManifestRebuilt = "manifest_rebuilt",
+    /// An operator resumed retention after a rollback.
+    RetentionResumed = "retention_resumed",
+    /// The replicas that had all committed records had crashed, and their logs were compared.
+    ElectedAfterCrashes = "elected_after_crashes",
+    /// A follower kept a copy of the committed records that it truncated.
+    TruncatedRecordsKept = "truncated_records_kept",
     /// A run ended early, because a rollback lost both the creation and the configuration of a diskless topic.
     DisklessTopicLost = "diskless_topic_lost",
     /// A mirror stopped a partition that its source had truncated.

@@ -302,6 +302,16 @@ pub enum Observation {
         partition: PartitionId,
         to: Offset,
     },
+    /// A follower is about to truncate its log.
+    Truncating {
+        partition: PartitionId,
+        /// The epoch of the leader that it follows.
+        leader_epoch: LeaderEpoch,
+        /// The offset and the leader epoch of each record that it removes.
+        records: Vec<(Offset, LeaderEpoch)>,
+        /// The follower copies them to a file first.
+        is_kept: bool,
+    },
     /// An acknowledged batch.
     Acknowledged {
         partition: PartitionId,

@@ -87,6 +87,11 @@ pub fn log_config(config: &Config, image: &Image, partition: PartitionId, topic:
             remote_log::remote_tier(image, partition, retention)
         });
     }
+    if image.is_retention_paused(partition.topic) {
+        log.retention_bytes = None;
+        log.compaction.min_lag_ms = u64::MAX;
+        log.compaction.max_lag_ms = None;
+    }
     if topic == SHARE_STATE_TOPIC {
         log.segment_bytes = log.segment_bytes.max(SHARE_STATE_SEGMENT_BYTES_MIN);
     }
@@ -123,6 +128,10 @@ pub fn tiered_topic_settings(config: &Config, image: &Image, topic: &str) -> Opt
         settings.segment_bytes = plan.segment_bytes;
         settings.dirty_ppm_min = log.compaction.min_dirty_ppm;
         settings.compaction_lag_max = log.compaction.max_lag_ms.map(Duration::from_millis);
+    }
+    let id = image.topic_names.get(topic);
+    if id.is_some_and(|id| image.is_retention_paused(*id)) {
+        settings = settings.with_retention_paused();
     }
     Some(settings)
 }

@@ -88,6 +88,8 @@ pub enum Event {
     ControllerMoved(Option<ControllerId>),
     /// The metadata stream reports a new active controller.
     ActiveControllerChanged(ControllerId),
+    /// The lanes have received the first metadata image, and start to open their logs.
+    MetadataPublished,
     /// Every lane has applied the metadata below this offset.
     Applied(MetadataOffset),
     /// A broker in controlled shutdown waits for this broker to apply that change (R1.25). Report the applied offset

@@ -109,6 +109,7 @@ pub struct BrokerLifecycle {
     state: BrokerState,
     session: ControllerSession,
     probe: ControllerProbe,
+    has_metadata: bool,
     applied: Option<MetadataOffset>,
     /// The failed log directories. `unreported_failure` has the time of a failure that is not reported yet.
     offline_directories: BTreeSet<DirectoryId>,
@@ -127,6 +128,7 @@ impl BrokerLifecycle {
             session: ControllerSession::new(now),
             probe: ControllerProbe::default(),
             config,
+            has_metadata: false,
             applied: None,
             offline_directories: BTreeSet::new(),
             full_directories: BTreeSet::new(),
@@ -203,6 +205,10 @@ impl BrokerLifecycle {
             Event::Rejected(refusal) => self.on_rejected(refusal, now),
             Event::HeartbeatResponse(response) => self.on_heartbeat_response(response, now),
             Event::RestartLeaseDenied(reason) => self.on_lease_denied(reason, now),
+            Event::MetadataPublished => {
+                self.has_metadata = true;
+                Vec::new()
+            }
             Event::Applied(offset) => {
                 self.applied = self.applied.max(Some(offset));
                 Vec::new()
@@ -344,6 +350,8 @@ impl BrokerLifecycle {
     fn on_rollback(&mut self, refusal: &LifecycleRefusal, now: Moment) -> Vec<Effect> {
         let must_rejoin = *refusal == LifecycleRefusal::RejoinRequired;
         match &mut self.state {
+            // The metadata can show this broker's registration although the response to it was lost. Its logs are then open.
+            _ if must_rejoin && self.has_metadata => self.stop(StopCause::Rejoin),
             BrokerState::Registering { deadline } => {
                 // The operator needs this broker's inventory, so it must not exit while it waits.
                 *deadline = now.after(self.config.registration_timeout);

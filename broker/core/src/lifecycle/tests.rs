@@ -112,6 +112,24 @@ enum Shutdown {
     Pending,
 }
 
+/// The response to the registration was lost, and the metadata showed it. The broker then rejoined with open logs, and with
+/// the metadata of the lost history.
+#[test]
+fn a_registering_broker_that_has_metadata_restarts_to_rejoin() {
+    let rejoin_required = || Event::Rejected(LifecycleRefusal::RejoinRequired);
+    let mut fixture = Fixture::start();
+    fixture.step(0, Event::Tick);
+    fixture.step(1, Event::SessionOpened);
+    let mut with_metadata = Fixture(fixture.0.clone());
+    with_metadata.step(2, Event::MetadataPublished);
+
+    fixture.step(3, rejoin_required());
+    with_metadata.step(3, rejoin_required());
+
+    assert!(matches!(fixture.0.state(), BrokerState::Registering { .. }));
+    assert_eq!(with_metadata.0.state(), &BrokerState::Stopped);
+}
+
 /// R1.10.
 #[test]
 fn a_broker_starts_step_by_step() {

@@ -77,6 +77,9 @@ pub fn replica_changes(
             .partition(**id)
             .is_some_and(|state| state.replicas.contains(&me))
     };
+    if before.rollback.is_retention_paused() != after.rollback.is_retention_paused() {
+        reconfigured.extend(after.lookup().assigned_to(me));
+    }
     reconfigured.extend(delta.remote_logs.keys().filter(is_local));
     let mut touched = changed_partitions(&delta, after, me);
     touched.extend(&reconfigured);

@@ -45,6 +45,7 @@ impl Controller {
                 isr: brokers.clone(),
                 elr: Vec::new(),
                 last_known_leader: None,
+                last_known_elr: Vec::new(),
                 last_unclean_epoch: None,
                 adding_replicas: Vec::new(),
                 removing_replicas: Vec::new(),

@@ -6,6 +6,9 @@
 //!                            └── offset map: newest of each key ─┘
 //!      └──── filter ─► output, a group of segments at a time ────┘
 //! ```
+//! A record is removed only if a later committed record has its key, a marker has aborted it, or it is a tombstone or a
+//! marker past its delete horizon. A pass that cannot read a batch replaces nothing from there on.
+//!
 //! The log's owner hands out a [`CleaningPass`] and continues. Any thread turns the pass into [`SegmentReplacement`]s.
 //! The owner applies them oldest first, so that a tombstone is removed only after the values before it. This module
 //! must not change the log itself, or sleep.

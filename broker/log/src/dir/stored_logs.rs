@@ -115,6 +115,15 @@ impl LogDir {
             .is_some_and(|first| Some(first.start) < first_segment)
     }
 
+    /// Returns the size of a log's segments, or 0 if they cannot be listed.
+    pub fn segment_bytes(&self, log: &PartitionDir) -> u64 {
+        let files = self.host.disk.list(&log.path).unwrap_or_default();
+        let segments = files
+            .iter()
+            .filter(|file| parse_file_name(&file.name, ".log").is_some());
+        segments.map(|file| file.size_bytes).sum()
+    }
+
     fn stored_epochs(&self, log: &PartitionDir) -> Vec<EpochEntry> {
         let text = read_text(&self.host, &log.path.join(EPOCH_CHECKPOINT))
             .ok()

@@ -77,7 +77,8 @@ impl Log {
         }
     }
 
-    /// Deletes the segments that the remote log has. The caller removes the files, as after retention.
+    /// Deletes the segments that the remote log has. The caller removes the files, as after retention. Only a pointer that
+    /// was committed since the last rollback proves that.
     ///
     /// # Errors
     /// I/O errors.

@@ -87,6 +87,21 @@ impl ReadView {
         )
     }
 
+    /// Returns the producer snapshot at `offset`, or `None` unless a segment starts there.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn producer_snapshot_at(&self, offset: Offset) -> Result<Option<Bytes>, LogFault> {
+        self.with_snapshot(|log| {
+            let index = log.segment_index(offset);
+            if log.segments[index].base != offset {
+                return Ok(None);
+            }
+            let producers = log.producers_before(index).map_err(ScanError::Fault)?;
+            Ok(Some(snapshot::encode(&producers).into()))
+        })
+    }
+
     /// Reads up to `max_bytes`, or one larger batch. Returns `None` unless `from` is in a segment that may be copied.
     ///
     /// # Errors

@@ -135,6 +135,7 @@ impl FutureLog {
         self.segments.values().map(|copied| u64::from(copied.size)).sum()
     }
 
+    /// Removes copies only. The original log stays complete until the move has ended.
     fn remove_stale_segments(&mut self, log: &LogSnapshot) -> Result<(), LogFault> {
         let is_stale = |base: &Offset, copied: &mut CopiedSegment| {
             !Arc::ptr_eq(&log.segments[log.segment_index(*base)], &copied.original)

@@ -17,6 +17,7 @@ mod excerpt;
 mod file_slice;
 mod full_scan;
 mod future_log;
+mod keep_truncated;
 mod leader_epoch_checkpoint;
 mod mirror;
 mod replace;
@@ -65,6 +66,7 @@ pub use self::excerpt::{ClosedSegment, LogExcerpt, LogTail};
 pub use self::file_slice::FileSlice;
 pub use self::full_scan::FullScan;
 pub use self::future_log::{CompletedCopy, CopyProgress, FutureLog};
+pub use self::keep_truncated::KeptTail;
 pub(crate) use self::leader_epoch_checkpoint::write_epochs;
 pub use self::mirror::mirrored_header;
 pub use self::replace::ReplacedFiles;
@@ -110,6 +112,8 @@ pub struct Log {
     sidecar_state: SidecarState,
     sync_state: Arc<SyncState>,
     cleaner_state: CleanerState,
+    /// False once a listing has found none, so that retention need not list the directory again.
+    may_have_truncated_files: bool,
     /// No empty batch is at or above this offset.
     empty_batches_below: Offset,
     /// The remaining renames of a segment replacement, in order. Empty unless a rename failed.
@@ -279,6 +283,7 @@ impl Log {
             sidecar_state: SidecarState::Trusted,
             sync_state: Arc::default(),
             cleaner_state: CleanerState::default(),
+            may_have_truncated_files: true,
             empty_batches_below: Offset::ZERO,
             pending_renames: VecDeque::new(),
             published: Arc::new(ArcSwap::from_pointee(snapshot)),

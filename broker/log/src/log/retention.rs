@@ -28,6 +28,9 @@ impl Log {
     /// segment. The files are only renamed; the caller removes the returned paths after `file.delete.delay.ms`. Nothing
     /// is deleted during a compaction pass. Local retention of a tiered log does not move the log start offset.
     ///
+    /// A segment is deleted only if it is below the log start offset, if it is committed and its own timestamps or size are
+    /// past a limit, or if the committed pointer has its records. While retention is paused, the config has no limits.
+    ///
     /// # Errors
     /// I/O errors. The log start offset may have moved all the same.
     pub fn delete_old_segments(&mut self, now: WallMs) -> Result<Vec<DeletedSegment>, LogFault> {

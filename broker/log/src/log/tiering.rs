@@ -21,7 +21,7 @@ use super::view::ReadView;
 use crate::errors::LogFault;
 use crate::files::{file_name, replace_unsynced};
 use crate::leader_epoch_cache::LeaderEpochCache;
-use crate::producer_state::snapshot;
+use crate::producer_state::{ProducerStateTable, snapshot};
 use crate::segment::Segment;
 
 /// The state with which a replica continues a remote log without copying its records.
@@ -36,7 +36,28 @@ pub struct RestartPoint {
     pub producer_snapshot: Bytes,
 }
 
+impl RestartPoint {
+    /// Returns the snapshot of a log without producers.
+    pub fn empty_producer_snapshot() -> Bytes {
+        snapshot::encode(&ProducerStateTable::default()).into()
+    }
+}
+
 impl ReadView {
+    /// Returns the offset up to which this log has the same records as a remote log with these epochs and this end.
+    pub fn common_end(&self, remote: &LeaderEpochCache, remote_end: Offset) -> Offset {
+        let log = self.current.load();
+        let end = log.bounds.log_end.min(remote_end);
+        let first = remote.entries().first().map_or(end, |entry| entry.start);
+        let starts = log.epochs.entries().iter().chain(remote.entries());
+        let diverging = starts
+            .map(|entry| entry.start.max(first).max(log.local_start()))
+            .filter(|start| {
+                *start < end && log.epochs.epoch_for_offset(*start) != remote.epoch_for_offset(*start)
+            });
+        diverging.min().unwrap_or(end)
+    }
+
     /// Returns true if a follower that fetches at `offset` must restart from the remote log. Either the records are
     /// remote, or this log has lost the leader epochs that would show whether the follower's last record diverges.
     pub fn is_moved_for_follower(&self, offset: Offset) -> bool {

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
-use wire::batch::{Batch, EndTxnMarker};
+use host::File;
+use wire::batch::{Batch, BatchHeader, EndTxnMarker, HEADER_SIZE};
 
 use super::segments::{LogLoader, SegmentRole};
 use crate::errors::LogFault;
 use crate::files::remove_if_exists;
 use crate::segment::{FileSizes, ReadAhead, ScanError, Segment};
+use crate::truncated::{FilePart, TruncatedFile, write_durably};
 use ids::Offset;
 
 /// The position at which a scan starts, and the state up to there.
@@ -50,8 +52,17 @@ impl LogLoader<'_> {
             corruption,
             has_aborts,
         } = self.scan(start, sizes.log)?;
-        if let Some((position, _)) = &corruption {
+        if let Some((position, reason)) = &corruption {
+            if role == SegmentRole::Durable {
+                // No crash explains this damage, and a truncation would remove every later segment.
+                return Err(LogFault::Corrupt {
+                    path: segment.log.path().to_owned(),
+                    position: *position,
+                    reason: reason.clone(),
+                });
+            }
             let file = segment.log.get()?;
+            self.keep_unless_torn(&*file, *position, sizes.log.into())?;
             file.set_len(*position)
                 .map_err(LogFault::io("truncate", segment.log.path()))?;
         }
@@ -64,6 +75,28 @@ impl LogLoader<'_> {
         }
         self.segments.push(segment);
         Ok(corruption.map(|(position, reason)| (u64::from(sizes.log) - position, reason)))
+    }
+
+    /// Copies the rest of a segment from the damage on, unless it is a single batch that a crash has left incomplete.
+    fn keep_unless_torn(&mut self, file: &dyn File, position: u64, end: u64) -> Result<(), LogFault> {
+        let size_bytes = end - position;
+        let mut header = [0; HEADER_SIZE];
+        let is_torn = file.read_exact_at(&mut header, position).is_err()
+            || header == [0; HEADER_SIZE]
+            || BatchHeader::parse(&header).is_ok_and(|header| size_bytes <= header.size() as u64);
+        if is_torn {
+            return Ok(());
+        }
+        let path = TruncatedFile::path_for(self.dir, self.log_end, self.now);
+        let rest = FilePart {
+            file,
+            position,
+            size_bytes,
+        };
+        if write_durably(&*self.host.disk, &path, &[rest])? {
+            self.report.truncated_files.push(path);
+        }
+        Ok(())
     }
 
     /// Indexes all batches up to the end or the first invalid batch.

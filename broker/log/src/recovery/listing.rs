@@ -68,6 +68,7 @@ pub(super) fn list_and_clean_up(host: &LogHost, dir: &Path) -> Result<DirListing
             .iter()
             .any(|suffix| name.ends_with(suffix))
         {
+            // The name records an earlier decision to delete, or marks a copy whose original is still in place.
             remove_if_exists(&*host.disk, &dir.join(name))?;
         }
         for suffix in [".log", ".index", ".timeindex", ".txnindex"] {
@@ -80,6 +81,7 @@ pub(super) fn list_and_clean_up(host: &LogHost, dir: &Path) -> Result<DirListing
     for (base, suffix) in by_suffix.keys() {
         let size = |suffix| by_suffix.get(&(*base, suffix)).copied();
         let Some(log) = size(".log") else {
+            // An index has no records.
             remove_if_exists(&*host.disk, &dir.join(file_name(*base, suffix)))?;
             continue;
         };

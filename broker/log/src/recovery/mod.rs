@@ -46,8 +46,7 @@ impl Log {
     ) -> Result<(Log, OpenReport), LogFault> {
         let listing = list_and_clean_up(host, dir)?;
         let epochs = read_text(host, &dir.join(EPOCH_CHECKPOINT))?.and_then(|t| checkpoint::parse_epochs(&t));
-        let topic = read_text(host, &dir.join(PARTITION_METADATA))?
-            .and_then(|t| checkpoint::parse_partition_metadata(&t));
+        let topic_id = read_topic_id(host, dir)?;
         let checksums = listing.read_txn_checksums(host, dir)?;
         let mut recovery = LogLoader {
             host,
@@ -60,6 +59,7 @@ impl Log {
             segments: Vec::new(),
             log_end: Offset::ZERO,
             report: OpenReport::default(),
+            now,
         };
         let checked_from = recovery.load_segments(&listing, options)?;
         let log_start = recovery.recover_log_start(options)?;
@@ -89,7 +89,7 @@ impl Log {
             host: host.clone(),
             dir: dir.to_owned(),
             config,
-            topic_id: topic,
+            topic_id,
             segments,
             active,
             bounds,
@@ -107,6 +107,11 @@ impl Log {
         log.publish(high_watermark, log.last_stable_offset(high_watermark));
         Ok((log, report))
     }
+}
+
+fn read_topic_id(host: &LogHost, dir: &Path) -> Result<Option<ids::TopicId>, LogFault> {
+    let text = read_text(host, &dir.join(PARTITION_METADATA))?;
+    Ok(text.and_then(|text| checkpoint::parse_partition_metadata(&text)))
 }
 
 fn active_roll_timestamp(segments: &[Arc<Segment>]) -> RollTimestamp {

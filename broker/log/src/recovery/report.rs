@@ -29,6 +29,8 @@ pub struct OpenReport {
     pub rebuilt_txn_indexes: u32,
     /// Set if a damaged tail was truncated.
     pub truncated_tail: Option<TruncatedTail>,
+    /// The files that keep the parts of that tail which may have intact batches.
+    pub truncated_files: Vec<PathBuf>,
     /// The new paths of files that had a segment's name but cannot belong to this log.
     pub stray_files: Vec<PathBuf>,
 }

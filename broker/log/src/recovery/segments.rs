@@ -13,6 +13,8 @@ use crate::leader_epoch_cache::{EpochChange, LeaderEpochCache};
 use crate::roll_markers::ROLL_MARKER;
 use crate::segment::txn_index_checkpoint::TxnIndexChecksums;
 use crate::segment::{FileSizes, ReadAhead, ScanError, Segment, find_end_offset, find_max_timestamp};
+use crate::truncated::TruncatedFile;
+use host::WallMs;
 use ids::{LeaderEpoch, Offset};
 
 /// A log that is being opened.
@@ -28,6 +30,7 @@ pub(super) struct LogLoader<'a> {
     pub segments: Vec<Arc<Segment>>,
     pub log_end: Offset,
     pub report: OpenReport,
+    pub now: WallMs,
 }
 
 /// The position of a segment in its log, which determines how later startups treat it.
@@ -284,7 +287,8 @@ impl LogLoader<'_> {
         }
     }
 
-    /// Deletes the segments after a damaged one, and reports what was lost.
+    /// Removes the segments after a damaged one from the log, and reports what was lost. Their batches may be intact and
+    /// committed, so the files are renamed and kept.
     fn truncate_segments(
         &mut self,
         later: &[Offset],
@@ -294,7 +298,11 @@ impl LogLoader<'_> {
     ) -> Result<(), LogFault> {
         // Remove the newest segment first, so that a crash midway leaves no gap.
         for base in later.iter().rev() {
-            removed_bytes += u64::from(listing.segments[base].0.log);
+            let size_bytes = listing.segments[base].0.log;
+            removed_bytes += u64::from(size_bytes);
+            if 0 < size_bytes {
+                self.keep_segment(*base)?;
+            }
             for path in Segment::paths(self.dir, *base) {
                 remove_if_exists(&*self.host.disk, &path)?;
             }
@@ -304,6 +312,23 @@ impl LogLoader<'_> {
             removed_bytes,
             reason,
         });
+        Ok(())
+    }
+
+    fn keep_segment(&mut self, base: Offset) -> Result<(), LogFault> {
+        let path = self.dir.join(file_name(base, ".log"));
+        let kept = TruncatedFile::path_for(self.dir, base, self.now);
+        match self
+            .host
+            .disk
+            .rename(&path, &kept)
+            .map_err(LogFault::io("rename", &path))
+        {
+            Ok(()) => self.report.truncated_files.push(kept),
+            // A new name needs space, and the log must open on a full disk too.
+            Err(fault) if fault.is_retriable() => {}
+            Err(fault) => return Err(fault),
+        }
         Ok(())
     }
 }

@@ -89,6 +89,7 @@ fn scan_end_offset(host: &LogHost, path: &Path, base: Offset) -> Result<Option<O
     BatchScanner::new(file, path.to_owned(), 0, size, ReadAhead::Small).end(base)
 }
 
+/// Removes the segments whose offsets a complete `.swap` file covers.
 fn remove_old(
     host: &LogHost,
     dir: &Path,

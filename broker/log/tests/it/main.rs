@@ -8,6 +8,7 @@ mod exhaustion;
 mod failed_sync;
 mod interrupted_recovery;
 mod kafka_files;
+mod kept_records;
 mod mirror;
 mod producers;
 mod readers;

@@ -9,8 +9,6 @@ use crate::format::{FormatError, StoreIdentity};
 use crate::keys::IDENTITY;
 use crate::step::{Outcome, StoreRequest};
 
-const IDENTITY_BYTES_MAX: u64 = 64 * 1024;
-
 #[derive(Debug, Default)]
 pub(super) struct IdentityCheck {
     /// The result of the last read.
@@ -35,7 +33,7 @@ impl IdentityCheck {
                 self.was_attached = is_attached;
                 Ok(CollectorStep::Store(StoreRequest::Get {
                     key,
-                    range: 0..IDENTITY_BYTES_MAX,
+                    range: 0..StoreIdentity::BYTES_MAX,
                 }))
             }
             Some(Err(FormatError::Missing)) if !is_attached => {

@@ -14,7 +14,7 @@ mod wals;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ids::{BrokerId, Moment};
+use ids::{BrokerId, MetadataOffset, Moment};
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::remote::{AttachedStore, RemoteChange};
@@ -24,7 +24,7 @@ pub use self::context::{ClusterName, CollectorContext, CollectorStep};
 use self::identity::IdentityCheck;
 use self::packs::PackSweep;
 use self::schedule::CopySchedule;
-use self::topics::TopicSweep;
+use self::topics::{TopicSweep, kept_below};
 use self::wals::WalSweep;
 use crate::keys::{METADATA, metadata_copy, parse_metadata_copy};
 use crate::mutants::{self, Mutant};
@@ -250,7 +250,7 @@ impl Collector {
             Some(_) => return Err(never),
             None => {}
         }
-        if let Some(request) = self.old_copies_request(store) {
+        if let Some(request) = self.old_copies_request(ctx.image, store) {
             return Ok((InFlight::OldCopies, CollectorStep::Store(request)));
         }
         if let Some(request) = self.wals_request(ctx) {
@@ -321,11 +321,12 @@ impl Collector {
             .next_request(ctx.image)
     }
 
-    fn old_copies_request(&mut self, store: AttachedStore) -> Option<StoreRequest> {
+    /// A copy is deleted once the controller has committed a newer one.
+    fn old_copies_request(&mut self, image: &Image, store: AttachedStore) -> Option<StoreRequest> {
         match &mut self.old_copies {
             OldCopies::Unlisted => Some(StoreRequest::List {
                 prefix: METADATA.to_owned(),
-                after: None,
+                after: kept_below(image).map(|offset| metadata_copy(MetadataOffset(offset.0 - 1))),
                 limit: self.settings.request_keys,
             }),
             OldCopies::Listed(keys) => {

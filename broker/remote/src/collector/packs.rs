@@ -14,7 +14,7 @@ use metadata::remote::RemoteChange;
 use metadata::wal::{WalImage, WalRequest};
 
 use super::context::CollectorStep;
-use super::topics::rollback_floor;
+use super::topics::{kept_below, rollback_floor};
 use crate::keys::{PACKS, parse_pack};
 use crate::settings::RemoteSettings;
 use crate::step::{Outcome, StoreRequest};
@@ -94,7 +94,7 @@ impl PackSweep {
         if self.must_list && self.deletable_at <= now {
             return Ok(CollectorStep::Store(StoreRequest::List {
                 prefix: PACKS.to_owned(),
-                after: None,
+                after: kept_below(image).map(|offset| format!("{PACKS}{:020}", offset.0)),
                 limit: self.settings.request_keys,
             }));
         }

@@ -2,7 +2,7 @@
 //!
 //! A topic is deleted if an image lacks it although an object of it was written before that image. After a metadata
 //! rollback the topic may instead be one that was not adopted. Its objects are then kept, as its local logs are. A topic
-//! that survived the rollback has written a manifest since.
+//! that survived the rollback is listed as deleted in the metadata, or has an object that was written since.
 
 use std::sync::Arc;
 
@@ -78,7 +78,8 @@ impl TopicSweep {
         self.listed_to = keys.last().filter(|_| self.request_keys <= keys.len()).cloned();
         let written_at = |key: &String| ObjectName::parse(key).map(|name| name.id.written_at);
         keys.retain(|key| written_at(key).is_some_and(|at| at <= self.image.next_offset));
-        if self.is_deletable {
+        let topic = self.topics.as_ref().and_then(|topics| topics.last());
+        if self.is_deletable || topic.is_some_and(|id| self.image.rollback.deleted_topics.contains(id)) {
             self.to_delete = keys;
         } else if keys
             .iter()
@@ -96,4 +97,11 @@ impl TopicSweep {
 
 pub(super) fn rollback_floor(image: &Image) -> Option<MetadataOffset> {
     image.rollback.last.map(|it| it.floor.next_offset)
+}
+
+/// Returns the offset below which packs, WALs and metadata copies are kept, because retention is paused. They may have
+/// topics that the rollback has lost.
+pub(super) fn kept_below(image: &Image) -> Option<MetadataOffset> {
+    let paused = image.rollback.last.filter(|last| last.is_retention_paused);
+    paused.map(|last| last.floor.next_offset)
 }

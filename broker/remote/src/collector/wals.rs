@@ -7,7 +7,7 @@ use std::sync::Arc;
 use ids::MetadataOffset;
 use metadata::image::Image;
 
-use super::topics::rollback_floor;
+use super::topics::{kept_below, rollback_floor};
 use crate::keys::{WAL, parse_wal_object};
 use crate::mutants::{self, Mutant};
 use crate::step::{Outcome, StoreRequest};
@@ -26,8 +26,11 @@ pub(super) struct WalSweep {
 
 impl WalSweep {
     pub(super) fn new(image: Arc<Image>, request_keys: usize) -> Self {
-        let lost_below =
-            rollback_floor(&image).filter(|_| image.diskless_partitions().any(|id| image.has_lost_wals(id)));
+        let lost_below = if image.diskless_partitions().any(|id| image.has_lost_wals(id)) {
+            rollback_floor(&image)
+        } else {
+            kept_below(&image)
+        };
         Self {
             image,
             lost_below,

@@ -18,6 +18,8 @@ pub enum FormatError {
     Damaged,
     #[error("has format version {0}, which needs a newer release")]
     UnknownVersion(u16),
+    #[error("has records that the leader's log lacks")]
+    NotInLocalLog,
 }
 
 impl From<TryGetError> for FormatError {

@@ -21,6 +21,9 @@ pub struct StoreIdentity {
 }
 
 impl StoreIdentity {
+    /// More than the object ever has.
+    pub const BYTES_MAX: u64 = 64 * 1024;
+
     /// Encodes the object.
     pub fn encode(&self) -> Bytes {
         frame::encode(MAGIC, |out| {

@@ -16,7 +16,7 @@ use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes};
 use ids::{LeaderEpoch, MetadataOffset, Offset};
-use metadata::remote::{ObjectId, ObjectRef, PackPosition};
+use metadata::remote::{ObjectId, ObjectRef, PackPosition, RemoteLog};
 use partition_log::{EpochEntry, LeaderEpochCache};
 
 use super::frame::{
@@ -91,6 +91,33 @@ impl Manifest {
     /// Returns the totals of the whole remote log, or `None` if it is empty.
     pub fn summary(&self) -> Option<Summary> {
         self.summaries().reduce(Summary::followed_by)
+    }
+
+    /// Adds a segment that starts where the remote log ends.
+    pub(crate) fn push(&mut self, entry: SegmentEntry, epochs: &LeaderEpochCache) {
+        self.segments.push(entry);
+        for epoch in epochs.entries() {
+            if self.epochs.latest() < Some(epoch.epoch) {
+                let _ = self.epochs.assign(epoch.epoch, epoch.start);
+            }
+        }
+    }
+
+    /// Removes the leader epochs outside the segments, and returns the pointer to this manifest, without its version and
+    /// its object. Returns `None` if there is no segment.
+    pub(crate) fn finish(&mut self, log_start: Offset) -> Option<RemoteLog> {
+        let summary = self.summary()?;
+        let _ = self.epochs.truncate_from_start(summary.start);
+        let _ = self.epochs.truncate_from_end(summary.end);
+        Some(RemoteLog {
+            start: log_start.max(summary.start),
+            end: summary.end,
+            last_epoch: self.epochs.latest(),
+            size_bytes: summary.size_bytes,
+            segments: summary.segments,
+            largest_timestamp: summary.largest_timestamp,
+            ..RemoteLog::default()
+        })
     }
 
     pub(crate) fn summaries(&self) -> impl Iterator<Item = Summary> + Clone {

@@ -1,10 +1,12 @@
 //! A pack: small segments and manifests of many diskless partitions in one object.
 //!
 //! ```text
-//! size of the directory u32 | "MRPK": list of manifests | the items, each exactly as its own object would be
-//! manifest: topic ID | partition i32 | object ID | position after the directory u32 | size u32
+//! size of the directory u32 | "MRPK": list of manifests | size u32 | "MRPL": list of segments |
+//! the items, each exactly as its own object would be
+//! manifest or segment: topic ID | partition i32 | object ID | position after the directory u32 | size u32
 //! ```
-//! Pointers and manifests have the positions of the items. Only the recovery from a metadata rollback reads the directory.
+//! Pointers and manifests have the positions of the items. Only the recovery from a metadata rollback reads the directory,
+//! and only the rebuild of a manifest reads the list of segments. Earlier releases neither write nor notice that list.
 
 use bytes::{Buf, BufMut, Bytes};
 use ids::PartitionId;
@@ -14,6 +16,7 @@ use super::frame::{self, FormatError, get_id, get_partition, put_id, put_partiti
 use crate::keys::{ObjectKind, ObjectName};
 
 const MAGIC: &[u8; 4] = b"MRPK";
+const SEGMENTS_MAGIC: &[u8; 4] = b"MRPL";
 
 /// A segment or a manifest that waits for its pack.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,6 +34,9 @@ pub struct PackedManifest {
     pub position: PackPosition,
 }
 
+/// A segment in a pack, which is listed like a manifest.
+pub type PackedSegment = PackedManifest;
+
 /// The manifests in one pack.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PackDirectory(pub Vec<PackedManifest>);
@@ -45,24 +51,52 @@ impl PackItem {
         let starts = items.iter().scan(0, |end, item| {
             Some(std::mem::replace(end, *end + item.size_bytes()))
         });
-        let is_manifest = |(item, _): &(&Self, u32)| item.name.kind == ObjectKind::Manifest;
-        let manifests: Vec<_> = items.iter().zip(starts.clone()).filter(is_manifest).collect();
-        let directory = frame::encode_directory(MAGIC, &manifests, |(item, start), out| {
-            put_partition(item.partition, out);
-            put_id(item.name.id, out);
-            out.put_u32(*start);
-            out.put_u32(item.size_bytes());
-        });
-        let positions = starts.map(|start| PackPosition {
+        let placed: Vec<(&Self, u32)> = items.iter().zip(starts).collect();
+        // The size of a list does not depend on the positions in it.
+        let list_bytes = encode_list(SEGMENTS_MAGIC, ObjectKind::Segment, &placed, 0).len() as u32;
+        let directory = encode_list(MAGIC, ObjectKind::Manifest, &placed, list_bytes);
+        let segments = encode_list(SEGMENTS_MAGIC, ObjectKind::Segment, &placed, list_bytes);
+        let positions = placed.iter().map(|(_, start)| PackPosition {
             pack,
-            position: directory.len() as u32 + start,
+            position: directory.len() as u32 + list_bytes + start,
         });
         let positions = positions.collect();
-        let parts = [directory]
+        let parts = [directory, segments]
             .into_iter()
             .chain(items.into_iter().flat_map(|item| item.parts));
         (parts.collect(), positions)
     }
+}
+
+/// Lists the items of one kind. The first item is `shift` bytes after the directory.
+fn encode_list(magic: &[u8; 4], kind: ObjectKind, placed: &[(&PackItem, u32)], shift: u32) -> Bytes {
+    let listed: Vec<_> = placed.iter().filter(|(item, _)| item.name.kind == kind).collect();
+    frame::encode_directory(magic, &listed, |(item, start), out| {
+        put_partition(item.partition, out);
+        put_id(item.name.id, out);
+        out.put_u32(shift + start);
+        out.put_u32(item.size_bytes());
+    })
+}
+
+fn decode_list(
+    magic: &[u8; 4],
+    list: &[u8],
+    pack: ObjectId,
+    directory_bytes: u64,
+) -> Result<Vec<PackedManifest>, FormatError> {
+    frame::decode_directory(magic, list, |body| {
+        let partition = get_partition(body)?;
+        let id = get_id(body)?;
+        let position = directory_bytes + u64::from(body.try_get_u32()?);
+        let position = position.try_into().map_err(|_| FormatError::Damaged)?;
+        let size_bytes = body.try_get_u32()?;
+        Ok(PackedManifest {
+            partition,
+            object: ObjectRef { id, size_bytes },
+            position: PackPosition { pack, position },
+        })
+    })
 }
 
 impl PackDirectory {
@@ -71,19 +105,25 @@ impl PackDirectory {
     /// # Errors
     /// It is damaged or has an unknown version.
     pub fn decode(pack: ObjectId, start: &[u8]) -> Result<Self, FormatError> {
-        let manifests = frame::decode_directory(MAGIC, start, |body| {
-            let (partition, id) = (get_partition(body)?, get_id(body)?);
-            let position = frame::directory_bytes(start) + u64::from(body.try_get_u32()?);
-            let (position, size_bytes) = (
-                position.try_into().map_err(|_| FormatError::Damaged)?,
-                body.try_get_u32()?,
-            );
-            Ok(PackedManifest {
-                partition,
-                object: ObjectRef { id, size_bytes },
-                position: PackPosition { pack, position },
-            })
-        });
-        manifests.map(Self)
+        decode_list(MAGIC, start, pack, frame::directory_bytes(start)).map(Self)
     }
+
+    /// Returns how many bytes from the start of a pack its two lists take, as far as `start` tells.
+    pub(crate) fn lists_bytes(start: &[u8]) -> u64 {
+        let directory_bytes = frame::directory_bytes(start);
+        directory_bytes + segment_list(start).map_or(8, frame::directory_bytes)
+    }
+
+    /// Decodes the list of segments. It is empty in the packs of earlier releases.
+    pub(crate) fn decode_segments(pack: ObjectId, start: &[u8]) -> Result<Vec<PackedSegment>, FormatError> {
+        match segment_list(start) {
+            Some(list) => decode_list(SEGMENTS_MAGIC, list, pack, frame::directory_bytes(start)),
+            None => Ok(Vec::new()),
+        }
+    }
+}
+
+fn segment_list(start: &[u8]) -> Option<&[u8]> {
+    let list = start.get(usize::try_from(frame::directory_bytes(start)).ok()?..)?;
+    list.get(4..)?.starts_with(SEGMENTS_MAGIC).then_some(list)
 }

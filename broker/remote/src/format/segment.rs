@@ -15,7 +15,7 @@ use partition_log::AbortedTxn;
 use super::frame::{self, Decoded, FormatError, get_list, get_offset, put_list, require};
 use super::manifest::Summary;
 
-const INDEX_MAGIC: &[u8; 4] = b"MRIX";
+pub(super) const INDEX_MAGIC: &[u8; 4] = b"MRIX";
 const SNAPSHOT_MAGIC: &[u8; 4] = b"MRPS";
 
 /// The index of a remote segment.
@@ -62,6 +62,19 @@ impl Chunk {
 }
 
 impl SegmentIndex {
+    /// Returns the size of the encoded index with which `bytes` start.
+    pub(super) fn encoded_size(bytes: &[u8]) -> Decoded<usize> {
+        // The magic and the version come first, and the checksum last.
+        let mut size: usize = 6;
+        for item_bytes in [24, 32] {
+            let count = bytes.get(size..).ok_or(FormatError::Damaged)?.try_get_u32()?;
+            size = (count as usize)
+                .saturating_mul(item_bytes)
+                .saturating_add(size + 4);
+        }
+        Ok(size.saturating_add(4))
+    }
+
     /// Returns false if this is the index of another segment.
     pub(crate) fn matches(&self, segment: &Summary) -> bool {
         match self.chunks.last() {

@@ -52,6 +52,19 @@ impl SegmentParts {
         }
     }
 
+    /// Returns a segment that has no records, and only holds the producer snapshot at its end.
+    pub(crate) fn without_records(offsets: Range<Offset>, producer_snapshot: Bytes) -> Self {
+        let excerpt = LogExcerpt {
+            offsets,
+            batches: Bytes::new(),
+            largest_timestamp: -1,
+            aborted: Vec::new(),
+            epochs: Default::default(),
+            producer_snapshot,
+        };
+        Self::from_excerpt(&excerpt, 0)
+    }
+
     /// Verifies every byte of a downloaded segment.
     pub(crate) fn decode(entry: &SegmentEntry, object: &Bytes) -> Decoded<Self> {
         let part = |range: Range<u64>| {

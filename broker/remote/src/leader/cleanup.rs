@@ -2,15 +2,15 @@
 //!
 //! An object may be deleted when a pointer does not name it although it was written before that pointer's version. Only
 //! its writer could still commit it, and that is either this leader or a fenced one. The deletion then waits for readers,
-//! and for a metadata copy that has the pointer.
+//! and for a metadata copy that has the pointer. A sweep also reports an object that the pointer names and the store lacks.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use ids::{MetadataOffset, Moment};
+use ids::{MetadataOffset, Moment, Offset};
 
 use super::context::LeaderContext;
-use crate::cache::RemoteError;
-use crate::format::{CopiedSegment, PageEntry, SegmentEntry};
+use crate::cache::{RemoteError, UnreadableObject};
+use crate::format::{CopiedSegment, FormatError, PageEntry, SegmentEntry};
 use crate::keys::{ObjectKind, ObjectName};
 use crate::mutants::{self, Mutant};
 use crate::settings::RemoteSettings;
@@ -36,6 +36,8 @@ struct Sweep {
     /// When the last reader of an older pointer has finished.
     deletable_at: Moment,
     named: BTreeSet<ObjectName>,
+    /// The remote log's own objects that were not listed yet, each with the offset after its records.
+    unseen: BTreeMap<ObjectName, Offset>,
     unread_pages: Vec<PageEntry>,
     listed_to: Option<String>,
 }
@@ -49,6 +51,10 @@ pub(super) struct Cleanup {
     sweep: Option<Sweep>,
     sweep_at: Moment,
     paused_until: Moment,
+    /// The objects that the last sweep has not found, until the task has looked at them.
+    unseen: Option<BTreeMap<ObjectName, Offset>>,
+    /// A missing object, and the offset after its records.
+    missing: Option<(UnreadableObject, Offset)>,
     /// The next sweep needs a pointer with at least this version, which rules out a commit of what it finds.
     pub required_version: MetadataOffset,
 }
@@ -63,6 +69,8 @@ impl Cleanup {
             // The previous leader's last uploads arrive meanwhile.
             sweep_at: now.after(settings.delete_delay),
             paused_until: now,
+            unseen: None,
+            missing: None,
             required_version: MetadataOffset(0),
         }
     }
@@ -73,6 +81,11 @@ impl Cleanup {
 
     /// Queues the objects that the commit of `version` has dropped.
     pub(super) fn add(&mut self, names: Vec<ObjectName>, version: MetadataOffset, now: Moment) {
+        if let Some(sweep) = &mut self.sweep {
+            for name in &names {
+                sweep.unseen.remove(name);
+            }
+        }
         if self.free_places() < names.len() {
             return self.request_sweep(now);
         }
@@ -82,6 +95,30 @@ impl Cleanup {
             version,
             due_at,
         }));
+    }
+
+    pub(super) fn missing(&self) -> Option<&UnreadableObject> {
+        self.missing.as_ref().map(|(object, _)| object)
+    }
+
+    fn update_missing(&mut self, ctx: &LeaderContext<'_>) {
+        let log_start = ctx.log_start();
+        self.missing.take_if(|(_, end)| *end <= log_start);
+        let Some(unseen) = self.unseen.take() else {
+            return;
+        };
+        let live = unseen.into_iter().find(|(_, end)| log_start < *end);
+        self.missing = live.map(|(name, end)| {
+            let object = UnreadableObject {
+                key: name.key(ctx.partition),
+                reason: FormatError::Missing,
+            };
+            (object, end)
+        });
+        if self.missing.is_some() {
+            // The next sweep notices when the object is restored.
+            self.request_sweep(ctx.now);
+        }
     }
 
     pub(super) fn queued_segments(&self) -> usize {
@@ -112,6 +149,7 @@ impl Cleanup {
         ctx: &mut LeaderContext<'_>,
         staged: [&[CopiedSegment]; 3],
     ) -> Option<StoreRequest> {
+        self.update_missing(ctx);
         if ctx.now < self.paused_until {
             return None;
         }
@@ -153,13 +191,8 @@ impl Cleanup {
             return Ok(None);
         };
         while let Some(entry) = sweep.unread_pages.last() {
-            sweep.named.extend(
-                ctx.reader()
-                    .page(entry)?
-                    .live_segments(entry)
-                    .iter()
-                    .map(segment_name),
-            );
+            let entry = *entry;
+            sweep.add_segments(ctx.reader().page(&entry)?.live_segments(&entry));
             sweep.unread_pages.pop();
         }
         Ok(has_room.then(|| ctx.list_request(sweep.listed_to.clone())))
@@ -178,8 +211,11 @@ impl Cleanup {
             return;
         };
         let queued: BTreeSet<_> = self.queue.iter().map(|it| it.name).collect();
-        let names = keys.iter().filter_map(|key| ObjectName::parse(key));
-        for name in names.filter(|name| !sweep.named.contains(name) && !queued.contains(name)) {
+        for name in keys.iter().filter_map(|key| ObjectName::parse(key)) {
+            sweep.unseen.remove(&name);
+            if sweep.named.contains(&name) || queued.contains(&name) {
+                continue;
+            }
             if name.id.written_at <= sweep.version || mutants::is_selected(Mutant::SweepDeletesNewerObjects) {
                 self.queue.push_back(Garbage {
                     name,
@@ -194,6 +230,8 @@ impl Cleanup {
         if self.settings.request_keys <= keys.len() {
             sweep.listed_to = keys.pop();
             self.sweep = Some(sweep);
+        } else {
+            self.unseen = Some(sweep.unseen);
         }
     }
 }
@@ -201,27 +239,39 @@ impl Cleanup {
 impl Sweep {
     fn start(ctx: &mut LeaderContext<'_>, staged: [&[CopiedSegment]; 3]) -> Result<Self, RemoteError> {
         let manifest = ctx.reader().manifest()?;
-        let segments = manifest
-            .segments
-            .iter()
-            .chain(staged.into_iter().flatten().map(|it| &it.entry))
-            .map(segment_name);
-        let pages = manifest
-            .pages
-            .iter()
-            .map(|it| ObjectKind::Page.named(it.object.id));
-        Ok(Self {
+        let staged = staged
+            .into_iter()
+            .flatten()
+            .map(|copied| segment_name(&copied.entry));
+        let mut sweep = Self {
             version: ctx.log().version,
             started_at: ctx.image.next_offset,
             deletable_at: ctx.now.after(ctx.settings().delete_delay),
-            named: segments
-                .chain(pages)
-                .chain(ctx.log().manifest.map(|it| ObjectKind::Manifest.named(it.id)))
-                .collect(),
+            named: staged.collect(),
+            unseen: BTreeMap::new(),
             // The oldest page is read first, before retention can drop it.
             unread_pages: manifest.pages.iter().rev().copied().collect(),
             listed_to: None,
-        })
+        };
+        sweep.add_segments(&manifest.segments);
+        for page in &manifest.pages {
+            sweep.add(ObjectKind::Page.named(page.object.id), page.summary.end);
+        }
+        if let (Some(object), None) = (ctx.log().manifest, ctx.log().packs) {
+            sweep.add(ObjectKind::Manifest.named(object.id), ctx.log().end);
+        }
+        Ok(sweep)
+    }
+
+    fn add_segments(&mut self, segments: &[SegmentEntry]) {
+        for segment in segments.iter().filter(|segment| segment.packed.is_none()) {
+            self.add(segment_name(segment), segment.summary.end);
+        }
+    }
+
+    fn add(&mut self, name: ObjectName, end: Offset) {
+        self.named.insert(name);
+        self.unseen.insert(name, end);
     }
 }
 

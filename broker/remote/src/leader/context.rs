@@ -8,8 +8,8 @@ use metadata::remote::{ObjectId, RemoteChange, RemoteLog};
 use partition_log::{LeaderEpochCache, RestartPoint};
 
 use super::compaction_step::CompactionStep;
-use crate::cache::{RemoteCache, UnreadableObject};
-use crate::format::{CopyJob, PackItem};
+use crate::cache::{RemoteCache, RemoteError, UnreadableObject};
+use crate::format::{CopyJob, Manifest, PackItem};
 use crate::keys::partition_prefix;
 use crate::pack_catalog::PackCatalog;
 use crate::reader::RemoteReader;
@@ -49,6 +49,10 @@ pub enum LeaderStep {
     Copy(CopyJob),
     /// Only read the excerpt. The outcome is `Excerpt`, or `Rejected` if there is none.
     Read(CopyJob),
+    /// Report [`partition_log::ReadView::producer_snapshot_at`] as `Read`.
+    ReadProducers(Offset),
+    /// Execute [`crate::LogCommand::Roll`], because the log start offset is within the active segment.
+    Roll,
     /// Add the item to the [`crate::PackQueue`]. The outcome is `Packed` or `Failed`.
     Pack(PackItem),
     Store(StoreRequest),
@@ -92,6 +96,24 @@ impl LeaderContext<'_> {
 
     pub(super) fn is_diskless(&self) -> bool {
         self.image.is_diskless(self.partition.topic)
+    }
+
+    pub(super) fn keeps_producers(&self) -> bool {
+        self.image.keeps_producers(self.partition.topic)
+    }
+
+    /// Returns true if every remote record is deleted, and the remote log must still end with a producer snapshot.
+    pub(super) fn has_only_producers(&self) -> bool {
+        self.keeps_producers() && self.log().end <= self.log_start()
+    }
+
+    /// Returns the manifest that new segments are added to. One that has no live record is not needed, so that deleting
+    /// the records also repairs a partition whose manifest is lost.
+    pub(super) fn live_manifest(&mut self) -> Result<Arc<Manifest>, RemoteError> {
+        if self.has_only_producers() {
+            return Ok(Arc::default());
+        }
+        self.reader().manifest()
     }
 
     pub(super) fn copy_job(&mut self, from: Offset) -> CopyJob {

@@ -68,7 +68,7 @@ impl Copier {
         if !ctx.is_diskless() || u64::from(settings.item_bytes_max) <= tail.size_bytes {
             return Ok(false);
         }
-        let manifest = ctx.reader().manifest()?;
+        let manifest = ctx.live_manifest()?;
         let entries = manifest
             .segments
             .iter()

@@ -18,7 +18,7 @@ use crate::step::{Outcome, StoreRequest};
 /// A merge needs one permit for each such part of a full remote segment that it holds in memory.
 const PERMITS_PER_SEGMENT: u64 = 4;
 /// The permits of a broker: enough for two full segments, or for eight small merges.
-const PERMITS_MAX: usize = 8;
+pub(super) const PERMITS_MAX: usize = 8;
 const DOWNLOADS_PER_PERMIT: usize = 2;
 /// An internal topic merges after this fraction of the usual number of segments, because a coordinator loads all of them.
 const INTERNAL_TOPIC_DIVISOR: usize = 8;
@@ -30,6 +30,8 @@ pub(super) struct Merger {
     /// The oldest pack of the pointer, and when this leader first saw it there.
     oldest_pack: Option<(MetadataOffset, Moment)>,
     paused_until: Moment,
+    /// The next merge does not wait for the merge interval.
+    pub is_urgent: bool,
     pub problem: Option<UnreadableObject>,
 }
 
@@ -102,7 +104,11 @@ impl Merger {
     /// Returns false if the upload has failed.
     pub(super) fn complete(&mut self, outcome: Outcome, settings: &RemoteSettings, now: Moment) -> bool {
         match (&mut self.merge, outcome) {
-            (Some(merge), Outcome::Done) => (merge.permits, self.problem) = (Vec::new(), None),
+            (Some(merge), Outcome::Done) => {
+                merge.permits.clear();
+                self.problem = None;
+                self.is_urgent = false;
+            }
             (Some(merge), Outcome::Excerpt(excerpt)) => {
                 merge.on_local_read(SegmentParts::from_excerpt(&excerpt, settings.chunk_bytes))
             }
@@ -131,7 +137,7 @@ impl Merger {
             return Ok(None);
         };
         let can_grow = last.summary.end == ctx.log().end && run.len() < segments_max(ctx);
-        if can_grow && ctx.now.since(since) < ctx.settings().packs.merge_interval {
+        if can_grow && !self.is_urgent && ctx.now.since(since) < ctx.settings().packs.merge_interval {
             return Ok(None);
         }
         let size_bytes: u64 = run.iter().map(|it| it.summary.size_bytes).sum();

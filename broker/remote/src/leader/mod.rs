@@ -18,10 +18,12 @@ mod copy;
 mod merge;
 mod plan;
 mod recovery;
+mod unlisted;
 mod update;
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
@@ -48,6 +50,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug)]
 enum InFlight {
     Inspection(Offset),
+    Producers(Offset),
     Copy,
     Upload,
     Commit,
@@ -75,6 +78,10 @@ pub struct LeaderTask {
     has_restored_epochs: bool,
     /// The manifest has no segment that ends at or below this offset.
     trimmed_to: Offset,
+    /// The log start offset for which the local log was last rolled.
+    rolled_for: Offset,
+    /// The producer snapshot at an offset, until its upload starts.
+    producers: Option<(Offset, Bytes)>,
     update: Option<Update>,
     copier: Copier,
     cleanup: Cleanup,
@@ -120,6 +127,8 @@ impl LeaderTask {
             is_turn_of_copies: false,
             has_restored_epochs: false,
             trimmed_to: Offset::ZERO,
+            rolled_for: Offset::ZERO,
+            producers: None,
             update: None,
             copier: Copier::default(),
             cleanup: Cleanup::new(settings, now),
@@ -135,9 +144,10 @@ impl LeaderTask {
         }
     }
 
-    /// Returns the object that keeps the task from making progress.
+    /// Returns the object that keeps the task from making progress, or else one that is missing.
     pub fn problem(&self) -> Option<&UnreadableObject> {
-        self.problem.as_ref().or(self.merger.problem.as_ref())
+        let blocking = self.problem.as_ref().or(self.merger.problem.as_ref());
+        blocking.or(self.cleanup.missing())
     }
 
     /// Returns the number of segments that wait for their deletion.
@@ -178,8 +188,13 @@ impl LeaderTask {
             Ok(None) => self.problem = None,
             Err(RemoteError::Pending) => wait = wait.min(RECHECK_INTERVAL),
             Err(RemoteError::Unreadable(object)) => {
-                (self.problem, self.recovery) = (Some(object), Recovery::default());
+                self.problem = Some(object);
+                self.recovery.start_again();
                 self.abandon_compaction(ctx.now);
+                if !ctx.is_serving {
+                    // The partition is offline until the object is back.
+                    wait = self.settings.failure_pause();
+                }
                 self.paused_until = ctx.now.after(wait);
             }
         }
@@ -200,7 +215,10 @@ impl LeaderTask {
             !matches!(outcome, Outcome::Failed | Outcome::Rejected | Outcome::Throttled);
         self.has_log_failed = matches!(
             (in_flight, &outcome),
-            (InFlight::Inspection(_) | InFlight::Copy, Outcome::Rejected)
+            (
+                InFlight::Inspection(_) | InFlight::Producers(_) | InFlight::Copy,
+                Outcome::Rejected
+            )
         );
         match (in_flight, outcome, &mut self.update) {
             (InFlight::Compaction, outcome, _) => self.continue_compaction(outcome, now),
@@ -213,6 +231,9 @@ impl LeaderTask {
             (InFlight::Recovery, outcome, _) => self.recovery.complete(outcome),
             (InFlight::Inspection(from), Outcome::Inspected(tail), _) => {
                 self.copier.tail = Some((from, tail))
+            }
+            (InFlight::Producers(offset), Outcome::Read(Some(snapshot)), _) => {
+                self.producers = Some((offset, snapshot));
             }
             (InFlight::Copy, Outcome::Copied(segment), _) => self.copier.on_copied(segment, now),
             (InFlight::Upload, Outcome::Done, Some(update)) => drop(update.uploads.pop()),

@@ -24,7 +24,11 @@ impl LeaderTask {
         }
         let (log, is_stale) = (ctx.log(), ctx.image.is_remote_log_stale(ctx.partition));
         if !ctx.image.is_tiered(ctx.partition.topic) && (is_stale || log.manifest.is_some()) {
-            // A rollback has lost the record that emptied the pointer.
+            // A rollback has lost either the record that emptied the pointer, or one that turned tiering on. The operator
+            // who resumes retention confirms that the topic is not tiered.
+            if ctx.image.is_retention_paused(ctx.partition.topic) {
+                return Ok(None);
+            }
             let empty = RemoteLog {
                 version: log.version,
                 ..RemoteLog::default()
@@ -35,7 +39,11 @@ impl LeaderTask {
             require_store(ctx)?;
             return match self.recovery.next_step(ctx)? {
                 RecoveryStep::Request(request) => Ok(Some((InFlight::Recovery, LeaderStep::Store(request)))),
-                RecoveryStep::Finished(update) => self.continue_update(ctx, *update),
+                RecoveryStep::Finished(update) => {
+                    // The merge reads every packed segment, and so reports the one that is missing.
+                    self.merger.is_urgent = self.recovery.lacks_pack();
+                    self.continue_update(ctx, *update)
+                }
             };
         }
         if ctx.is_diskless() && (!ctx.is_serving || self.has_log_failed) {
@@ -56,6 +64,12 @@ impl LeaderTask {
             let point = ctx.reader().restart_point(log.end)?;
             return Ok(Some((InFlight::LogRepair, LeaderStep::Restart(point))));
         }
+        if ctx.has_only_producers() {
+            if let Some(step) = self.plan_producers(ctx)? {
+                return Ok(Some(step));
+            }
+            return self.plan_round(ctx);
+        }
         // Only the pointer keeps the log start offset of a diskless partition.
         let has_new_start =
             log.start < ctx.local.log_start && ctx.is_diskless() && self.copier.staged.is_empty();
@@ -63,6 +77,29 @@ impl LeaderTask {
             return self.continue_update(ctx, Update::for_log_start(log, ctx.local.log_start));
         }
         self.plan_round(ctx)
+    }
+
+    /// Stores the producer snapshot at the log start offset, unless the next copy brings a later one.
+    fn plan_producers(&mut self, ctx: &mut LeaderContext<'_>) -> Planned {
+        let (log, start) = (ctx.log(), ctx.log_start());
+        let is_stored = log.keeps_only_producers() && log.end == start && log.size_bytes == 0;
+        if is_stored || start == Offset::ZERO || start < ctx.local.flushable_end || !ctx.is_store_verified {
+            return Ok(None);
+        }
+        if ctx.local.flushable_end < start {
+            let must_roll = std::mem::replace(&mut self.rolled_for, start) != start;
+            return Ok(must_roll.then_some((InFlight::LogRepair, LeaderStep::Roll)));
+        }
+        match self.producers.take() {
+            Some((offset, snapshot)) if offset == start => {
+                let update = Update::for_producers(ctx, snapshot)?;
+                self.continue_update(ctx, update)
+            }
+            _ => Ok(Some((
+                InFlight::Producers(start),
+                LeaderStep::ReadProducers(start),
+            ))),
+        }
     }
 
     fn continue_update(&mut self, ctx: &LeaderContext<'_>, update: Update) -> Planned {
@@ -133,7 +170,7 @@ impl LeaderTask {
 
     fn plan_retention(&mut self, ctx: &mut LeaderContext<'_>, tail: LogTail) -> Planned {
         let log = ctx.log();
-        if !self.is_retention_due || log.manifest.is_none() {
+        if !self.is_retention_due || log.manifest.is_none() || ctx.has_only_producers() {
             self.is_retention_due = false;
             return Ok(None);
         }
@@ -152,10 +189,10 @@ impl LeaderTask {
             expiry => expiry?.start,
         };
         self.is_retention_due = false;
-        match log.start < start {
-            true => self.continue_update(ctx, Update::for_log_start(log, start)),
-            false => Ok(None),
+        if start <= log.start {
+            return Ok(None);
         }
+        self.continue_update(ctx, Update::for_expiry(ctx, start))
     }
 
     fn plan_cleanup(&mut self, ctx: &mut LeaderContext<'_>, _: LogTail) -> Planned {
@@ -204,8 +241,9 @@ impl LeaderTask {
         {
             return Ok(None);
         }
-        let manifest = Manifest::clone(&*ctx.reader().manifest()?);
-        let update = Update::for_manifest(ctx, manifest, &self.copier.staged)?;
+        let manifest = Manifest::clone(&*ctx.live_manifest()?);
+        let mut update = Update::for_manifest(ctx, manifest, &self.copier.staged)?;
+        update.needs_sweep |= ctx.has_only_producers() && ctx.log().manifest.is_some();
         self.is_turn_of_copies = false;
         self.continue_update(ctx, update)
     }
@@ -238,7 +276,7 @@ impl LeaderTask {
 
     fn has_expired_entries(&mut self, ctx: &mut LeaderContext<'_>) -> Result<bool, RemoteError> {
         let start = ctx.log().start;
-        if start <= self.trimmed_to {
+        if start <= self.trimmed_to || ctx.has_only_producers() {
             return Ok(false);
         }
         let mut reader = ctx.reader();

@@ -1,20 +1,26 @@
 //! Finds a remote log again after a metadata rollback has lost its newer pointers.
 //!
 //! A manifest is uploaded after its segments and has only committed records, so the newest one is usable even if its own
-//! commit never happened. The leader keeps as much of it as its local log agrees with.
+//! commit never happened. The sweep that follows deletes every segment that the recovered manifest does not list. A segment
+//! is therefore left out only if it has expired, or if a listed segment or the serving local log has its records. Where
+//! nothing proves that, the recovery waits for an operator.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
-use ids::Offset;
+use ids::{LeaderEpoch, MetadataOffset, Offset};
+use metadata::remote::ObjectId;
 
 use super::context::LeaderContext;
+use super::unlisted::UnlistedSegments;
 use super::update::Update;
 use crate::cache::{RemoteError, UnreadableObject};
-use crate::format::{FormatError, Manifest, PackedManifest, SegmentEntry};
+use crate::format::{FormatError, FoundSegment, Manifest, PackedManifest, SegmentEntry};
 use crate::keys::{ObjectKind, ObjectName, partition_prefix};
 use crate::mutants::{self, Mutant};
 use crate::pack_catalog::PackCatalog;
+use crate::segment_chain::{Link, chain};
 use crate::step::{Outcome, StoreRequest};
 
 /// Enough for a hundred million segments.
@@ -31,8 +37,12 @@ pub(super) struct Recovery {
     is_listed: bool,
     /// The manifest that is being examined, once it has been read.
     candidate: Option<Result<Manifest, FormatError>>,
-    /// The newest manifest that could not be used.
-    skipped: Option<UnreadableObject>,
+    /// The best manifest so far.
+    chosen: Option<(ObjectId, Manifest)>,
+    is_choice_final: bool,
+    /// The newest manifest that could not be read.
+    unreadable: Option<UnreadableObject>,
+    unlisted: UnlistedSegments,
 }
 
 pub(super) enum RecoveryStep {
@@ -42,7 +52,7 @@ pub(super) enum RecoveryStep {
 
 impl Recovery {
     /// # Errors
-    /// `Unreadable` if the replica depends on remote records that no usable manifest has. Nothing is deleted then.
+    /// `Unreadable` if the store may have records that would be lost. Nothing is deleted then.
     pub(super) fn next_step(&mut self, ctx: &mut LeaderContext<'_>) -> Result<RecoveryStep, RemoteError> {
         if !self.is_listed {
             return Ok(RecoveryStep::Request(ctx.list_request(self.listed_to.clone())));
@@ -50,75 +60,112 @@ impl Recovery {
         if ctx.is_diskless() && self.catalog.is_none() {
             self.add_packs(ctx)?;
         }
-        while let Some(name) = self.newest_manifest(ctx) {
-            let packed = self.packed_manifests.get(&name);
-            let size_bytes = packed.map_or(MANIFEST_BYTES_MAX, |it| it.object.size_bytes.into());
-            let (key, range) = name.locate(ctx.partition, packed.map(|it| it.position), 0..size_bytes);
-            let reason = match self.candidate.clone() {
-                None => return Ok(RecoveryStep::Request(StoreRequest::Get { key, range })),
-                Some(Ok(manifest)) if self.is_complete(ctx, &manifest) => return self.finish(ctx, manifest),
-                // The sweep that deleted its objects could not delete a manifest in a pack.
-                Some(Ok(manifest))
-                    if packed.is_some() && !own_objects(&manifest).any(|it| self.stored.contains(&it)) =>
-                {
-                    None
-                }
-                Some(Ok(_)) => Some(FormatError::Damaged),
-                // No local log shows what an older manifest would lose.
-                Some(Err(reason)) if ctx.is_diskless() => {
-                    return Err(RemoteError::Unreadable(UnreadableObject { key, reason }));
-                }
-                Some(Err(reason)) => Some(reason),
-            };
-            self.skipped = self
-                .skipped
-                .take()
-                .or(reason.map(|reason| UnreadableObject { key, reason }));
-            self.stored.remove(&name);
-            self.candidate = None;
+        if let Some(request) = self.choose_manifest(ctx) {
+            return Ok(RecoveryStep::Request(request));
         }
-        let log = ctx.log();
-        if ctx.is_diskless() {
-            return match self.skipped.clone() {
-                Some(object) => Err(RemoteError::Unreadable(object)),
-                None => Ok(RecoveryStep::Finished(
-                    Update::for_log_start(log, log.start.max(log.end)).into(),
-                )),
-            };
+        let manifest = self
+            .chosen
+            .clone()
+            .map(|(_, manifest)| manifest)
+            .unwrap_or_default();
+        if mutants::is_selected(Mutant::RecoveryIgnoresSegments) {
+            let update = recovered_update(ctx, Manifest::default())?;
+            return Ok(RecoveryStep::Finished(Box::new(update)));
         }
-        // An empty pointer has dropped every older segment.
-        let may_be_live = |name: &ObjectName| log.manifest.is_some() || log.version < name.id.written_at;
-        if self
-            .stored
-            .iter()
-            .any(|name| name.kind == ObjectKind::Segment && may_be_live(name))
-        {
-            let key = format!("{}*.manifest", partition_prefix(ctx.partition));
-            self.skipped.get_or_insert(UnreadableObject {
-                key,
-                reason: FormatError::Missing,
-            });
+        // Only a serving log can show that a lost manifest is not needed.
+        if self.unreadable.is_some() && (!ctx.is_serving || leaves_gap(ctx, &manifest)) {
+            return Err(self.lost_manifest(ctx));
         }
-        self.finish(ctx, Manifest::default())
+        let unlisted = self.unlisted_segments(ctx, &manifest);
+        match unlisted.iter().find(|id| self.unlisted.described(**id).is_none()) {
+            Some(unread) => self.unlisted.request(ctx, *unread).map(RecoveryStep::Request),
+            None => self.extend(ctx, manifest, &unlisted),
+        }
     }
 
     pub(super) fn complete(&mut self, outcome: Outcome) {
-        match outcome {
-            Outcome::Listed(mut keys) => {
+        match (self.unlisted.take_request(), outcome) {
+            (_, Outcome::Listed(mut keys)) => {
                 self.stored
                     .extend(keys.iter().filter_map(|key| ObjectName::parse(key)));
                 self.is_listed = keys.is_empty();
                 self.listed_to = keys.pop();
             }
-            Outcome::Read(bytes) => {
-                self.candidate = Some(
-                    bytes
-                        .ok_or(FormatError::Missing)
-                        .and_then(|it| Manifest::decode(&it)),
-                )
-            }
+            (Some(segment), Outcome::Read(bytes)) => self.unlisted.on_read(segment, bytes),
+            (None, Outcome::Read(Some(bytes))) => self.candidate = Some(Manifest::decode(&bytes)),
+            (None, Outcome::Read(None)) => self.candidate = Some(Err(FormatError::Missing)),
             _ => {}
         }
+    }
+
+    /// Looks at the store again, because an operator may have repaired it.
+    pub(super) fn start_again(&mut self) {
+        let mut unlisted = std::mem::take(&mut self.unlisted);
+        unlisted.start_again();
+        *self = Self {
+            unlisted,
+            ..Self::default()
+        };
+    }
+
+    /// Returns true if the recovered manifest lists a segment in a pack that the store lacks.
+    pub(super) fn lacks_pack(&self) -> bool {
+        let mut segments = self.chosen.iter().flat_map(|(_, manifest)| &manifest.segments);
+        segments.any(|segment| segment.packed.is_some() && !self.has_segment(segment))
+    }
+
+    /// Reads the manifests from the newest, and returns the next request until one is chosen.
+    ///
+    /// A manifest that lacks objects was either never committed and is partly swept, or the store has lost them. An older
+    /// one replaces it only if that reaches as far.
+    fn choose_manifest(&mut self, ctx: &LeaderContext<'_>) -> Option<StoreRequest> {
+        while !self.is_choice_final {
+            let Some(name) = self.newest_manifest(ctx) else {
+                self.unreadable = self.unreadable.take().or_else(|| self.missing_own_manifest(ctx));
+                break;
+            };
+            let packed = self.packed_manifests.get(&name);
+            let size_bytes = packed.map_or(MANIFEST_BYTES_MAX, |packed| packed.object.size_bytes.into());
+            let position = packed.map(|packed| packed.position);
+            let (key, range) = name.locate(ctx.partition, position, 0..size_bytes);
+            match self.candidate.take() {
+                None => return Some(StoreRequest::Get { key, range }),
+                Some(Ok(manifest)) => {
+                    self.is_choice_final = self.is_complete(&manifest);
+                    let reaches_as_far = |(_, newer): &(_, Manifest)| end_of(newer) <= end_of(&manifest);
+                    if self.chosen.is_none()
+                        || (self.is_choice_final && self.chosen.iter().all(reaches_as_far))
+                    {
+                        self.chosen = Some((name.id, manifest));
+                    }
+                }
+                Some(Err(reason)) if self.chosen.is_none() => {
+                    self.unreadable.get_or_insert(UnreadableObject { key, reason });
+                }
+                Some(Err(_)) => {}
+            }
+            self.stored.remove(&name);
+        }
+        self.is_choice_final = true;
+        None
+    }
+
+    fn missing_own_manifest(&self, ctx: &LeaderContext<'_>) -> Option<UnreadableObject> {
+        if self.chosen.is_some() {
+            return None;
+        }
+        let log = ctx.log();
+        let name = ObjectKind::Manifest.named(log.manifest?.id);
+        let (key, _) = name.locate(ctx.partition, log.packs.map(|packs| packs.manifest), 0..0);
+        let reason = FormatError::Missing;
+        Some(UnreadableObject { key, reason })
+    }
+
+    fn lost_manifest(&self, ctx: &LeaderContext<'_>) -> RemoteError {
+        RemoteError::Unreadable(self.unreadable.clone().unwrap_or_else(|| UnreadableObject {
+            key: format!("{}*.manifest", partition_prefix(ctx.partition)),
+            reason: FormatError::Missing,
+        }))
     }
 
     fn add_packs(&mut self, ctx: &LeaderContext<'_>) -> Result<(), RemoteError> {
@@ -163,65 +210,173 @@ impl Recovery {
             .rfind(|name| name.kind == ObjectKind::Manifest && is_current(name))
     }
 
-    /// An uncommitted compaction can lose its oldest segments to a sweep, so a diskless manifest is never used in part.
-    fn is_complete(&self, ctx: &LeaderContext<'_>, manifest: &Manifest) -> bool {
-        (!ctx.is_diskless() || manifest.segments.iter().all(|it| self.has_segment(it)))
-            && manifest
-                .pages
-                .iter()
-                .all(|page| self.stored.contains(&ObjectKind::Page.named(page.object.id)))
+    fn is_complete(&self, manifest: &Manifest) -> bool {
+        let has_page = |id| self.stored.contains(&ObjectKind::Page.named(id));
+        manifest.segments.iter().all(|segment| self.has_segment(segment))
+            && manifest.pages.iter().all(|page| has_page(page.object.id))
     }
 
-    fn finish(
-        &self,
+    /// Returns the stored segments that may continue the manifest.
+    fn unlisted_segments(&self, ctx: &LeaderContext<'_>, manifest: &Manifest) -> Vec<ObjectId> {
+        let written_from = match &self.chosen {
+            Some((id, _)) => id.written_at,
+            // An empty pointer has dropped every older segment.
+            None if ctx.log().manifest.is_none() => ctx.log().version.next(),
+            None => MetadataOffset(0),
+        };
+        let listed: BTreeSet<ObjectId> = manifest.segments.iter().map(|segment| segment.id).collect();
+        let segments = self.stored.iter().filter(|name| name.kind == ObjectKind::Segment);
+        segments
+            .map(|name| name.id)
+            .filter(|id| written_from <= id.written_at && !listed.contains(id))
+            .collect()
+    }
+
+    /// Adds the unlisted segments that have records which would otherwise be lost.
+    fn extend(
+        &mut self,
         ctx: &mut LeaderContext<'_>,
         mut manifest: Manifest,
+        unlisted: &[ObjectId],
     ) -> Result<RecoveryStep, RemoteError> {
-        self.truncate(ctx, &mut manifest)?;
-        let end = manifest.summary().map_or(Offset::ZERO, |it| it.end);
-        if let Some(skipped) = &self.skipped
-            && ctx.local.has_remote_records()
-            && end < ctx.local.local_start
+        let mut links = self.needed_links(ctx, &manifest, unlisted)?;
+        let mut upload = None;
+        if ctx.is_diskless() {
+            // The flush of these had not ended, so the write-ahead log still has their records.
+            while links.pop_if(|link| !link.segment.has_snapshot()).is_some() {}
+        } else if let Some(last) = links.last_mut()
+            && !last.segment.has_snapshot()
+            && !ctx.is_serving
         {
-            return Err(RemoteError::Unreadable(skipped.clone()));
+            let Some(object) = self.unlisted.object(last.segment.id) else {
+                return self
+                    .unlisted
+                    .request(ctx, last.segment.id)
+                    .map(RecoveryStep::Request);
+            };
+            let id = ctx.new_object_id();
+            upload = Some((id, last.segment.copy_with_snapshot(id, object)));
         }
-        Ok(RecoveryStep::Finished(Box::new(Update {
-            needs_sweep: true,
-            ..Update::for_manifest(ctx, manifest, &[])?
-        })))
+        for link in links {
+            let copied = link.segment.to_entry(link.start, ctx.wall_ms);
+            manifest.push(copied.entry, &copied.epochs);
+        }
+        if ctx.is_serving {
+            self.truncate(ctx, &mut manifest)?;
+            if leaves_gap(ctx, &manifest) {
+                return Err(self.lost_manifest(ctx));
+            }
+        }
+        let mut update = recovered_update(ctx, manifest)?;
+        if let Some((id, parts)) = upload {
+            update = update.preceded_by_segment(ctx, id, parts);
+        }
+        Ok(RecoveryStep::Finished(Box::new(update)))
     }
 
-    /// Removes the segments at the end that a sweep has deleted as orphans, or from which the serving log has diverged.
+    fn needed_links(
+        &self,
+        ctx: &LeaderContext<'_>,
+        manifest: &Manifest,
+        unlisted: &[ObjectId],
+    ) -> Result<Vec<Link>, RemoteError> {
+        let start = end_of(manifest).max(ctx.log_start());
+        let mut found: Vec<FoundSegment> = Vec::new();
+        for id in unlisted {
+            match self.unlisted.described(*id) {
+                Some(Ok(segment)) if ctx.is_diskless() => found.push(segment.clone()),
+                Some(Ok(segment)) => found.push(segment.clone().into_tiered()),
+                Some(Err(reason)) if *reason != FormatError::Missing && !ctx.is_serving => {
+                    return Err(unreadable_segment(ctx, *id, *reason));
+                }
+                _ => {}
+            }
+        }
+        found.retain(|segment| !is_superseded(ctx, segment.offsets.end, segment.epochs.latest()));
+        let mut links = chain(start, found);
+        let is_local = |link: &mut Link| {
+            let offsets = link.start.max(link.segment.offsets.start)..link.segment.offsets.end;
+            is_in_local_log(ctx, offsets, link.segment.epochs.latest())
+        };
+        while links.pop_if(is_local).is_some() {}
+        let has_gap = links.iter().any(|link| link.gap().is_some());
+        if has_gap || (self.unreadable.is_some() && !links.is_empty()) {
+            return Err(self.lost_manifest(ctx));
+        }
+        Ok(links)
+    }
+
+    /// Removes the segments at the end that the serving log replaces: those that it copies again because one is missing,
+    /// and those from which it has diverged.
     fn truncate(&self, ctx: &mut LeaderContext<'_>, manifest: &mut Manifest) -> Result<(), RemoteError> {
-        let is_swept = |it: &SegmentEntry| ctx.local.local_start <= it.summary.start && !self.has_segment(it);
-        if let Some(index) = manifest.segments.iter().position(is_swept) {
+        let last_epoch = |end: Offset| manifest.epochs.epoch_for_offset(Offset(end.0 - 1));
+        let end = end_of(manifest);
+        let can_copy_again = |segment: &SegmentEntry| {
+            !self.has_segment(segment) && is_in_local_log(ctx, segment.summary.start..end, last_epoch(end))
+        };
+        if let Some(index) = manifest.segments.iter().position(can_copy_again) {
             manifest.segments.truncate(index);
         }
         loop {
-            let can_end_log = |it: &SegmentEntry| {
-                let last_epoch = manifest.epochs.epoch_for_offset(Offset(it.summary.end.0 - 1));
-                it.has_snapshot() && (!ctx.is_serving || ctx.local.continues(it.summary.end, last_epoch))
+            let Some(last) = manifest.segments.last() else {
+                let Some(entry) = manifest.pages.pop() else {
+                    return Ok(());
+                };
+                manifest.segments = ctx.reader().page(&entry)?.live_segments(&entry).to_vec();
+                continue;
             };
-            let kept = manifest
-                .segments
-                .iter()
-                .rposition(can_end_log)
-                .map_or(0, |last| last + 1);
-            manifest.segments.truncate(kept);
-            let Some(entry) = manifest.pages.pop_if(|_| kept == 0) else {
+            let offsets = last.summary.start..last.summary.end;
+            let epoch = last_epoch(offsets.end);
+            if last.has_snapshot() && ctx.local.continues(offsets.end, epoch) {
                 return Ok(());
-            };
-            manifest.segments = ctx.reader().page(&entry)?.live_segments(&entry).to_vec();
+            }
+            if !is_superseded(ctx, offsets.end, epoch) && !is_in_local_log(ctx, offsets, epoch) {
+                return Err(unreadable_segment(ctx, last.id, FormatError::NotInLocalLog));
+            }
+            manifest.segments.pop();
         }
     }
 }
 
-/// Returns the pages and segments that a manifest lists and that are not in packs.
-fn own_objects(manifest: &Manifest) -> impl Iterator<Item = ObjectName> {
-    let pages = manifest
-        .pages
-        .iter()
-        .map(|it| ObjectKind::Page.named(it.object.id));
-    let segments = manifest.segments.iter().filter(|it| it.packed.is_none());
-    pages.chain(segments.map(|it| ObjectKind::Segment.named(it.id)))
+fn recovered_update(ctx: &mut LeaderContext<'_>, manifest: Manifest) -> Result<Update, RemoteError> {
+    let log = ctx.log();
+    let update = if ctx.is_diskless() && manifest.summary().is_none() {
+        Update::for_log_start(log, log.start.max(log.end))
+    } else {
+        Update::for_manifest(ctx, manifest, &[])?
+    };
+    Ok(Update {
+        needs_sweep: true,
+        ..update
+    })
+}
+
+fn end_of(manifest: &Manifest) -> Offset {
+    manifest.summary().map_or(Offset::ZERO, |summary| summary.end)
+}
+
+/// Returns true if live records between the manifest and the local log are in neither.
+fn leaves_gap(ctx: &LeaderContext<'_>, manifest: &Manifest) -> bool {
+    end_of(manifest).max(ctx.log_start()) < ctx.local.local_start
+}
+
+/// Returns true if the serving log has all live records of these offsets, or they have expired.
+fn is_in_local_log(ctx: &LeaderContext<'_>, offsets: Range<Offset>, last_epoch: Option<LeaderEpoch>) -> bool {
+    let has_start = ctx.local.local_start <= offsets.start.max(ctx.log_start());
+    offsets.end <= ctx.log_start()
+        || (ctx.is_serving && has_start && ctx.local.continues(offsets.end, last_epoch))
+}
+
+/// Returns true if the serving log shows that an unclean election before the rollback replaced the record before `end`.
+fn is_superseded(ctx: &LeaderContext<'_>, end: Offset, epoch: Option<LeaderEpoch>) -> bool {
+    let floor = ctx.image.rollback.last.map(|last| last.floor.leader_epoch);
+    let mut entries = ctx.local.epochs.entries().iter();
+    ctx.is_serving
+        && !ctx.local.continues(end, epoch)
+        && entries.any(|entry| epoch < Some(entry.epoch) && Some(entry.epoch) < floor)
+}
+
+fn unreadable_segment(ctx: &LeaderContext<'_>, id: ObjectId, reason: FormatError) -> RemoteError {
+    let key = ObjectKind::Segment.named(id).key(ctx.partition);
+    RemoteError::Unreadable(UnreadableObject { key, reason })
 }

@@ -2,11 +2,13 @@
 
 use bytes::Bytes;
 use ids::{MetadataOffset, Offset};
-use metadata::remote::{ObjectRef, PackPosition, PackUsage, RemoteLog};
+use metadata::remote::{ObjectId, ObjectRef, PackPosition, PackUsage, RemoteLog};
 
 use super::context::LeaderContext;
 use crate::cache::RemoteError;
-use crate::format::{CopiedSegment, Manifest, PackItem, Page, PageEntry, SegmentEntry, Summary};
+use crate::format::{
+    CopiedSegment, Manifest, PackItem, Page, PageEntry, SegmentEntry, SegmentParts, Summary,
+};
 use crate::keys::{ObjectKind, ObjectName};
 use crate::step::StoreRequest;
 
@@ -67,6 +69,35 @@ impl Update {
         }
     }
 
+    /// Raises the log start offset to at most the remote end. A diskless partition keeps its last producer snapshot, and
+    /// replaces the segment that has it afterwards.
+    pub fn for_expiry(ctx: &LeaderContext<'_>, start: Offset) -> Self {
+        if ctx.keeps_producers() && start == ctx.log().end {
+            return Self::for_pointer(RemoteLog { start, ..ctx.log() });
+        }
+        Self::for_log_start(ctx.log(), start)
+    }
+
+    /// Replaces a remote log whose records are all deleted by a segment that has only the producer snapshot.
+    pub fn for_producers(ctx: &mut LeaderContext<'_>, snapshot: Bytes) -> Result<Self, RemoteError> {
+        let end = ctx.log_start();
+        let (parts, entry) =
+            SegmentParts::without_records(Offset(end.0 - 1)..end, snapshot).encode(ctx.new_object_id());
+        let update = Self::for_manifest(ctx, Manifest::default(), &[entry.into()])?;
+        Ok(Self {
+            needs_sweep: true,
+            ..update.preceded_by_segment(ctx, entry.id, parts)
+        })
+    }
+
+    /// Adds the upload of a segment that the manifest lists.
+    #[must_use]
+    pub fn preceded_by_segment(mut self, ctx: &LeaderContext<'_>, id: ObjectId, parts: Vec<Bytes>) -> Self {
+        let key = ObjectKind::Segment.named(id).key(ctx.partition);
+        self.uploads.push(StoreRequest::Put { key, parts });
+        self
+    }
+
     /// Replaces the manifest by `manifest`, with `copied` added and without the segments below the log start offset.
     pub fn for_manifest(
         ctx: &mut LeaderContext<'_>,
@@ -79,40 +110,31 @@ impl Update {
             .dropped
             .extend(own_manifest.map(|it| ObjectKind::Manifest.named(it.id)));
         update.trim_pages(ctx, &mut manifest.pages)?;
+        let last = copied
+            .last()
+            .map(|segment| &segment.entry)
+            .or(manifest.segments.last());
+        let expired_end = expired_end(ctx, last);
         // The new segments stay in the manifest itself, where a recovery checks that they exist.
-        update.drop_expired(ctx.log_start(), &mut manifest.segments);
+        update.drop_expired(expired_end, &mut manifest.segments);
         update.write_pages(ctx, &mut manifest);
         for segment in copied {
-            manifest.segments.push(segment.entry);
-            for entry in segment.epochs.entries() {
-                if manifest.epochs.latest() < Some(entry.epoch) {
-                    let _ = manifest.epochs.assign(entry.epoch, entry.start);
-                }
-            }
+            manifest.push(segment.entry, &segment.epochs);
         }
-        update.drop_expired(ctx.log_start(), &mut manifest.segments);
-        let Some(summary) = manifest.summary() else {
+        update.drop_expired(expired_end, &mut manifest.segments);
+        let Some(log) = manifest.finish(ctx.log_start()) else {
             let end = ctx.log().end.min(ctx.log_start());
             return Ok(Self::for_log_start(
                 RemoteLog { end, ..ctx.log() },
                 ctx.log_start(),
             ));
         };
-        let _ = (
-            manifest.epochs.truncate_from_start(summary.start),
-            manifest.epochs.truncate_from_end(summary.end),
-        );
         let object = update.add_manifest(ctx, &manifest);
         update.log = RemoteLog {
             version: ctx.log().version,
-            start: ctx.log_start().max(summary.start),
-            end: summary.end,
-            last_epoch: manifest.epochs.latest(),
-            size_bytes: summary.size_bytes,
-            segments: summary.segments,
-            largest_timestamp: summary.largest_timestamp,
+            last_epoch: log.last_epoch.or(ctx.log().last_epoch),
             manifest: Some(object),
-            packs: None,
+            ..log
         };
         ctx.reader().cache_manifest(object, manifest);
         Ok(update)
@@ -200,5 +222,14 @@ impl Update {
             },
         );
         object
+    }
+}
+
+/// Returns the offset up to which segments are dropped. They are below the log start offset, which only retention and
+/// DeleteRecords raise. The last segment stays if it has the only producer snapshot of a diskless partition.
+fn expired_end(ctx: &LeaderContext<'_>, last: Option<&SegmentEntry>) -> Offset {
+    match last {
+        Some(last) if ctx.keeps_producers() && last.summary.end == ctx.log_start() => last.summary.start,
+        _ => ctx.log_start(),
     }
 }

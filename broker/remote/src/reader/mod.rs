@@ -66,8 +66,9 @@ impl<'a> RemoteReader<'a> {
                 producer_snapshot: Bytes::new(),
             });
         }
+        let keeps_only_producers = self.log.keeps_only_producers();
         let found = self.find_segment(
-            |it| lowest <= it.end && log_start < it.end,
+            |summary| lowest <= summary.end && (log_start < summary.end || keeps_only_producers),
             SegmentEntry::has_snapshot,
         )?;
         let segment = found.ok_or(RemoteError::Pending)?;

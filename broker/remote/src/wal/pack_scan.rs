@@ -1,6 +1,7 @@
 //! Reads the directories of the packs after a metadata rollback, once for all partitions of a broker.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use ids::{MetadataOffset, Moment};
@@ -14,6 +15,9 @@ use crate::keys::{self, PACKS};
 use crate::pack_catalog::PackCatalog;
 use crate::settings::WalSettings;
 use crate::step::{Outcome, StoreRequest};
+
+/// A partition may be offline until a scan finds the pack that an operator has restored.
+const SCAN_INTERVAL_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
 pub(super) struct PackScanner {
@@ -113,7 +117,8 @@ impl PackScanner {
             _ => scan.unsent.push(request),
         }
         if scan.in_flight == 0 && scan.unsent.is_empty() {
-            (self.result, self.scan_at) = (Some(Ok(scan.catalog.into())), now.after(settings.flush_interval));
+            self.result = Some(Ok(scan.catalog.into()));
+            self.scan_at = now.after(settings.flush_interval.min(SCAN_INTERVAL_MAX));
         } else {
             self.scan = Some(scan);
         }

@@ -60,6 +60,8 @@ pub struct Fixture {
     pub commit_outcome: Option<Outcome>,
     pub commits: Vec<RemoteChange>,
     pub packs: Option<Result<Arc<PackCatalog>, UnreadableObject>>,
+    /// False for a leader that must first restart its log from the remote log.
+    pub is_serving: bool,
     pub copies: usize,
     pub gets: usize,
     pub most_keys_in_a_request: usize,
@@ -105,6 +107,7 @@ impl Fixture {
             commit_outcome: None,
             commits: Vec::new(),
             packs: None,
+            is_serving: true,
             copies: 0,
             gets: 0,
             most_keys_in_a_request: 0,
@@ -169,8 +172,16 @@ impl Fixture {
             is_accepted: true,
             may_share_epochs: false,
             min_isr_changed: false,
+            is_retention_paused: false,
         })));
         self.restart();
+    }
+
+    /// Rolls the metadata back, and gives the leader an empty disk.
+    pub fn restore(&mut self, backup: Arc<Image>) {
+        self.log = Self::new(0).log;
+        self.is_serving = false;
+        self.roll_back_to(backup);
     }
 
     pub fn run(&mut self, seconds: u32) {
@@ -261,7 +272,7 @@ impl Fixture {
             image: &self.image,
             policy: self.policy,
             local: LocalLog::from(&self.log.view()),
-            is_serving: true,
+            is_serving: self.is_serving,
             is_store_verified: self.collector.is_store_verified(&self.image),
             packs: self.packs.clone(),
             cache: &mut self.cache,
@@ -281,6 +292,19 @@ impl Fixture {
             LeaderStep::Commit(change) => {
                 self.commits.push(change);
                 self.commit_outcome.clone().unwrap_or_else(|| self.commit(change))
+            }
+            LeaderStep::ReadProducers(offset) => {
+                Outcome::Read(self.log.view().producer_snapshot_at(offset).unwrap())
+            }
+            LeaderStep::Roll => {
+                self.log.roll_for_flush(WallMs(0)).unwrap();
+                Outcome::Done
+            }
+            LeaderStep::Restart(point) => {
+                self.keep_locally(u64::MAX);
+                let _ = self.log.restart_from_remote(&point).unwrap();
+                self.is_serving = true;
+                Outcome::Done
             }
             other => panic!("the local log needs no repair: {other:?}"),
         };
@@ -420,6 +444,7 @@ fn topic_records() -> [Record; 3] {
         recovery: Default::default(),
         leader_epoch: LeaderEpoch(0),
         epoch: Default::default(),
+        last_known_elr: Vec::new(),
         last_unclean_epoch: None,
     };
     [

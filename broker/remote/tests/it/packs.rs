@@ -132,26 +132,41 @@ fn scan_packs(fixture: &mut Fixture) {
     fixture.packs = manager.status().packs;
 }
 
-#[test]
-fn a_pack_has_the_released_layout() {
+/// Returns a list with one item.
+fn list_of(magic: &[u8; 4], index: u8, position: u8, size_bytes: u8) -> Vec<u8> {
     let entry = [
         &77_u128.to_be_bytes()[..],
-        &[0, 0, 0, 2],
+        &[0, 0, 0, index],
         &5_i64.to_be_bytes(),
         &6_u64.to_be_bytes(),
-        &[0, 0, 0, 7, 0, 0, 0, 8],
+        &[0, 0, 0, position, 0, 0, 0, size_bytes],
     ]
     .concat();
-    let directory = with_valid_checksum([&b"MRPK\0\x01\0\0\0\x01"[..], &entry, &[0; 4]].concat());
-    let bytes = [&[0, 0, 0, 58], &directory[..], b"segmentmanifest"].concat();
+    let list = with_valid_checksum([&magic[..], b"\0\x01\0\0\0\x01", &entry, &[0; 4]].concat());
+    [&[0, 0, 0, 58], &list[..]].concat()
+}
 
-    assert_eq!(small_pack(), (bytes.clone(), vec![62, 69]));
-    let manifests = PackDirectory::decode(PACK, &bytes).unwrap().0;
-    let found: Vec<_> = manifests
-        .iter()
-        .map(|it| (it.partition.index.0, it.position.position, it.object.size_bytes))
-        .collect();
-    assert_eq!(found, [(2, 69, 8)]);
+#[test]
+fn a_pack_has_the_released_layout_with_or_without_the_list_of_segments() {
+    let items = b"segmentmanifest".to_vec();
+    let without_list = [list_of(b"MRPK", 2, 7, 8), items.clone()].concat();
+    let with_list = [list_of(b"MRPK", 2, 69, 8), list_of(b"MRPL", 1, 62, 7), items].concat();
+
+    assert_eq!(small_pack(), (with_list.clone(), vec![124, 131]));
+    for (bytes, position) in [(without_list, 69), (with_list, 131)] {
+        let manifests = PackDirectory::decode(PACK, &bytes).unwrap().0;
+        let found: Vec<_> = manifests
+            .iter()
+            .map(|manifest| {
+                (
+                    manifest.partition.index.0,
+                    manifest.position.position,
+                    manifest.object.size_bytes,
+                )
+            })
+            .collect();
+        assert_eq!(found, [(2, position, 8)]);
+    }
 }
 
 #[test]
@@ -243,7 +258,8 @@ fn a_damaged_pack_is_named_and_kept_while_flushes_continue() {
     fixture.keep_locally(0);
     let key = fixture.keys(PACKS).remove(0);
     let mut bytes = fixture.objects[&key].to_vec();
-    bytes[50] ^= 1;
+    // The first batch starts after an empty directory and a list with one segment.
+    bytes[50 + 62] ^= 1;
     fixture.objects.insert(key.clone(), bytes.into());
 
     fixture.run(200);

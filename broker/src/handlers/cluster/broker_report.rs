@@ -36,6 +36,7 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
         not_serving: ctx.node.health.not_serving_reason(ctx.node.now()),
         security_problem: ctx.node.health.security_problem(),
         tiering_problems: tiering_problems(ctx),
+        paused_retention: paused_retention(ctx),
         mirrors: mirrors(ctx, request).await,
         clients: request.include_clients.then(|| client_report::connections(ctx)),
         position_lags: match request.include_position_lags {
@@ -81,6 +82,19 @@ fn traffic_totals(ctx: &RequestContext) -> v1::TrafficTotals {
         bytes_out,
         produce_latency_buckets: metrics.requests.produce_latency_buckets(),
     }
+}
+
+fn paused_retention(ctx: &RequestContext) -> Option<v1::PausedRetention> {
+    let image = &ctx.image;
+    image.rollback.is_retention_paused().then(|| {
+        let paused = image
+            .topics
+            .values()
+            .filter(|topic| image.is_retention_paused(topic.id));
+        v1::PausedRetention {
+            topics: paused.map(|topic| topic.name.clone()).collect(),
+        }
+    })
 }
 
 fn tiering_problems(ctx: &RequestContext) -> Vec<v1::TieringProblem> {

@@ -145,6 +145,9 @@ impl LogDirs {
         if let Some(truncation) = &report.truncated_tail {
             warn!(%partition, log_end = truncation.log_end.0, removed_bytes = truncation.removed_bytes, why = %truncation.reason,
                 "truncated a corrupt log tail");
+            if !report.truncated_files.is_empty() {
+                warn!(%partition, files = ?report.truncated_files, "kept the batches after the damage; `millrace log dump` prints them");
+            }
         } else if 0 < report.scanned_bytes {
             debug!(%partition, scanned_bytes = report.scanned_bytes, "log recovered");
         }

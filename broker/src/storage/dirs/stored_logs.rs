@@ -46,6 +46,7 @@ impl LogDirs {
             } {
                 Ok(end) => found.push(StoredLog {
                     has_remote_records: log_dir.has_remote_records(&log),
+                    size_bytes: log_dir.segment_bytes(&log),
                     topic_name: log.partition.topic,
                     partition,
                     directory: self.id(dir),

@@ -105,6 +105,8 @@ impl LocalPartition {
         Ok(LogWriteOutcome::Done(self.local_log()))
     }
 
+    /// Empties the log. The leader has reported that all of it is below the log start offset, or still has the records and
+    /// sends them again.
     fn restart(&mut self, shared: &LaneContext, start: LogStart) -> Result<(), LogFault> {
         self.checkpoint_truncation(shared, start.0)?;
         let truncated = self.log.truncate_fully_and_start_at(start.0);
@@ -116,9 +118,12 @@ impl LocalPartition {
         Ok(())
     }
 
+    /// Removes the records that the leader of the current epoch has reported as diverging. After a clean election, they
+    /// were never committed. Otherwise they are copied first.
     fn truncate(&mut self, shared: &LaneContext, end: Offset) -> Result<(), LogFault> {
         self.checkpoint_truncation(shared, end)?;
         let before = self.before_truncation();
+        self.keep_committed(shared, end);
         let truncated = self.log.truncate_to(end);
         // Update the replica's log end offset even if the truncation failed partway.
         let new_end = self.log.log_end();
@@ -132,6 +137,31 @@ impl LocalPartition {
         self.publish_high_watermark(self.high_watermark());
         self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
         Ok(())
+    }
+
+    /// Copies the records from `from` on to a file, if truncating them may lose committed ones. A failure is only logged,
+    /// because the replica cannot follow its leader without the truncation.
+    pub(super) fn keep_committed(&mut self, shared: &LaneContext, from: Offset) {
+        let last_unclean_epoch = self.replica.assignment().state.last_unclean_epoch;
+        let max_bytes = u64::try_from(shared.config.integer("log.truncated.retention.bytes")).unwrap_or(0);
+        if max_bytes == 0
+            || !self
+                .before_truncation()
+                .may_lose_committed(from, last_unclean_epoch)
+        {
+            return;
+        }
+        let partition = &self.handle.name;
+        match self.log.keep_tail(from, max_bytes, shared.wall()) {
+            Ok(Some(kept)) => {
+                warn!(%partition, file = %kept.file.path.display(), size_bytes = kept.file.size_bytes, omitted_bytes = kept.omitted_bytes,
+                    "kept a copy of the records to truncate, which may have been committed; `millrace log dump` prints it");
+            }
+            Ok(None) => {
+                warn!(%partition, from = from.0, "the records to truncate do not fit on the disk or into log.truncated.retention.bytes")
+            }
+            Err(fault) => warn!(%partition, %fault, "cannot keep a copy of the records to truncate"),
+        }
     }
 
     fn before_truncation(&self) -> LogBeforeTruncation {

@@ -72,6 +72,10 @@ impl LocalPartition {
         if self.is_offline() {
             return;
         }
+        let retention = shared.config.millis("log.truncated.retention.ms");
+        if let Err(fault) = self.log.delete_expired_truncated(retention, shared.wall()) {
+            return self.handle_fault(shared, "cannot delete old copies of truncated records", &fault);
+        }
         let start = self.log.log_start();
         let deleted = self.log.delete_old_segments(shared.wall());
         if start < self.log.log_start() {

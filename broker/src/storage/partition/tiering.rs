@@ -41,6 +41,7 @@ impl LocalPartition {
         }
     }
 
+    /// Replaces the local log with the remote one. The committed pointer proves that the store has the offsets before `point`.
     pub(super) fn restart_from_remote(
         &mut self,
         shared: &LaneContext,
@@ -51,6 +52,10 @@ impl LocalPartition {
             return Ok(LogWriteOutcome::RemoteUnavailable);
         }
         self.checkpoint_truncation(shared, self.log.log_start().min(point.offset))?;
+        if self.deferred_leadership.is_some() {
+            // The remote log wins against a local one that has diverged from it.
+            self.keep_committed(shared, self.log.view().common_end(&point.epochs, point.offset));
+        }
         let restarted = self.log.restart_from_remote(point);
         self.replica
             .on_log_replaced(convert::log_offsets(self.log.bounds()));

@@ -5,6 +5,7 @@
 
 use ids::{BrokerEpoch, DirectoryId};
 use metadata::feature::METADATA_VERSION;
+use metadata::feature::RequiredLevel;
 use metadata::image::{Broker, Image};
 use metadata::min_isr;
 use metadata::record::{BrokerRegistered, LevelRange, Record};
@@ -203,9 +204,11 @@ fn previous_incarnation_records(
     let (image, settings) = (context.image, context.settings);
     let is_trusted = existing.is_some_and(|existing| had_clean_shutdown(command, existing))
         || mutants::is_selected(Mutant::UncleanRestartKeepsItsPlace);
-    let shutdown = match is_trusted || !is_elr_enabled(image) {
-        true => ShutdownKind::Clean,
-        false => ShutdownKind::Unclean,
+    let tracks_crashes = is_elr_enabled(image) || RequiredLevel::FOR_LAST_KNOWN_ELR.is_met(image);
+    let shutdown = if tracks_crashes && !is_trusted {
+        ShutdownKind::Unclean
+    } else {
+        ShutdownKind::Clean
     };
     broker_changes::handle_broker_restart(image, settings, command.broker, shutdown, &command.directories)
 }

@@ -104,6 +104,8 @@ pub struct Candidate {
     pub is_in_isr_or_elr: bool,
     /// `None` if the broker has not reported its log end.
     pub log_end: Option<LogEndPosition>,
+    /// The end of the log without its last leader epoch, if the broker has reported it.
+    pub before_last_epoch: Option<LogEndPosition>,
     pub high_watermark: Option<i64>,
 }
 

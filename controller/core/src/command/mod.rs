@@ -15,7 +15,7 @@ mod topics;
 
 use ids::{BrokerEpoch, BrokerId, PartitionId, ProducerId};
 use metadata::mirror::MirrorCommand;
-use metadata::remote::RemoteChange;
+use metadata::remote::{RemoteChange, RemoteLog};
 use metadata::restart::ClusterNode;
 
 use crate::refusal::{PartitionName, Refusal};
@@ -112,6 +112,10 @@ pub enum Command {
     RecordRollback,
     /// Lets the brokers that followed a lost history rejoin, and adopts their topics.
     AcceptRollback(AcceptRollback),
+    /// Resumes the retention that a rollback has paused.
+    ResumeRetention,
+    /// Commits the pointer to a manifest that an operator has rebuilt. `log.version` is the version that it replaces.
+    ReplaceRemoteLog { partition: PartitionId, log: RemoteLog },
     /// Runs the elections that a rollback deferred, without waiting for more brokers than is safe.
     ElectDeferredLeaders,
     /// Grants or renews a restart lease, if the cluster can spare the node.

@@ -1,5 +1,5 @@
 //! Delays an unclean election until its candidates have reported their log ends and its starting brokers serve, each up
-//! to a timeout. This is soft state: brokers report again after a failover.
+//! to a timeout. The wait for a recovery quorum has no timeout. This is soft state: brokers report again after a failover.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,6 +8,7 @@ use ids::{Moment, PartitionId};
 use metadata::image::Image;
 
 use crate::command::{Command, ElectLeaders, ElectionType};
+use crate::election_config::ElectionConfigCache;
 use crate::leaders::startup_wait::{self, StartupWait};
 use crate::leaders::unclean_election;
 use crate::liveness::BrokerLiveness;
@@ -51,14 +52,19 @@ impl PendingElections {
             now,
         };
         let log_reports = &liveness.log_reports;
-        let is_ready = |id: &PartitionId, since: &mut Moment| {
+        if self.waiting_since.is_empty() {
+            return Vec::new();
+        }
+        let mut config = ElectionConfigCache::new(image, settings);
+        let mut is_ready = |id: &PartitionId, since: &mut Moment| {
             if wait.expects_broker(*id) {
                 // The broker gets the full time to report once it serves.
                 *since = now;
                 return false;
             }
-            LOG_REPORT_TIMEOUT <= now.since(*since)
-                || !unclean_election::is_awaiting_reports(image, log_reports, *id)
+            let has_waited = LOG_REPORT_TIMEOUT <= now.since(*since)
+                || !unclean_election::is_awaiting_reports(image, log_reports, *id);
+            has_waited && unclean_election::can_elect(image, &mut config, log_reports, *id)
         };
         let mut ready = Vec::new();
         self.waiting_since.retain(|id, since| {

@@ -3,7 +3,9 @@
 //! Every partition change is computed here, whatever its cause. This module must not know why a broker joins or leaves.
 
 use ids::{BrokerId, DirectoryId, PartitionId};
+use metadata::feature::RequiredLevel;
 use metadata::image::{Image, Partition};
+use metadata::min_isr;
 use metadata::record::{LeaderChange, LeaderRecovery, PartitionChanged};
 
 use crate::election_config::{ElectionConfig, UncleanPolicy};
@@ -39,8 +41,8 @@ pub struct PartitionChangeBuilder<'a> {
     elr_enabled: bool,
     election: Election,
     overrides: BrokerOverrides,
-    /// The candidates of an unclean election, best log first; `None` if the logs were not compared.
-    ranking: Option<Vec<BrokerId>>,
+    /// The leader to elect if no member of the ISR or the ELR can lead; `None` if the logs were not compared.
+    best_log: Option<ElectionResult>,
     replicas: Vec<BrokerId>,
     /// Replicas that get a directory with this change.
     new_directories: Vec<(BrokerId, DirectoryId)>,
@@ -54,7 +56,7 @@ pub struct PartitionChangeBuilder<'a> {
 
 /// The result of an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ElectionResult {
+pub(super) enum ElectionResult {
     /// The leader has all committed records.
     Clean(BrokerId),
     /// The leader may lack committed records.
@@ -74,7 +76,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             elr_enabled: crate::election_config::is_elr_enabled(image),
             election: Election::Any,
             overrides: BrokerOverrides::default(),
-            ranking: None,
+            best_log: None,
             replicas: before.replicas.clone(),
             new_directories: Vec::new(),
             emptied: None,
@@ -170,12 +172,20 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
-    /// Sets the order in which an unclean election tries the replicas. Without a ranking, the election is left to
-    /// [`super::unclean_election`], unless there are no logs to compare.
+    /// Sets the result of comparing the replicas' logs. Without it, a partition that needs the comparison stays
+    /// leaderless and is left to [`super::unclean_election`].
     #[must_use]
-    pub fn ranking(mut self, ranking: Vec<BrokerId>) -> Self {
-        self.ranking = Some(ranking);
+    pub(super) fn with_best_log(mut self, result: ElectionResult) -> Self {
+        self.best_log = Some(result);
         self
+    }
+
+    /// Falls back on an unclean election of the first replica that can lead, without comparing the logs.
+    #[must_use]
+    pub fn with_first_replica_as_fallback(self) -> Self {
+        let mut replicas = self.replicas.iter().copied();
+        let first = replicas.find(|id| self.is_acceptable_leader(*id));
+        self.with_best_log(first.map_or(ElectionResult::NoLeader, ElectionResult::Unclean))
     }
 
     /// Returns the change record, or `None` if nothing changes.
@@ -204,11 +214,13 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
         record.elr = (self.elr != self.before.elr).then(|| self.elr.clone());
         // Without ELR, the last ISR member stays listed, because it identifies the replica that has the data (R3.17).
-        let may_be_written = !self.isr.is_empty() || self.elr_enabled;
+        let may_be_written = !self.isr.is_empty() || self.elr_enabled || self.distrusts_last_isr_member();
         if may_be_written && self.isr != self.before.isr {
             record.isr = Some(self.isr.clone());
         }
         record.last_known_leader = self.last_known_leader(leader);
+        let last_known_elr = self.last_known_elr(elected);
+        record.last_known_elr = (last_known_elr != self.before.last_known_elr).then_some(last_known_elr);
         self.write_assignment(&mut record);
         record.recovery = (self.recovery != self.before.recovery).then_some(self.recovery);
         (!record.is_empty()).then_some(record)
@@ -258,6 +270,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// Recomputes the ELR as a subset of the replicas (R3.30).
     fn recompute_elr(&mut self) {
         if !self.elr_enabled {
+            self.elr.retain(|id| self.overrides.unclean_shutdown != Some(*id));
             return;
         }
         if self.has_min_isr() {
@@ -334,34 +347,62 @@ impl<'a> PartitionChangeBuilder<'a> {
         if let Some(leader) = clean {
             return ElectionResult::Clean(leader);
         }
-        self.elect_unclean_leader()
-            .map_or(ElectionResult::NoLeader, ElectionResult::Unclean)
+        self.best_log.unwrap_or_else(|| self.elect_sole_replica())
     }
 
-    fn elect_unclean_leader(&self) -> Option<BrokerId> {
-        let last_known = self.electable_last_known_leader();
-        if last_known.is_none()
-            && (self.election, self.config.unclean) != (Election::Any, UncleanPolicy::Allowed)
-        {
-            return None;
+    /// Elects the only replica of a partition, whose log needs no comparison.
+    fn elect_sole_replica(&self) -> ElectionResult {
+        let [sole] = self.replicas[..] else {
+            return ElectionResult::NoLeader;
+        };
+        let allows_unclean = self.election == Election::Any && self.config.unclean == UncleanPolicy::Allowed;
+        let was_leader = self.isr.is_empty() && self.before.last_known_leader == Some(sole);
+        if !self.is_acceptable_leader(sole) {
+            ElectionResult::NoLeader
+        } else if self.before.last_known_elr.contains(&sole) {
+            ElectionResult::Clean(sole)
+        } else if allows_unclean || was_leader {
+            ElectionResult::Unclean(sole)
+        } else {
+            ElectionResult::NoLeader
         }
-        let can_lead = |id: &BrokerId| self.replicas.contains(id) && self.is_acceptable_leader(*id);
-        if let Some(ranking) = &self.ranking {
-            return ranking.iter().copied().find(can_lead);
-        }
-        // Even the last known leader waits for the comparison: a broker that is starting may have what it lost.
-        self.replicas
-            .iter()
-            .copied()
-            .find(|id| self.replicas.len() == 1 && can_lead(id))
     }
 
-    fn electable_last_known_leader(&self) -> Option<BrokerId> {
-        if !self.elr_enabled || !self.isr.is_empty() || !self.elr.is_empty() {
-            return None;
+    /// Returns true if the ELR is disabled, and the last ISR member has restarted without records that another replica
+    /// may have.
+    fn distrusts_last_isr_member(&self) -> bool {
+        let Some(crashed) = self.overrides.unclean_shutdown else {
+            return false;
+        };
+        let has_committed_copies = || {
+            let topic = &self.image.topics[&self.id.topic];
+            1 < min_isr::highest_in_force(self.image, topic, self.before)
+        };
+        !self.elr_enabled
+            && self.before.isr == [crashed]
+            && self.isr.is_empty()
+            && 1 < self.replicas.len()
+            && RequiredLevel::FOR_LAST_KNOWN_ELR.is_met(self.image)
+            && (self.emptied.is_some() || has_committed_copies())
+    }
+
+    /// Returns the last known ELR after the election.
+    fn last_known_elr(&self, elected: ElectionResult) -> Vec<BrokerId> {
+        let is_tracked = self.elr_enabled && RequiredLevel::FOR_LAST_KNOWN_ELR.is_met(self.image);
+        if !is_tracked && !self.isr.is_empty() {
+            return Vec::new();
         }
-        let known = self.before.last_known_leader;
-        known.filter(|id| self.replicas.contains(id) && self.is_acceptable_leader(*id))
+        if self.has_min_isr() || matches!(elected, ElectionResult::Unclean(_)) {
+            return Vec::new();
+        }
+        let was_complete = |id: &BrokerId| {
+            self.before.last_known_elr.contains(id) || (is_tracked && self.before.is_in_isr_or_elr(*id))
+        };
+        let is_untrusted = |id: &BrokerId| !self.isr.contains(id) && !self.elr.contains(id);
+        let replicas = self.replicas.iter().copied();
+        replicas
+            .filter(|id| was_complete(id) && is_untrusted(id) && self.emptied != Some(*id))
+            .collect()
     }
 
     /// Updates the ISR and ELR for the election result.
@@ -402,6 +443,10 @@ impl<'a> PartitionChangeBuilder<'a> {
                     .leader
                     .filter(|id| !is_empty(*id) && self.replicas.contains(id));
                 led.map(Some)
+            }
+            (None, None) if self.distrusts_last_isr_member() => {
+                let crashed = self.overrides.unclean_shutdown;
+                crashed.filter(|id| !is_empty(*id)).map(Some)
             }
             _ => None,
         }

@@ -9,6 +9,7 @@ pub mod elect_leaders;
 pub mod election;
 pub(crate) mod emptied_logs;
 pub mod full_disk;
+mod log_comparison;
 pub mod preferred;
 pub mod startup_wait;
 pub mod unclean_election;

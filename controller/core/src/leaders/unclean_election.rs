@@ -1,44 +1,57 @@
-//! Unclean elections: of the replicas that can lead, the one with the best log wins.
+//! Elections of a replica from outside the ISR and the ELR: after every member has crashed, or when an unclean election
+//! is allowed. [`super::log_comparison`] chooses the replica.
 //!
 //! Brokers report their log ends while a partition has no leader. This module must not wait for the reports. The driver
 //! waits for the reports.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use ids::{BrokerId, PartitionId};
-use metadata::image::{Image, LogEndPosition, Partition};
+use metadata::image::{Image, Partition};
 use metadata::record::{LeaderChange, LeaderRecovery, PartitionChanged, Record};
+use metadata::recovery_quorum::RecoveryQuorum;
 
-use super::election::PartitionChangeBuilder;
-use super::emptied_logs::EmptiedEnd;
+use super::election::{ElectionResult, PartitionChangeBuilder};
+use super::log_comparison::LogComparison;
 use super::startup_wait::StartupWait;
 use crate::command::{Candidate, Reply, UncleanElection};
 use crate::decision::{Decision, DecisionContext};
 use crate::election_config::{ElectionConfig, ElectionConfigCache, UncleanPolicy};
 use crate::liveness::{BrokerLiveness, LogReports};
-use crate::mutants::{self, Mutant};
 use crate::refusal::{PartitionName, Refusal};
 use crate::settings::Settings;
 
-/// Returns the leaderless partitions for which an unclean election is allowed and possible.
+/// Returns the leaderless partitions that can get a leader once their replicas have reported.
 #[must_use]
 pub fn partitions_awaiting_election(image: &Image, settings: &Settings) -> Vec<PartitionId> {
     let mut config = ElectionConfigCache::new(image, settings);
-    let mut can_elect = |id: PartitionId| {
-        let (state, config) = (
-            image.partition(id)?,
-            config.for_topic(image.topics.get(&id.topic)?),
-        );
-        let is_allowed = config.unclean == UncleanPolicy::Allowed
-            || (state.elr.is_empty() && state.last_known_leader.is_some());
-        is_allowed.then(|| elect_partition(image, &LogReports::default(), id, config))?
+    let is_awaiting = |id: &PartitionId| {
+        let topic = &image.topics[&id.topic];
+        let state = &topic.partitions[&id.index];
+        let config = config.for_topic(topic);
+        let has_quorum = RecoveryQuorum::for_partition(image, *id).is_some();
+        !config.is_diskless
+            && (has_quorum || config.unclean == UncleanPolicy::Allowed)
+            && state
+                .replicas
+                .iter()
+                .any(|broker| can_lead(image, state, *broker))
     };
-    image
-        .lookup()
-        .leaderless()
-        .filter(|id| can_elect(*id).is_some())
-        .collect()
+    image.lookup().leaderless().filter(is_awaiting).collect()
+}
+
+/// Returns true if [`elect`] would give the partition a leader.
+#[must_use]
+pub fn can_elect(
+    image: &Image,
+    config: &mut ElectionConfigCache<'_>,
+    log_reports: &LogReports,
+    id: PartitionId,
+) -> bool {
+    let Some(topic) = image.topics.get(&id.topic) else {
+        return false;
+    };
+    elect_partition(image, log_reports, id, config.for_topic(topic)).is_some()
 }
 
 /// Returns true if the partition is leaderless and a replica that could lead has not reported its log end.
@@ -50,7 +63,7 @@ pub fn is_awaiting_reports(image: &Image, log_reports: &LogReports, id: Partitio
     })
 }
 
-/// Runs unclean elections with the log reports received so far.
+/// Runs the elections with the log reports received so far.
 #[must_use]
 pub fn elect(
     context: &DecisionContext<'_>,
@@ -85,9 +98,7 @@ pub fn preview(
     let id = name.resolve(context.image)?;
     let state = context.image.partition(id).filter(|state| state.leader.is_none());
     let state = state.ok_or_else(|| Refusal::ElectionNotNeeded(name.clone()))?;
-    let chosen = rank_candidates(context.image, log_reports, id, state)
-        .first()
-        .copied();
+    let chosen = compare_logs(context.image, log_reports, id, state).best_replica();
     Ok(Decision::new(Reply::ElectionPreviewed(UncleanElection {
         starting: StartupWait::new(context, liveness).starting_brokers(id),
         ..describe_election(context.image, log_reports, id, state, chosen)
@@ -102,13 +113,14 @@ pub(super) fn elect_partition(
     config: ElectionConfig,
 ) -> Option<PartitionChanged> {
     let state = image.partition(id)?;
-    let change = PartitionChangeBuilder::new(id, state, image, config).ranking(rank_candidates(
-        image,
-        log_reports,
-        id,
-        state,
-    ));
-    change
+    let logs = compare_logs(image, log_reports, id, state);
+    let unclean = || match config.unclean {
+        UncleanPolicy::Allowed => logs.best_replica().map(ElectionResult::Unclean),
+        UncleanPolicy::Forbidden => None,
+    };
+    let best_log = logs.recovered_leader().or_else(unclean)?;
+    PartitionChangeBuilder::new(id, state, image, config)
+        .with_best_log(best_log)
         .build()
         .filter(|record| matches!(record.leader, Some(LeaderChange::To(_))))
 }
@@ -150,8 +162,7 @@ fn candidates<'a>(
     state: &'a Partition,
 ) -> impl Iterator<Item = Candidate> + 'a {
     state.replicas.iter().map(move |&broker| {
-        let is_active = image.brokers.get(&broker).is_some_and(|it| it.is_active());
-        let can_lead = is_active && image.is_replica_online(state, broker);
+        let can_lead = can_lead(image, state, broker);
         // A candidate's report from an earlier leader epoch may be outdated by truncation or new records. For a replica
         // that cannot lead, it is the last available.
         let oldest = state.leader_epoch.0 - i32::from(!can_lead);
@@ -163,50 +174,31 @@ fn candidates<'a>(
             can_lead,
             is_in_isr_or_elr: state.is_in_isr_or_elr(broker),
             log_end: report.map(|it| it.log_end),
+            before_last_epoch: report.and_then(|report| report.before_last_epoch),
             high_watermark: report.map(|it| it.committed_end),
         }
     })
 }
 
-/// Returns the replicas that can lead, best log first. Ties keep the replica order, and replicas without a report come
-/// last. Replicas that are behind an emptied log are left out.
-fn rank_candidates(
+fn can_lead(image: &Image, state: &Partition, broker: BrokerId) -> bool {
+    let is_active = image
+        .brokers
+        .get(&broker)
+        .is_some_and(|registration| registration.is_active());
+    is_active && image.is_replica_online(state, broker)
+}
+
+fn compare_logs<'a>(
     image: &Image,
     log_reports: &LogReports,
     id: PartitionId,
-    state: &Partition,
-) -> Vec<BrokerId> {
-    let mut ranked: Vec<Candidate> = candidates(image, log_reports, id, state)
-        .filter(|it| it.can_lead)
-        .collect();
-    let emptied = EmptiedEnd::new(ranked.iter().filter_map(|it| it.log_end.zip(it.high_watermark)));
-    ranked.retain(|it| it.log_end.is_none_or(|log| !emptied.is_ahead_of(log, state)));
-    if !mutants::is_selected(Mutant::UncleanTakesTheFirst) {
-        ranked.sort_by_key(|it| Reverse(it.log_end));
+    state: &'a Partition,
+) -> LogComparison<'a> {
+    LogComparison {
+        state,
+        quorum: RecoveryQuorum::for_partition(image, id),
+        candidates: candidates(image, log_reports, id, state).collect(),
     }
-    if let Some(at) = ranked
-        .iter()
-        .position(|it| Some(it.broker) == state.last_known_leader)
-    {
-        let own = ranked[at].log_end;
-        let rival = ranked.iter().position(|it| {
-            it.log_end
-                .zip(own)
-                .is_some_and(|(other, own)| log_is_ahead(state, other, own))
-        });
-        ranked[..=rival.unwrap_or(at)].rotate_right(1);
-    }
-    ranked.into_iter().map(|it| it.broker).collect()
-}
-
-/// Returns true if the last known leader has lost records that another replica still has. A later epoch alone does not
-/// prove that: a leader may commit old records without writing any of its own, while a replica keeps uncommitted
-/// records of an epoch in between.
-fn log_is_ahead(state: &Partition, other: LogEndPosition, own: LogEndPosition) -> bool {
-    let is_of_last_leadership = other
-        .last_epoch
-        .is_some_and(|epoch| epoch.next() == state.leader_epoch);
-    own < other && (is_of_last_leadership || own.last_epoch.is_none() || own.last_epoch == other.last_epoch)
 }
 
 fn describe_election(

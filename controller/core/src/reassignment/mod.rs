@@ -131,7 +131,7 @@ fn cancel(
     if current.isr.iter().any(|id| !current.adding_replicas.contains(id)) {
         return Ok(change.build());
     }
-    let with_first_replica = change.clone().ranking(current.replicas.clone()).build();
+    let with_first_replica = change.clone().with_first_replica_as_fallback().build();
     let can_elect = matches!(
         with_first_replica.as_ref().and_then(|it| it.leader),
         Some(LeaderChange::To(_))

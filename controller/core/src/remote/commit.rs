@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
-use metadata::record::Record;
+use metadata::record::{LeaderChange, PartitionChanged, Record};
 use metadata::remote::{AttachedStore, COMMIT_CHANGES_MAX, RemoteChange, RemoteLog};
 use metadata::tiering::pointer_records;
 use metadata::wal::WalRequest;
@@ -71,6 +71,39 @@ pub fn commit(
     })
 }
 
+/// Replaces a pointer on behalf of an operator. The new leader epoch ends the leader's work on the old remote log, and
+/// makes it compare its local log with the new one.
+///
+/// # Errors
+/// The partition is not tiered, or its pointer has changed.
+pub fn replace(image: &Image, partition: PartitionId, log: &RemoteLog) -> Result<Decision, Refusal> {
+    let state = match image.partition(partition) {
+        Some(state) if image.is_tiered(partition.topic) => state,
+        _ => {
+            return Err(Refusal::InvalidRequest(
+                "the partition has no remote log".to_owned(),
+            ));
+        }
+    };
+    if !can_replace(image, partition, log) {
+        return Err(Refusal::InvalidRequest(
+            "the remote log has changed meanwhile; run the command again".to_owned(),
+        ));
+    }
+    let version = image.next_offset;
+    let mut records = pointer_records([(partition, Some(RemoteLog { version, ..*log }))]);
+    records.extend(state.leader.map(|leader| {
+        Record::PartitionChanged(PartitionChanged {
+            leader: Some(LeaderChange::To(leader)),
+            ..PartitionChanged::new(partition)
+        })
+    }));
+    Ok(Decision {
+        records,
+        ..Decision::new(Reply::Done).with_reason("an operator rebuilt the manifest")
+    })
+}
+
 fn is_leader(image: &Image, partition: PartitionId, broker: BrokerId, epoch: LeaderEpoch) -> bool {
     image.partition(partition).is_some_and(|state| {
         (state.leader, state.leader_epoch) == (Some(broker), epoch)
@@ -85,7 +118,9 @@ fn can_replace(image: &Image, partition: PartitionId, log: &RemoteLog) -> bool {
         image.is_diskless(partition.topic)
             && (image.wal.pack_floor <= it.oldest || mutants::is_selected(Mutant::PackFloorIgnored))
     });
+    let needs_manifest =
+        log.start < log.end || (log.start == log.end && image.keeps_producers(partition.topic));
     is_current
         && has_valid_packs
-        && (log.manifest.is_none() || (image.is_tiered(partition.topic) && log.start < log.end))
+        && (log.manifest.is_none() || (image.is_tiered(partition.topic) && needs_manifest))
 }

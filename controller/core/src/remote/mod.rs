@@ -3,5 +3,5 @@
 mod commit;
 mod topic_config;
 
-pub use self::commit::commit;
+pub use self::commit::{commit, replace};
 pub use self::topic_config::{alter_topic, apply_diskless_default, check_available};

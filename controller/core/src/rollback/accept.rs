@@ -3,7 +3,7 @@
 use metadata::rollback::Counters;
 
 use super::draft::Draft;
-use super::{admission, adoption, deferred, reset};
+use super::{admission, adoption, deferred, reset, retention};
 use crate::command::{AcceptRollback, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::liveness::BrokerLiveness;
@@ -38,6 +38,10 @@ pub fn accept(
     if fork.is_some() || !command.policy.set_aside.is_empty() {
         reset::reset_if_needed(context, liveness, &mut draft, seen, fork)?;
         adoption::adopt(&mut draft, image, command);
+    }
+    let is_first_acceptance = draft.image.rollback.last.is_some_and(|last| !last.is_accepted);
+    if is_first_acceptance && retention::is_unchanged(image, &draft.image, &command.inventories) {
+        draft.extend(retention::resume_records(&draft.image));
     }
     reset::mark_accepted(&mut draft);
     deferred::elect_if_all_rejoined(context.settings, &mut draft);

@@ -363,6 +363,7 @@ fn created_record(
             isr: Vec::new(),
             elr: Vec::new(),
             last_known_leader: None,
+            last_known_elr: Vec::new(),
             last_unclean_epoch: None,
             adding_replicas: Vec::new(),
             removing_replicas: Vec::new(),

@@ -6,6 +6,7 @@
 //!  accept      records the operator's decision; `adoption` adds the topics that only the brokers know
 //!  rejoin      registers a broker with a report of its logs
 //!  deferred    elects the best reported log once enough brokers have rejoined
+//!  retention   resumes the retention that the rollback has paused
 //! ```
 
 pub mod accept;
@@ -15,3 +16,4 @@ pub mod deferred;
 mod draft;
 pub mod rejoin;
 pub mod reset;
+pub mod retention;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 use metadata::record::{PartitionChanged, Record};
+use metadata::recovery_quorum::complete_before_crash;
 use metadata::rollback::{LogReport, ReplicaLog, StoredLog};
 
 use super::draft::Draft;
@@ -82,7 +83,7 @@ fn ambiguous_logs(image: &Image, broker: BrokerId, logs: &LogsByPartition<'_>) -
             && it.log.last_epoch.is_some()
             && !image.rollback.deferred.contains_key(&it.partition)
             && state.is_some_and(|state| {
-                !state.is_in_isr_or_elr(broker) && state.last_known_leader != Some(broker)
+                !state.is_in_isr_or_elr(broker) && complete_before_crash(state).all(|id| id != broker)
             })
     };
     logs.values()

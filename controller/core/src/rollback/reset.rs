@@ -38,7 +38,7 @@ pub fn term_to_reach(image: &Image, term: Option<Term>) -> Option<Term> {
 pub fn record_recovery(context: &DecisionContext<'_>) -> Result<Decision, Refusal> {
     let mut draft = Draft::new(context.image);
     let distrusted = context.image.brokers.keys().copied().collect();
-    reset(context, &mut draft, Counters::default(), distrusted)?;
+    reset(context, &mut draft, Counters::default(), Some(distrusted))?;
     Ok(draft.into_decision(Reply::Done, "the quorum was recovered from older metadata"))
 }
 
@@ -62,9 +62,9 @@ pub(super) fn reset_if_needed(
     if known.is_some_and(|last| seen.is_below(&last.floor)) {
         return Ok(());
     }
-    let distrusted = match fork.filter(|_| known.is_none()) {
-        Some(fork) => brokers_from_before(context.image, liveness, fork)?,
-        None => Vec::new(),
+    let distrusted = match fork {
+        Some(fork) if known.is_none() => Some(brokers_from_before(context.image, liveness, fork)?),
+        _ => None,
     };
     reset(context, draft, seen, distrusted)?;
     if known.is_some_and(|last| last.is_accepted) {
@@ -103,13 +103,16 @@ fn brokers_from_before(
     Ok(distrusted)
 }
 
+/// `distrusted` is `None` if no history is newly known to be lost, and only the counters must rise.
 fn reset(
     context: &DecisionContext<'_>,
     draft: &mut Draft,
     seen: Counters,
-    distrusted: Vec<BrokerId>,
+    distrusted: Option<Vec<BrokerId>>,
 ) -> Result<(), Refusal> {
     let image = context.image;
+    let is_retention_paused = distrusted.is_some() || image.rollback.is_retention_paused();
+    let distrusted = distrusted.unwrap_or_default();
     let floor = floor_above(context, seen)?;
     let rollback = Rollback {
         offset: image.next_offset,
@@ -120,6 +123,7 @@ fn reset(
             .any(|(_, it)| !image.depends_only_on(it, &distrusted)),
         min_isr_changed: !image.rollback.deferred.is_empty()
             && image.rollback.last.is_some_and(|last| last.min_isr_changed),
+        is_retention_paused,
     };
     let level = level_record(image, &distrusted)?;
     // These records are first in the decision and few, so they commit in one batch.

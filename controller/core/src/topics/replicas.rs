@@ -142,6 +142,7 @@ pub(super) fn initial_partition_state(
         replicas,
         elr: Vec::new(),
         last_known_leader: None,
+        last_known_elr: Vec::new(),
         last_unclean_epoch: None,
         adding_replicas: Vec::new(),
         removing_replicas: Vec::new(),

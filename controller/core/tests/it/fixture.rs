@@ -19,7 +19,7 @@ use ids::{
 use metadata::batch::Provenance;
 use metadata::config::{ControllerSettings, NodeConfig};
 use metadata::feature;
-use metadata::image::{Image, LogEndPosition, LogReport};
+use metadata::image::{Image, LogReport};
 use metadata::record::{Endpoint, Record, SecurityProtocol};
 use metadata::replay::ReplayOutcome;
 use metadata::rollback::BrokerLineage;
@@ -54,8 +54,8 @@ pub struct FakeBroker {
     /// If true, the broker sends heartbeats as time advances.
     pub sends_heartbeats: bool,
     pub stream: Option<StreamId>,
-    /// The log end and high watermark of each partition. Other partitions are not reported, as with an older release.
-    pub logs: BTreeMap<PartitionId, (LogEndPosition, i64)>,
+    /// The report on each partition. Other partitions are not reported, as with an older release.
+    pub logs: BTreeMap<PartitionId, LogReport>,
     /// The failures that this broker observes in other brokers, with their start times.
     observations: BTreeMap<BrokerId, Option<(FailureKind, Duration)>>,
     next_heartbeat: Duration,
@@ -368,20 +368,16 @@ impl Fixture {
 
     /// Returns the heartbeat of a broker that is caught up and wants to be unfenced.
     pub fn heartbeat(&self, broker: BrokerId) -> Heartbeat {
-        let logs = self.brokers[&broker]
-            .logs
-            .iter()
-            .filter_map(|(id, &(log_end, committed_end))| {
-                let leader_epoch = self.image().partition(*id)?.leader_epoch;
-                Some((
-                    *id,
-                    LogReport {
-                        leader_epoch,
-                        log_end,
-                        committed_end,
-                    },
-                ))
-            });
+        let logs = self.brokers[&broker].logs.iter().filter_map(|(id, report)| {
+            let leader_epoch = self.image().partition(*id)?.leader_epoch;
+            Some((
+                *id,
+                LogReport {
+                    leader_epoch,
+                    ..*report
+                },
+            ))
+        });
         Heartbeat {
             broker,
             epoch: self.brokers[&broker].epoch,

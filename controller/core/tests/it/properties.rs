@@ -14,6 +14,7 @@ use controller_core::liveness::StreamEnd;
 use ids::{BrokerId, DirectoryId, Moment, PartitionId};
 use metadata::image::Image;
 use metadata::record::{LeaderRecovery, Record};
+use metadata::recovery_quorum::RecoveryQuorum;
 use proptest::prelude::*;
 
 use crate::fixture::{CommitMode, Fixture, settings};
@@ -335,7 +336,10 @@ wall_time_ms: 0,
                     let at = PartitionId { topic: topic.id, index: *index };
                     let Some(is) = pair[1].partition(at) else { continue };
                     let Some(leader) = is.leader else { continue };
-                    let trusted = was.isr.contains(&leader) || was.elr.contains(&leader);
+                    let is_running = |id| pair[1].brokers.get(&id).is_some_and(|broker| !broker.fenced);
+                    let was_compared = RecoveryQuorum::for_partition(&pair[0], at)
+                        .is_some_and(|quorum| quorum.is_conclusive && quorum.is_met_by(is_running));
+                    let trusted = was.isr.contains(&leader) || was.elr.contains(&leader) || was_compared;
                     prop_assert!(trusted || is.recovery == LeaderRecovery::Recovering, "{:?} -> {:?}", was, is);
                 }
             }

@@ -8,6 +8,7 @@ use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{self, Style, TrackedStdout};
 use host::OsDisk;
+use partition_log::TRUNCATED_SUFFIX;
 use partition_log::dump::{CorruptTail, Detail, DumpSummary, dump_segment, for_each_batch};
 use serde_json::{Value, json};
 use wire::batch::{Batch, Record, TimestampType};
@@ -18,12 +19,20 @@ use wire::codec::Codec;
 pub enum LogCommand {
     /// Print the batches and records of segment files. Exits with code 1 if a segment is corrupt.
     Dump(DumpArgs),
+    /// List the files in which replicas keep the committed records that they had to truncate.
+    ///
+    /// `millrace log dump` prints such a file.
+    Truncated {
+        /// Log directories or partition directories of a broker.
+        #[arg(required = true, value_name = "DIR")]
+        dirs: Vec<PathBuf>,
+    },
 }
 
 /// Options of `log dump`.
 #[derive(Debug, Args)]
 pub struct DumpArgs {
-    /// Segment files, with names that end in .log or .log.deleted.
+    /// Segment files, with names that end in .log, .log.deleted or .truncated.
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<PathBuf>,
     /// Level of detail.
@@ -91,7 +100,7 @@ pub fn run(args: &DumpArgs, style: Style) -> Result<(), CliError> {
 /// Returns an error message if the name is not that of a segment. Other files hold no batches: parsed as a segment, an
 /// empty index would look valid and a database corrupt.
 fn file_name_error(file: &Path) -> Option<String> {
-    const SEGMENTS: [&str; 2] = [".log", ".log.deleted"];
+    const SEGMENTS: [&str; 3] = [".log", ".log.deleted", TRUNCATED_SUFFIX];
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let is_segment = SEGMENTS.iter().any(|end| name.ends_with(end));
     (!is_segment).then(|| {

@@ -58,6 +58,9 @@ pub struct BrokerView {
     /// What it reports about mirrors, if it was probed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub mirror_problems: Vec<MirrorProblem>,
+    /// The topics whose retention is paused, if it was probed and reports a pause.
+    #[serde(skip)]
+    pub paused_topics: Option<Vec<String>>,
 }
 
 /// A reason why a mirror does not follow its source.

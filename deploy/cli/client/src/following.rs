@@ -51,6 +51,7 @@ async fn probe(
         broker.not_following = report.not_serving;
         broker.security_problem = report.security_problem;
         broker.mirror_problems = report.mirrors.iter().flat_map(mirrors::problems_in).collect();
+        broker.paused_topics = report.paused_retention.map(|paused| paused.topics);
         let problems = report.tiering_problems.into_iter();
         broker.tiering_problems = problems
             .map(|it| TieringProblem {

@@ -42,6 +42,7 @@ pub mod producer_id;
 pub mod quorum;
 pub mod quorum_status;
 pub mod quotas;
+pub mod recovery;
 pub mod restart_lease;
 pub mod retry;
 pub mod sasl_client;

@@ -1,8 +1,10 @@
 //! Queries how much disk space topics use on all brokers, and how much of it retention would delete.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use cli_io::error::CliError;
+use cli_io::terminal::table::format_bytes;
 use futures::future::join_all;
 use serde::Serialize;
 use wire::messages::DescribeLogDirsRequest;
@@ -12,6 +14,8 @@ use super::client::Client;
 use super::connections::Cluster;
 use super::describe::TopicView;
 use super::errors::check_error;
+
+const MEASURE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Bytes per topic, summed over all replicas.
 #[derive(Debug, Default)]
@@ -58,6 +62,16 @@ impl TopicSizes {
             .flat_map(BTreeMap::values)
             .map(|it| it.remote_bytes)
             .sum()
+    }
+
+    /// Describes the size of a topic's records.
+    pub fn describe(&self, topic: &str) -> String {
+        let bytes = self.by_topic.get(topic).copied().unwrap_or(0);
+        let mut text = format!("{} across all replicas", format_bytes(bytes));
+        if let remote_bytes @ 1.. = self.remote_bytes(topic) {
+            text += &format!(" and {} in the object store", format_bytes(remote_bytes));
+        }
+        text
     }
 }
 
@@ -128,6 +142,15 @@ pub async fn query(
         sizes.unreported_brokers.extend((!is_complete).then_some(broker));
     }
     sizes
+}
+
+/// Limits the time for measuring what a command is about to delete, so that an unresponsive broker does not hold it up.
+///
+/// # Errors
+/// The error of `measure`, or the timeout.
+pub async fn within_timeout<T>(measure: impl Future<Output = Result<T, CliError>>) -> Result<T, CliError> {
+    let result = tokio::time::timeout(MEASURE_TIMEOUT, measure).await;
+    result.unwrap_or_else(|_| Err(CliError::Failed("a broker does not respond".to_owned())))
 }
 
 async fn describe_log_dirs(

@@ -62,7 +62,7 @@ async fn unknown_broker_key_is_stored_with_a_warning() {
 }
 
 #[tokio::test]
-async fn enabling_compaction_prints_no_warning() {
+async fn enabling_compaction_warns_only_about_existing_records() {
     const APIS: &[ApiKey] = &[
         ApiKey::ApiVersions,
         ApiKey::Metadata,
@@ -71,15 +71,18 @@ async fn enabling_compaction_prints_no_warning() {
         ApiKey::IncrementalAlterConfigs,
     ];
     let broker = FakeBroker::serving(APIS).await;
-    for line in [
-        &["config", "set", "topic:ours", "cleanup.policy=delete,compact"][..],
-        &["topic", "create", "ours", "--config", "cleanup.policy=compact"],
-    ] {
-        let quiet = broker.command(line).await;
-        assert_eq!(
-            (quiet.status.code(), err(&quiet).as_str()),
-            (Some(0), ""),
-            "{line:?}"
-        );
-    }
+
+    let created = broker
+        .command(&["topic", "create", "ours", "--config", "cleanup.policy=compact"])
+        .await;
+    let changed = broker
+        .command(&["config", "set", "topic:ours", "cleanup.policy=delete,compact"])
+        .await;
+
+    assert_eq!((created.status.code(), err(&created).as_str()), (Some(0), ""));
+    assert_eq!(
+        (changed.status.code(), err(&changed).lines().count()),
+        (Some(0), 1)
+    );
+    assert!(err(&changed).starts_with("warning: this change may delete records, and the amount is unknown"));
 }

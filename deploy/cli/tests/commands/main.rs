@@ -105,7 +105,8 @@ async fn topic_delete_reports_each_topic_and_exits_with_1_on_a_rejection() {
     );
     assert_eq!(
         err(&mixed),
-        "millrace: gone: UNKNOWN_TOPIC_OR_PARTITION: the topic or partition does not exist; `millrace \
+        "warning: brokers 1,2 did not report how many records they delete\n\
+         millrace: gone: UNKNOWN_TOPIC_OR_PARTITION: the topic or partition does not exist; `millrace \
          topic list` lists the topics\n"
     );
     assert_eq!(
@@ -140,7 +141,7 @@ async fn key_without_effect_is_stored_with_a_warning() {
         acted_on.status.success() && err(&acted_on).is_empty(),
         "{acted_on:?}"
     );
-    let served = set("topic:ours", "retention.ms=1000").await;
+    let served = set("topic:ours", "max.message.bytes=1000").await;
     assert!(served.status.success() && err(&served).is_empty(), "{served:?}");
 }
 

@@ -22,7 +22,7 @@ use ids::{
 pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeError> {
     let fields = FieldReader { kind };
     Ok(match kind {
-        RecordType::NoOp => rollback::decode_no_op(&decode_message(bytes)?),
+        RecordType::NoOp => rollback::decode_no_op(fields, &decode_message(bytes)?)?,
         RecordType::BrokerRegistered => {
             Record::BrokerRegistered(fields.broker_registered(decode_message(bytes)?)?)
         }
@@ -253,6 +253,7 @@ impl FieldReader {
                 directories: self.directories(&it.directories)?,
                 isr: self.brokers("in_sync", it.isr.clone())?,
                 elr: self.brokers("eligible", it.elr.clone())?,
+                last_known_elr: self.brokers("last_known_elr", it.last_known_elr.clone())?,
                 last_known_leader: optional("last_known_leader", it.last_known_leader)?,
                 adding_replicas: self.brokers("adding", it.adding_replicas.clone())?,
                 removing_replicas: self.brokers("removing", it.removing_replicas.clone())?,
@@ -277,6 +278,7 @@ impl FieldReader {
             isr: self.optional_brokers("in_sync", it.isr)?,
             leader: leader.map(|leader| leader.map_or(LeaderChange::Nobody, LeaderChange::To)),
             elr: self.optional_brokers("eligible", it.elr)?,
+            last_known_elr: self.optional_brokers("last_known_elr", it.last_known_elr)?,
             last_known_leader: optional_broker("last_known_leader", it.last_known_leader)?,
             replicas: self.optional_brokers("replicas", it.replicas)?,
             directories: directories.transpose()?,

@@ -45,9 +45,7 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
             &producer_ids_allocated(*broker, *broker_epoch, *next),
         ),
         Record::EligibleReplicasCleared { topic } => {
-            let topic = topic.map(topic_id);
-            let message = messages::EligibleReplicasCleared { topic };
-            typed(Type::EligibleReplicasCleared, &message)
+            typed(Type::EligibleReplicasCleared, &elr_cleared(*topic))
         }
         Record::AclAdded(acl) => typed(Type::AclAdded, &security::encode_acl(acl)),
         Record::AclRemoved(acl) => typed(Type::AclRemoved, &security::encode_acl(acl)),
@@ -67,6 +65,7 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
             Type::DirectoriesCordoned,
             &directories_cordoned(*broker, directories),
         ),
+        Record::DeletedTopicsListed(topics) => typed(Type::NoOp, &rollback::encode_deleted_topics(topics)),
         Record::TermsListed(terms) => typed(Type::NoOp, &rollback::encode_terms(terms)),
         Record::EpochsRaised { floor, distrusted } => {
             typed(Type::EpochsRaised, &encode_epochs_raised(floor, distrusted))
@@ -87,6 +86,12 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
 
 fn typed(record_type: RecordType, message: &impl prost::Message) -> (RecordType, Bytes) {
     (record_type, to_bytes(message))
+}
+
+fn elr_cleared(topic: Option<TopicId>) -> messages::EligibleReplicasCleared {
+    messages::EligibleReplicasCleared {
+        topic: topic.map(topic_id),
+    }
 }
 
 fn topic_deleted(topic: TopicId) -> messages::TopicDeleted {
@@ -219,6 +224,7 @@ fn partition_created(it: &PartitionCreated) -> messages::PartitionCreated {
         directories: directories(&state.directories),
         isr: broker_ids(&state.isr),
         elr: broker_ids(&state.elr),
+        last_known_elr: broker_ids(&state.last_known_elr),
         last_known_leader: state.last_known_leader.map(|broker| broker.0),
         adding_replicas: broker_ids(&state.adding_replicas),
         removing_replicas: broker_ids(&state.removing_replicas),
@@ -241,6 +247,7 @@ fn partition_changed(it: &PartitionChanged) -> messages::PartitionChanged {
         isr: it.isr.as_deref().map(brokers),
         leader: leader.map(|id| messages::OptionalBroker { id }),
         elr: it.elr.as_deref().map(brokers),
+        last_known_elr: it.last_known_elr.as_deref().map(brokers),
         last_known_leader: it.last_known_leader.map(|broker| messages::OptionalBroker {
             id: broker.map(|broker| broker.0),
         }),

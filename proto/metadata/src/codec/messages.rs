@@ -212,6 +212,8 @@ pub(super) struct PartitionCreated {
     /// Older releases skip this field.
     #[prost(int32, optional, tag = "25")]
     pub last_unclean_epoch: Option<i32>,
+    #[prost(int32, repeated, tag = "26")]
+    pub last_known_elr: Vec<i32>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -251,6 +253,8 @@ pub(super) struct PartitionChanged {
     pub removing_replicas: Option<BrokerList>,
     #[prost(uint32, optional, tag = "11")]
     pub recovery: Option<u32>,
+    #[prost(message, optional, tag = "26")]
+    pub last_known_elr: Option<BrokerList>,
 }
 
 #[derive(Clone, PartialEq, Message)]

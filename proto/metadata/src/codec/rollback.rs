@@ -7,14 +7,18 @@ use super::error::DecodeError;
 use super::fields::FieldReader;
 use crate::record::Record;
 use crate::rollback::{Counters, LogReport, ReplicaLog, ReportedLogs, Rollback, TermHistory, TermStart};
-use ids::{BrokerId, LeaderEpoch, MetadataOffset, Offset, PartitionEpoch, PartitionId, ProducerId, Term};
+use ids::{
+    BrokerId, LeaderEpoch, MetadataOffset, Offset, PartitionEpoch, PartitionId, ProducerId, Term, TopicId,
+};
 
-/// A no-op record. In a snapshot it may carry the term history, which an earlier release skips as an unknown field. The
-/// history thus needs no feature level.
+/// A no-op record. In a snapshot it may carry the term history or the deleted topics, which an earlier release skips as
+/// unknown fields. They thus need no feature level.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct NoOp {
     #[prost(message, repeated, tag = "1")]
     terms: Vec<StoredTerm>,
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    deleted_topics: Vec<Bytes>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -62,6 +66,9 @@ pub(super) struct RollbackSet {
     may_share_epochs: bool,
     #[prost(bool, tag = "5")]
     min_isr_changed: bool,
+    /// Older releases skip this field.
+    #[prost(bool, tag = "6")]
+    is_retention_paused: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -101,19 +108,34 @@ pub(super) fn encode_terms(history: &TermHistory) -> NoOp {
     });
     NoOp {
         terms: terms.collect(),
+        deleted_topics: Vec::new(),
     }
 }
 
-pub(super) fn decode_no_op(it: &NoOp) -> Record {
-    if it.terms.is_empty() {
-        return Record::NoOp;
+pub(super) fn encode_deleted_topics(topics: &[TopicId]) -> NoOp {
+    let ids = topics
+        .iter()
+        .map(|topic| Bytes::copy_from_slice(&topic.0.to_bytes()));
+    NoOp {
+        terms: Vec::new(),
+        deleted_topics: ids.collect(),
     }
-    let starts = it.terms.iter().map(|start| TermStart {
+}
+
+pub(super) fn decode_no_op(fields: FieldReader, stored: &NoOp) -> Result<Record, DecodeError> {
+    if !stored.deleted_topics.is_empty() {
+        let topics = stored.deleted_topics.iter().map(|id| fields.topic(id));
+        return Ok(Record::DeletedTopicsListed(topics.collect::<Result<_, _>>()?));
+    }
+    if stored.terms.is_empty() {
+        return Ok(Record::NoOp);
+    }
+    let starts = stored.terms.iter().map(|start| TermStart {
         term: Term(start.term),
         offset: MetadataOffset(start.offset),
         id: start.id,
     });
-    Record::TermsListed(TermHistory::new(&starts.collect::<Vec<_>>()))
+    Ok(Record::TermsListed(TermHistory::new(&starts.collect::<Vec<_>>())))
 }
 
 fn encode_counters(counters: &Counters) -> StoredCounters {
@@ -162,6 +184,7 @@ pub(super) fn encode_rollback(rollback: Option<&Rollback>) -> RollbackSet {
         is_accepted: it.is_accepted,
         may_share_epochs: it.may_share_epochs,
         min_isr_changed: it.min_isr_changed,
+        is_retention_paused: it.is_retention_paused,
     })
 }
 
@@ -175,6 +198,7 @@ pub(super) fn decode_rollback(fields: FieldReader, it: &RollbackSet) -> Result<R
         is_accepted: it.is_accepted,
         may_share_epochs: it.may_share_epochs,
         min_isr_changed: it.min_isr_changed,
+        is_retention_paused: it.is_retention_paused,
     })))
 }
 

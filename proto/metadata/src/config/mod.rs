@@ -93,7 +93,7 @@ pub use sasl::{
 pub use tiering::{CopyLag, TieringSettings, validate_tiering_defaults};
 pub use tls::{ClientAuth, Store, StoreType, TlsSettings, TlsVersion};
 pub use topic::{TopicConfigRefusal, validate_topic};
-pub use topic_settings::{CleanupPolicy, Compression, TimestampType, TopicSettings};
+pub use topic_settings::{CleanupPolicy, Compression, TimestampType, TopicSettings, decides_deletion};
 pub use typo_hints::is_env_var_set;
 pub use validator::{CaseSensitivity, Validator};
 pub use value::{Value, ValueType};

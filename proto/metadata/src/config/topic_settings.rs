@@ -141,6 +141,32 @@ impl TopicSettings {
             is_diskless: reader.boolean("diskless.enable"),
         }
     }
+
+    /// Returns the settings under which neither retention nor compaction deletes a record.
+    #[must_use]
+    pub fn with_retention_paused(self) -> Self {
+        Self {
+            retention: None,
+            retention_bytes: None,
+            compaction_lag_min: Duration::from_millis(i64::MAX.unsigned_abs()),
+            compaction_lag_max: None,
+            ..self
+        }
+    }
+}
+
+/// Returns true if a topic key or a broker key takes part in deciding which records are deleted.
+pub fn decides_deletion(key: &str) -> bool {
+    let suffixes = [
+        "retention.ms",
+        "retention.minutes",
+        "retention.hours",
+        "retention.bytes",
+        "cleanup.policy",
+        "compaction.lag.ms",
+        "remote.storage.enable",
+    ];
+    suffixes.iter().any(|suffix| key.ends_with(suffix))
 }
 
 impl TopicConfigReader<'_> {

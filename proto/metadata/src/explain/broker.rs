@@ -4,9 +4,10 @@ use super::event_index::{Event, EventIndex};
 use super::explanation::{Explanation, Finding, Health, format_list, pluralize};
 use super::partition::broker_unavailability;
 use crate::drain::can_drain;
-use crate::image::{Broker, Image};
+use crate::image::{Broker, Image, Partition};
 use crate::reassignment_keys::CORDONED_LOG_DIRS;
 use crate::record::ConfigResource;
+use crate::recovery_quorum::complete_before_crash;
 use crate::restart::ClusterNode;
 use ids::BrokerId;
 
@@ -43,9 +44,8 @@ pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
         pluralize(count, "replica")
     );
     explanation.causes.push(Finding::new(text, None));
-    let waiting = replicas()
-        .filter(|it| it.leader.is_none() && (it.is_in_isr_or_elr(id) || it.last_known_leader == Some(id)));
-    if let waiting @ 1.. = waiting.count() {
+    let waiting = replicas().filter(|state| is_awaited(state, id)).count();
+    if 0 < waiting {
         explanation.causes.push(Finding::new(
             format!(
                 "the broker could lead {} currently without a leader",
@@ -67,8 +67,10 @@ pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
     }
     if let lost @ 1.. = replicas().filter(|it| !image.is_replica_online(it, id)).count() {
         let text = format!("a log directory with {} has failed", pluralize(lost, "replica"));
+        let at_stake =
+            replicas().filter(|state| !image.is_replica_online(state, id) && is_awaited(state, id));
         explanation.merge(Explanation {
-            next_step: Some("repair or replace the disk, then restart the broker".to_owned()),
+            next_step: Some(failed_disk_hint(at_stake.count())),
             ..Explanation::new(
                 Health::Degraded,
                 Finding::new(text, events.last_origin(&Event::DirectoryFailed(id))),
@@ -79,6 +81,18 @@ pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
         .causes
         .extend(restart_findings(image, id).chain(cordon_finding(image, events, id, registered)));
     explanation
+}
+
+/// `at_stake` is the number of partitions whose only complete log may be on the disk.
+fn failed_disk_hint(at_stake: usize) -> String {
+    if at_stake == 0 {
+        return "repair or replace the disk, then restart the broker".to_owned();
+    }
+    format!(
+        "repair the disk, or copy its log directory to another disk, then restart the broker; an empty disk may lose \
+         committed records of {}",
+        pluralize(at_stake, "partition")
+    )
 }
 
 fn recovery_hint(image: &Image, events: &EventIndex, id: BrokerId) -> String {
@@ -97,12 +111,33 @@ fn recovery_hint(image: &Image, events: &EventIndex, id: BrokerId) -> String {
         }
         Some(_) => format!(
             "start the broker, or restore its connection to the controllers; if it is permanently lost, {}",
-            match can_drain(image, id) {
-                true => format!("run `millrace broker drain {id}`"),
-                false => format!("start a new broker with node.id {id} and empty log directories"),
-            }
+            replacement_hint(image, id)
         ),
     }
+}
+
+fn replacement_hint(image: &Image, id: BrokerId) -> String {
+    let action = if can_drain(image, id) {
+        format!("run `millrace broker drain {id}`")
+    } else {
+        format!("start a new broker with node.id {id} and empty log directories")
+    };
+    let assigned = image.lookup().assigned_to(id);
+    let replicas = assigned.filter(|partition| !image.is_diskless(partition.topic));
+    let states = replicas.filter_map(|partition| image.partition(partition));
+    match states.filter(|state| is_awaited(state, id)).count() {
+        0 => action,
+        count => format!(
+            "{action}, which may lose committed records of {}",
+            pluralize(count, "partition")
+        ),
+    }
+}
+
+/// Returns true if the partition has no leader, and the broker has or had all of its committed records.
+fn is_awaited(state: &Partition, id: BrokerId) -> bool {
+    let was_complete = complete_before_crash(state).any(|crashed| crashed == id);
+    state.leader.is_none() && (state.is_in_isr_or_elr(id) || was_complete)
 }
 
 fn cordon_finding(image: &Image, events: &EventIndex, id: BrokerId, broker: &Broker) -> Option<Finding> {

@@ -6,6 +6,7 @@ use super::{deferred_election, diskless};
 use crate::feature::MIN_ISR_CONFIG;
 use crate::image::{Image, Partition, Topic};
 use crate::record::ConfigResource;
+use crate::recovery_quorum::{RecoveryQuorum, complete_before_crash};
 use ids::{BrokerId, PartitionId, PartitionIndex};
 
 /// Explains a partition. Returns `None` if the topic has no such partition.
@@ -116,7 +117,15 @@ impl PartitionExplainer<'_> {
         ) {
             ([one], _) => format!("start broker {one}, or restore its connection to the controllers"),
             ([], [first, ..]) => {
-                format!("repair or replace the failed disk of broker {first}, then restart the broker")
+                if self.state.leader.is_some() {
+                    return format!(
+                        "repair or replace the failed disk of broker {first}, then restart the broker"
+                    );
+                }
+                format!(
+                    "repair the failed disk of broker {first}, or copy its log directory to another disk, then \
+                     restart the broker (an empty disk loses the records that only this one has)"
+                )
             }
             (several, _) => format!("start one of brokers {}", format_list(several)),
         }
@@ -138,54 +147,85 @@ impl PartitionExplainer<'_> {
         for id in &state.replicas {
             explanation.causes.extend(self.replica_unavailability(*id));
             if !state.is_in_isr_or_elr(*id) {
-                let text =
-                    format!("broker {id} is not eligible to lead, because it may lack committed records");
+                let text = if complete_before_crash(state).any(|crashed| crashed == *id) {
+                    format!("broker {id} had all committed records, but did not shut down cleanly")
+                } else {
+                    format!("broker {id} is not eligible to lead, because it may lack committed records")
+                };
                 explanation.causes.push(Finding::with_reason(
                     text,
                     events.last_origin(&Event::LostEligibility(self.id, *id)),
                 ));
             }
         }
-        let complete: Vec<BrokerId> = state
-            .replicas
-            .iter()
-            .copied()
-            .filter(|id| state.is_in_isr_or_elr(*id))
-            .collect();
-        let last = state
-            .last_known_leader
-            .filter(|id| self.replica_unavailability(*id).is_some());
+        explanation.next_step = Some(self.leaderless_next_step());
+        self.explain_startup_wait(&mut explanation);
+        explanation
+    }
+
+    fn leaderless_next_step(&self) -> String {
+        let Self { state, name, .. } = self;
+        let is_available = |id: &BrokerId| self.replica_unavailability(*id).is_none();
+        let any_available = state.replicas.iter().any(is_available);
         let preview = format!(
             "`millrace partition recover {name} --preview` shows what an unclean election would lose"
         );
-        let any_available = state
-            .replicas
-            .iter()
-            .any(|id| self.replica_unavailability(*id).is_none());
-        let fallback = match any_available {
-            true => format!("; if that broker is permanently lost, {preview}"),
-            false => String::new(),
+        let fallback = if any_available {
+            format!("; if that broker is permanently lost, {preview}")
+        } else {
+            String::new()
         };
-        explanation.next_step = Some(match (complete.as_slice(), last) {
-            ([_, ..], _) => format!(
+        let mut complete = state.replicas.clone();
+        complete.retain(|id| state.is_in_isr_or_elr(*id));
+        if !complete.is_empty() {
+            return format!(
                 "{}: after a graceful shutdown it has all committed records and becomes leader immediately, \
                  but after a crash, start every replica{fallback}",
                 self.recovery_hint(&complete)
-            ),
-            ([], Some(last)) => format!(
-                "{}: it was the last leader and leads again with the records it has{fallback}",
-                self.recovery_hint(&[last])
-            ),
-            ([], None) if any_available => {
-                format!("no replica is known to have all committed records; {preview}")
+            );
+        }
+        if let Some(quorum) = RecoveryQuorum::for_partition(self.image, self.id) {
+            return self.quorum_next_step(&quorum, &fallback);
+        }
+        if any_available {
+            return format!("no replica is known to have all committed records; {preview}");
+        }
+        format!(
+            "{}; then run `millrace explain partition {name}` again",
+            self.recovery_hint(&state.replicas)
+        )
+    }
+
+    /// Returns the next step for a partition whose complete replicas have all crashed.
+    fn quorum_next_step(&self, quorum: &RecoveryQuorum, fallback: &str) -> String {
+        let is_available = |id: BrokerId| self.replica_unavailability(id).is_none();
+        let hints = |ids: &[BrokerId]| {
+            let missing = ids.iter().filter(|id| !is_available(**id));
+            let hints: Vec<String> = missing.map(|id| self.recovery_hint(&[*id])).collect();
+            hints.join("; ")
+        };
+        if quorum.is_met_by(is_available) {
+            let others = hints(&self.state.replicas);
+            if others.is_empty() {
+                return "wait while the controller compares the logs of the replicas".to_owned();
             }
-            ([], None) => format!(
-                "{}; then run `millrace explain partition {name}` again",
-                self.recovery_hint(&state.replicas)
-            ),
-        });
-        self.explain_startup_wait(&mut explanation);
-        explanation
+            return format!(
+                "wait while the controller compares the logs; if the partition stays without a leader, the running \
+                 replicas lack committed records: {others}{fallback}"
+            );
+        }
+        let missing = hints(&quorum.members);
+        if quorum.members.len() == 1 {
+            return format!(
+                "{missing}: it was the last leader and leads again with the records it has{fallback}"
+            );
+        }
+        format!(
+            "{missing}: a broker that crashed may have lost records, so the best log leads once {} of brokers {} \
+             are running{fallback}",
+            quorum.needed,
+            format_list(&quorum.members)
+        )
     }
 
     /// Adds the wait for a starting broker. The metadata does not show whether that broker is still running.

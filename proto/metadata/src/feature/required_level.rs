@@ -1,9 +1,12 @@
 //! The feature level that each record type requires. Below that level, the cluster may admit nodes that cannot read the
 //! record.
 
+use ids::PartitionId;
+
 use super::levels::{METADATA_VERSION, MILLRACE_VERSION, TRANSACTION_VERSION};
 use crate::image::Image;
 use crate::record::Record;
+use crate::remote::RemoteLog;
 use crate::security::{HostKind, SecurityImage};
 
 /// A feature level that a kind of metadata requires.
@@ -39,12 +42,15 @@ const RESTARTS: RequiredLevel = required_level("brokers in maintenance mode", MI
 const TIERING: RequiredLevel = required_level("tiered topics", MILLRACE_VERSION, 5);
 const DISKLESS: RequiredLevel = required_level("diskless topics", MILLRACE_VERSION, 6);
 const MIRRORS: RequiredLevel = required_level("mirrors", MILLRACE_VERSION, 7);
+const LAST_KNOWN_ELR: RequiredLevel = required_level("last known ELRs", MILLRACE_VERSION, 8);
+const KEPT_PRODUCERS: RequiredLevel =
+    required_level("producers of empty diskless partitions", MILLRACE_VERSION, 8);
 const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
 const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
     /// All requirements.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 14] = [
         ACLS,
         QUOTAS,
         CREDENTIALS,
@@ -55,6 +61,8 @@ impl RequiredLevel {
         TIERING,
         DISKLESS,
         MIRRORS,
+        LAST_KNOWN_ELR,
+        KEPT_PRODUCERS,
         CORDONS,
         CIDR_ACLS,
     ];
@@ -73,6 +81,10 @@ impl RequiredLevel {
     pub const FOR_DISKLESS: Self = DISKLESS;
     /// The requirement of mirrors.
     pub const FOR_MIRRORS: Self = MIRRORS;
+    /// The requirement of [`crate::image::Partition::last_known_elr`].
+    pub const FOR_LAST_KNOWN_ELR: Self = LAST_KNOWN_ELR;
+    /// The requirement of a pointer that keeps its manifest although the remote log has no records.
+    pub const FOR_KEPT_PRODUCERS: Self = KEPT_PRODUCERS;
     /// The requirements of an ACL whose host is a CIDR range (R4.51).
     pub const FOR_CIDR_ACLS: &[Self] = &[CIDR_ACLS, ACLS];
 
@@ -90,11 +102,17 @@ impl RequiredLevel {
                 &[ROLLBACKS]
             }
             Record::RestartLeaseSet { .. } | Record::MaintenanceSet { .. } => &[RESTARTS],
+            Record::PartitionChanged(change) if change.last_known_elr.is_some() => &[LAST_KNOWN_ELR],
+            Record::PartitionCreated(created) if !created.state.last_known_elr.is_empty() => {
+                &[LAST_KNOWN_ELR]
+            }
+            Record::RemoteLogsChanged(logs) if any_keeps_only_producers(logs) => &[TIERING, KEPT_PRODUCERS],
             Record::RemoteLogsChanged(_) | Record::ObjectStoreSet(_) => &[TIERING],
             Record::WalChanged(_) => &[DISKLESS],
             Record::MirrorChanged(..) => &[MIRRORS],
             Record::NoOp
             | Record::TermsListed(_)
+            | Record::DeletedTopicsListed(_)
             | Record::BrokerRegistered(_)
             | Record::BrokerRegistrationChanged(_)
             | Record::BrokerUnregistered { .. }
@@ -124,4 +142,9 @@ impl RequiredLevel {
             && (0 < image.feature_level(TRANSACTION_VERSION) || image.security != SecurityImage::default());
         self.level <= image.feature_level(self.feature) || is_implied
     }
+}
+
+fn any_keeps_only_producers(logs: &[(PartitionId, Option<RemoteLog>)]) -> bool {
+    let mut pointers = logs.iter().filter_map(|(_, log)| log.as_ref());
+    pointers.any(RemoteLog::keeps_only_producers)
 }

@@ -217,6 +217,7 @@ impl<'a> LeafCollector<'a> {
         self.put_list(at.join("directories"), &partition.directories);
         self.put_list(at.join("isr"), &partition.isr);
         self.put_list(at.join("elr"), &partition.elr);
+        self.put_list(at.join("last-known-elr"), &partition.last_known_elr);
         self.put_list(at.join("last-known-leader"), partition.last_known_leader);
         self.put_list(at.join("adding"), &partition.adding_replicas);
         self.put_list(at.join("removing"), &partition.removing_replicas);

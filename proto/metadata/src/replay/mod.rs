@@ -176,17 +176,7 @@ impl Image {
                 self.replay_config_changed(resource, key, value.as_ref(), touched)
             }
             Record::FeatureLevelSet { name, level } => self.replay_feature_level(name, *level, touched),
-            Record::ProducerIdsAllocated { next, .. } => {
-                if *next <= self.next_producer_id {
-                    return Err(ReplayErrorKind::ProducerIdsOutOfOrder {
-                        current: self.next_producer_id,
-                        given: *next,
-                    });
-                }
-                self.next_producer_id = *next;
-                touched.producer_ids = true;
-                Ok(())
-            }
+            Record::ProducerIdsAllocated { next, .. } => self.replay_producer_ids(*next, touched),
             Record::EligibleReplicasCleared { topic } => self.replay_elr_cleared(*topic, touched),
             Record::TermsListed(terms) => {
                 self.terms = terms.clone();
@@ -194,6 +184,10 @@ impl Image {
             }
             Record::EpochsRaised { floor, distrusted } => {
                 self.replay_epochs_raised(floor, distrusted, touched);
+                Ok(())
+            }
+            Record::DeletedTopicsListed(topics) => {
+                self.rollback.deleted_topics.extend(topics.iter().copied());
                 Ok(())
             }
             Record::RollbackSet(rollback) => {
@@ -222,6 +216,22 @@ impl Image {
             | Record::ScramCredentialSet { .. }
             | Record::AccessBegun => self.replay_security(record, touched),
         }
+    }
+
+    fn replay_producer_ids(
+        &mut self,
+        next: ids::ProducerId,
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
+        if next <= self.next_producer_id {
+            return Err(ReplayErrorKind::ProducerIdsOutOfOrder {
+                current: self.next_producer_id,
+                given: next,
+            });
+        }
+        self.next_producer_id = next;
+        touched.producer_ids = true;
+        Ok(())
     }
 
     fn replay_config_changed(

@@ -34,6 +34,7 @@ impl Image {
             if self.depends_only_on(&before, distrusted) {
                 (after.isr, after.elr) = (Vec::new(), Vec::new());
                 (after.leader, after.last_known_leader) = (None, None);
+                after.last_known_elr.clear();
                 after.recovery = LeaderRecovery::Recovered;
                 self.rollback.deferred.insert(id, ReportedLogs::new());
             }
@@ -66,6 +67,7 @@ impl Image {
             .isr
             .iter()
             .chain(&partition.elr)
+            .chain(&partition.last_known_elr)
             .chain(&partition.last_known_leader);
         !distrusted.is_empty() && members.all(|id| distrusted.contains(id) || !self.brokers.contains_key(id))
     }
@@ -104,6 +106,7 @@ fn without_members(before: &Partition, distrusted: &[BrokerId]) -> Partition {
     Partition {
         isr: before.isr.iter().copied().filter(is_trusted).collect(),
         elr: before.elr.iter().copied().filter(is_trusted).collect(),
+        last_known_elr: before.last_known_elr.iter().copied().filter(is_trusted).collect(),
         leader: before.leader.filter(is_trusted),
         last_known_leader: before.last_known_leader.filter(is_trusted),
         ..before.clone()

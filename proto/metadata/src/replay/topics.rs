@@ -35,6 +35,11 @@ impl Image {
         id: TopicId,
         touched: &mut ChangedKeys,
     ) -> Result<(), ReplayErrorKind> {
+        // Until the rollback is accepted, a deletion is the controller's inference and not an operator's decision.
+        let is_accepted = self.rollback.last.is_some_and(|last| last.is_accepted);
+        if is_accepted && self.is_tiered(id) && self.is_topic_from_before_rollback(id) {
+            self.rollback.deleted_topics.insert(id);
+        }
         let topic = self.topics.remove(&id).ok_or(ReplayErrorKind::UnknownTopic(id))?;
         for (index, partition) in &topic.partitions {
             let partition_id = PartitionId {
@@ -150,13 +155,16 @@ impl Image {
                     .iter()
                     .map(|(index, state)| (existing.id, *index, state))
             })
-            .filter(|(_, _, state)| !state.elr.is_empty() || state.last_known_leader.is_some())
+            .filter(|(_, _, state)| {
+                !state.elr.is_empty() || !state.last_known_elr.is_empty() || state.last_known_leader.is_some()
+            })
             // Nothing is committed without a leader, so the ELR still has all data, and is the only record of which
             // replicas do.
             .filter(|(_, _, state)| !state.isr.is_empty())
             .map(|(topic, index, state)| {
                 let mut after = Partition::clone(state);
                 after.elr.clear();
+                after.last_known_elr.clear();
                 after.last_known_leader = None;
                 after.epoch = after.epoch.next();
                 (PartitionId { topic, index }, after)
@@ -189,6 +197,7 @@ fn merge_change(before: &Partition, it: &PartitionChanged) -> Partition {
         directories: it.directories.as_ref().unwrap_or(&before.directories).clone(),
         isr: or(&it.isr, &before.isr),
         elr: or(&it.elr, &before.elr),
+        last_known_elr: or(&it.last_known_elr, &before.last_known_elr),
         last_known_leader: it.last_known_leader.unwrap_or(before.last_known_leader),
         adding_replicas: or(&it.adding_replicas, &before.adding_replicas),
         removing_replicas: or(&it.removing_replicas, &before.removing_replicas),

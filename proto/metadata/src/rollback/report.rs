@@ -26,6 +26,8 @@ pub struct StoredLog {
     pub is_stray: bool,
     /// The log continues in the object store, so its topic was tiered.
     pub has_remote_records: bool,
+    /// The size of the directory's segments. Zero from an older release.
+    pub size_bytes: u64,
     pub log: ReplicaLog,
 }
 

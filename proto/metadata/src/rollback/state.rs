@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ids::{BrokerId, LeaderEpoch, MetadataOffset, Offset, PartitionId};
-use imbl::OrdMap;
+use ids::{BrokerId, LeaderEpoch, MetadataOffset, Offset, PartitionId, TopicId};
+use imbl::{OrdMap, OrdSet};
 
 use super::Counters;
 
@@ -13,6 +13,9 @@ pub struct RollbackImage {
     pub last: Option<Rollback>,
     /// The partitions whose ISR was discarded. An entry ends when the partition gets an ISR or an ELR again.
     pub deferred: OrdMap<PartitionId, ReportedLogs>,
+    /// The tiered topics from before the rollback that were deleted after it. Nothing else tells their objects from those
+    /// of a topic that the rollback has lost.
+    pub deleted_topics: OrdSet<TopicId>,
 }
 
 /// A rollback that the controllers know of.
@@ -30,6 +33,8 @@ pub struct Rollback {
     /// `min.insync.replicas` changed while elections were deferred. Its current value then does not tell how many replicas
     /// have a committed record.
     pub min_isr_changed: bool,
+    /// The lost history may have kept records longer than this one does, so retention and compaction wait for an operator.
+    pub is_retention_paused: bool,
 }
 
 /// The report of each broker that has reported on a partition.
@@ -71,6 +76,12 @@ pub struct ReplicaLog {
 }
 
 impl RollbackImage {
+    /// Returns true until an operator confirms the retention settings that the last rollback has brought back.
+    #[must_use]
+    pub fn is_retention_paused(&self) -> bool {
+        self.last.is_some_and(|last| last.is_retention_paused)
+    }
+
     /// Returns the deferred elections that have no report from this broker.
     pub fn unreported_by(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
         let unreported = self

@@ -148,6 +148,7 @@ fn partition_created(image: &Image, topic: TopicId, b: u8, c: u8) -> Record {
             replicas,
             elr: vec![],
             last_known_leader: None,
+            last_known_elr: Vec::new(),
             last_unclean_epoch: None,
             adding_replicas: vec![],
             removing_replicas: vec![],

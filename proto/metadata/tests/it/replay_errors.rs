@@ -23,6 +23,7 @@ fn state() -> Partition {
         isr: vec![BrokerId(1)],
         elr: vec![BrokerId(2)],
         last_known_leader: None,
+        last_known_elr: Vec::new(),
         last_unclean_epoch: None,
         adding_replicas: vec![],
         removing_replicas: vec![],

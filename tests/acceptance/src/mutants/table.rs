@@ -403,6 +403,21 @@ pub const ALL: &[Mutant] = &[
         "--only lose-in-sync",
         "the best log is elected",
     ),
+    by_sim_with(
+        "crashed_leader_trusted",
+        "--only crash-all --topology 1+3 --without groups",
+        "leaders hold what was acknowledged",
+    ),
+    by_sim_with(
+        "truncated_records_not_kept",
+        "--only lose-in-sync",
+        "no intact committed record is deleted before its retention",
+    ),
+    by_sim_with(
+        "recovery_ignores_segments",
+        "--tiered --only rollback --topology 1+2 --without groups",
+        "no intact committed record is deleted before its retention",
+    ),
     by_rollback_sim("rollback_keeps_producer_ids", "nothing is handed out twice"),
     by_rollback_sim("rollback_keeps_leader_epochs", "nothing is handed out twice"),
     by_rollback_sim("rollback_keeps_partition_epochs", "nothing is handed out twice"),

@@ -2,6 +2,7 @@
 //! Kafka's, and the size of its metadata.
 
 mod faults;
+mod lost_objects;
 mod metadata_size;
 mod on_directory;
 mod on_minio;
@@ -15,6 +16,7 @@ use workload::Workload;
 pub fn run_suite(report: &mut Report, size_percent: u32) {
     let workload = Workload::new(size_percent);
     report.check("faults", faults::run);
+    report.check("lost objects", lost_objects::sweep);
     if report.selects_any("speed: MinIO") {
         on_minio::checks(report, &workload);
     }

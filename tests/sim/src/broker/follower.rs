@@ -3,6 +3,7 @@
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::replica::AppendedFetch;
 use broker_core::replica_fetcher::{self, Effect, LogWriteOutcome};
+use broker_core::truncation_loss::LogBeforeTruncation;
 use bytes::Bytes;
 use ids::{BrokerId, LeaderEpoch, PartitionId};
 use partition_log::{AppendError, AppendRefusal, LogFault};
@@ -11,6 +12,7 @@ use super::pending::{FollowerWrite, FollowerWriteKind};
 use super::{Broker, Task};
 use crate::coverage::Mark;
 use crate::node::{Output, SimTime};
+use crate::observation::Observation;
 
 impl Broker {
     /// Starts fetching a partition from `leader`, replacing any previous fetcher.
@@ -176,6 +178,7 @@ impl Broker {
         }
         out.push(Output::Mark(Mark::FollowerTruncated));
         self.lower_checkpoints(partition, to.0)?;
+        self.keep_committed(at, partition, to.0, out);
         let local = self.partitions.get_mut(&partition).expect("the caller has it");
         let truncated = local.log.truncate_to(to.0);
         // Update the replica's log end even if the truncation failed partway.
@@ -187,6 +190,40 @@ impl Broker {
         self.lower_checkpoints(partition, end)?;
         self.sync_as_needed(at, partition, sync, out);
         Ok(self.done_outcome(partition))
+    }
+
+    /// Copies the records from `from` on if they may be committed, and reports what the truncation is about to remove.
+    fn keep_committed(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        from: ids::Offset,
+        out: &mut Vec<Output>,
+    ) {
+        let local = self.partitions.get_mut(&partition).expect("the caller has it");
+        let bounds = local.log.bounds();
+        let before = LogBeforeTruncation {
+            high_watermark: bounds.high_watermark,
+            log_end: bounds.log_end,
+            last_epoch: super::log_end_position(&local.log).last_epoch,
+            recovered_end: None,
+        };
+        let state = &local.replica.assignment().state;
+        let leader_epoch = state.leader_epoch;
+        let is_kept = before.may_lose_committed(from, state.last_unclean_epoch);
+        // As in the broker, a failure to copy does not stop the truncation.
+        if is_kept && let Ok(Some(_)) = local.log.keep_tail(from, u64::MAX, Self::wall(at)) {
+            out.push(Output::Mark(Mark::TruncatedRecordsKept));
+        }
+        let epochs = local.log.view().epochs();
+        let removed = (from.0.max(bounds.log_start.0)..bounds.log_end.0).map(ids::Offset);
+        let records = removed.filter_map(|offset| Some((offset, epochs.epoch_for_offset(offset)?)));
+        out.push(Output::Observe(Observation::Truncating {
+            partition,
+            leader_epoch,
+            records: records.collect(),
+            is_kept,
+        }));
     }
 
     fn truncate_fully(

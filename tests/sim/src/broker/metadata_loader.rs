@@ -94,6 +94,7 @@ impl Broker {
 
     fn publish(&mut self, at: SimTime, before: &Arc<Image>, after: &Arc<Image>, out: &mut Vec<Output>) {
         if before.next_offset == MetadataOffset(0) {
+            self.step_lifecycle(at, lifecycle::Event::MetadataPublished, out);
             self.rename_strays(after, out);
         }
         self.config.lineage.advance(after);

@@ -54,19 +54,28 @@ impl PartitionTiering {
 /// Returns the last epoch and end offset of a log.
 #[must_use]
 pub fn log_end_position(log: &Log) -> LogEndPosition {
-    let end = log.log_end().0;
+    position_at(log, Offset(log.log_end().0))
+}
+
+fn position_at(log: &Log, end: Offset) -> LogEndPosition {
     LogEndPosition {
-        last_epoch: log.view().epochs().last_written(Offset(end)).map(|it| it.epoch),
-        end_offset: end,
+        last_epoch: log.view().epochs().last_written(end).map(|entry| entry.epoch),
+        end_offset: end.0,
     }
 }
 
 impl LocalPartition {
     /// Returns the log report for an unclean election.
     pub fn report(&self) -> LogReport {
+        let last_epoch = self
+            .log
+            .view()
+            .epochs()
+            .last_written(Offset(self.log.log_end().0));
         LogReport {
             leader_epoch: self.replica.view().leader_epoch,
             log_end: log_end_position(&self.log),
+            before_last_epoch: last_epoch.map(|entry| position_at(&self.log, entry.start)),
             committed_end: self.log.bounds().high_watermark.0,
         }
     }

@@ -60,6 +60,7 @@ impl Broker {
                     index: PartitionIndex(stored.partition.partition),
                 },
                 has_remote_records: dir.has_remote_records(&stored),
+                size_bytes: dir.segment_bytes(&stored),
                 topic_name: stored.partition.topic,
                 directory: dir.id(),
                 is_stray: false,

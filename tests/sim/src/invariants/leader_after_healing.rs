@@ -26,7 +26,12 @@ impl Invariant for LeaderAfterHealing {
                 .iter()
                 .filter(|(_, state)| state.leader.is_none())
             {
-                let mut candidates = state.isr.iter().chain(&state.elr).chain(&state.last_known_leader);
+                let mut candidates = state
+                    .isr
+                    .iter()
+                    .chain(&state.elr)
+                    .chain(&state.last_known_elr)
+                    .chain(&state.last_known_leader);
                 if let Some(candidate) = candidates.find(|candidate| live.contains(candidate)) {
                     return Err(format!(
                         "{}-{index}: broker {candidate} could lead: {state:?}",

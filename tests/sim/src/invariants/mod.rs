@@ -20,6 +20,7 @@ mod graceful_restarts_keep_min_isr;
 mod granted_is_committed;
 mod high_watermark_monotonic;
 mod images_equal;
+mod intact_records_are_kept;
 mod invariant;
 mod isr_joiner_caught_up;
 mod isr_within_replicas;
@@ -106,6 +107,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<accepted_not_redelivered::AcceptedNotRedelivered>::default(),
         Box::<one_holder_per_record::OneHolderPerRecord>::default(),
         Box::<every_record_handled::EveryRecordHandled>::default(),
+        Box::<intact_records_are_kept::IntactRecordsAreKept>::default(),
         Box::<remote_commits_fenced::RemoteCommitsFenced>::default(),
         Box::<pointers_resolve::PointersResolve>::default(),
         Box::<remote_log_is_committed::RemoteLogIsCommitted>::default(),

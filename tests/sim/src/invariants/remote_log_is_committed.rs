@@ -22,11 +22,17 @@ pub struct RemoteLogIsCommitted {
     bucket: Bucket,
     newest: NewestImage,
     committed: BTreeMap<(PartitionId, Offset), BTreeSet<Bytes>>,
+    /// The highest log start offset that a replica or the pointer has had.
+    log_starts: BTreeMap<PartitionId, Offset>,
+    /// The offset below which a rebuilt remote log may have gaps, because those records had expired.
+    expired_before_rebuild: BTreeMap<PartitionId, Offset>,
 }
 
 impl RemoteLogIsCommitted {
     /// Returns true if skipping these offsets leaves out records. Only a mirror commits gaps and empty batches.
     fn lacks(&self, id: PartitionId, offsets: Range<Offset>) -> bool {
+        let expired = self.expired_before_rebuild.get(&id).copied().unwrap_or_default();
+        let offsets = offsets.start.max(expired)..offsets.end;
         let is_mirrored = self.newest.image.topic_names.get(MIRRORED) == Some(&id.topic);
         !offsets.is_empty()
             && (!is_mirrored
@@ -35,6 +41,11 @@ impl RemoteLogIsCommitted {
                     .range((id, offsets.start)..(id, offsets.end))
                     .flat_map(|(_, batches)| batches)
                     .any(|batch| HEADER_SIZE < batch.len()))
+    }
+
+    fn raise_log_start(&mut self, id: PartitionId, start: Offset) {
+        let highest = self.log_starts.entry(id).or_default();
+        *highest = start.max(*highest);
     }
 
     fn check_contents(&self, id: PartitionId, log: &RemoteLog) -> Result<(), String> {
@@ -47,6 +58,10 @@ impl RemoteLogIsCommitted {
         let Some((first, _)) = segments.first() else {
             return Ok(());
         };
+        if log.keeps_only_producers() && log.size_bytes == 0 {
+            // No record is left, and the segment holds the producer snapshot alone.
+            return Ok(());
+        }
         let (mut next, mut size_bytes, mut last_epoch) = (first.summary.start, 0, None);
         for (entry, object) in &segments {
             for batch in Batches::new(object.slice(..entry.summary.size_bytes as usize)).map_while(Result::ok)
@@ -119,6 +134,15 @@ impl Invariant for RemoteLogIsCommitted {
                         .insert(batch.bytes.clone());
                 }
             }
+            Observation::Tiering(TieringEvent::StartMoved {
+                partition, log_start, ..
+            }) => {
+                self.raise_log_start(*partition, *log_start);
+            }
+            Observation::Tiering(TieringEvent::ManifestRebuilt(id)) => {
+                let expired = self.log_starts.get(id).copied().unwrap_or_default();
+                self.expired_before_rebuild.insert(*id, expired);
+            }
             Observation::Tiering(event) => self.bucket.apply(event),
             Observation::BecameLeader {
                 partition,
@@ -131,7 +155,7 @@ impl Invariant for RemoteLogIsCommitted {
         let Some(before) = self.newest.advance(observation) else {
             return Ok(());
         };
-        let image = &self.newest.image;
+        let image = &self.newest.image.clone();
         for id in image.remote.changed_since(&before.remote) {
             let (was, is) = (before.remote.log(id), image.remote.log(id));
             if (is.start < was.start || is.end < was.end)
@@ -141,6 +165,7 @@ impl Invariant for RemoteLogIsCommitted {
                 return Err(format!("{id} goes back from {was:?} to {is:?}"));
             }
             self.check_contents(id, &is)?;
+            self.raise_log_start(id, is.start);
         }
         Ok(())
     }

@@ -51,6 +51,8 @@ pub enum Extension {
     Mirror,
     /// A streams group.
     StreamsGroups,
+    /// All brokers killed at the same moment.
+    CrashAll,
 }
 
 impl Extension {
@@ -80,6 +82,7 @@ impl Extension {
         Self::Diskless,
         Self::Mirror,
         Self::StreamsGroups,
+        Self::CrashAll,
     ];
 
     /// The name on the command line.
@@ -110,6 +113,7 @@ impl Extension {
             Self::Diskless => "diskless",
             Self::Mirror => "mirror",
             Self::StreamsGroups => "streams-groups",
+            Self::CrashAll => "crash-all",
         }
     }
 

@@ -93,6 +93,8 @@ pub enum FaultKind {
     PauseLeader,
     /// All disks are lost, and the controllers continue from the newest metadata copy in the object store.
     Restore,
+    /// All brokers are killed at once. One of them may lose power, and another may crash again while it starts.
+    CrashAll,
 }
 
 impl FaultKind {
@@ -142,6 +144,7 @@ impl FaultKind {
         Self::PauseLeader,
         Self::Restore,
         Self::ThreadCrash,
+        Self::CrashAll,
     ];
 
     /// Returns true for an operator's action. These are selected from their own random stream.
@@ -158,6 +161,7 @@ impl FaultKind {
             Self::NearlyFullDisk => Some(Extension::NearlyFullDisks),
             Self::BrokenDisk => Some(Extension::Directories),
             Self::StopAll => Some(Extension::StopAll),
+            Self::CrashAll => Some(Extension::CrashAll),
             Self::Reassign => Some(Extension::Reassign),
             Self::CleanerCrash => Some(Extension::Compaction),
             Self::Upgrade => Some(Extension::Upgrades),
@@ -225,6 +229,7 @@ impl FaultKind {
             Self::WipeAll => "wipe-all",
             Self::PauseLeader => "pause-leader",
             Self::Restore => "restore",
+            Self::CrashAll => "crash-all",
         }
     }
 

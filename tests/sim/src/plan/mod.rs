@@ -41,6 +41,8 @@ const FIRST_DISKLESS_SEED: u64 = 15_900_000;
 const FIRST_MIRROR_SEED: u64 = 20_108_000;
 /// The same for streams groups.
 const FIRST_STREAMS_SEED: u64 = 20_110_300;
+/// The same for crashes of all brokers.
+const FIRST_CRASH_ALL_SEED: u64 = 20_120_000;
 
 /// A scheduled fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -403,6 +405,7 @@ impl Plan {
                 FaultKind::MemberCrash => self.consumer_group().is_some(),
                 FaultKind::WorkerCrash => self.share_group().is_some(),
                 FaultKind::ThreadCrash => self.streams_group().is_some(),
+                FaultKind::CrashAll => FIRST_CRASH_ALL_SEED <= seed && rng.per_mille(400),
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseIsr => self.unclean,
                 FaultKind::Rollback => rng.per_mille(200),

@@ -38,6 +38,8 @@ pub enum TieringEvent {
     Deleted(Vec<String>),
     /// A leader asks the controller to commit a pointer.
     CommitRequested(RemoteChange),
+    /// An operator has rebuilt the manifest of a partition, and accepted its gaps.
+    ManifestRebuilt(PartitionId),
     /// Batches below a replica's high watermark that it has not reported before.
     Committed(PartitionId, Vec<Batch>),
     RetentionChecked(RetentionCheck),

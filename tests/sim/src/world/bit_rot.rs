@@ -28,7 +28,7 @@ const RECENT: usize = 4;
 
 impl World {
     pub(super) fn inject_bit_rot(&mut self, broker: i32, fault: Fault) -> Option<String> {
-        if !self.may_lose_data(broker) {
+        if !self.may_lose_data_unnoticed(broker) {
             return None;
         }
         let mut rng = Rng::new(fault.entropy, "rot");
@@ -55,7 +55,7 @@ impl World {
         if !self.corrupted.contains(&broker) {
             return;
         }
-        if !self.may_lose_data(broker) {
+        if !self.may_lose_data_unnoticed(broker) {
             let again = self.now + Duration::from_millis(500);
             return self.queue.schedule(again, WorldEvent::ReplaceDisk(broker));
         }

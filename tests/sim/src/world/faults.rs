@@ -85,6 +85,7 @@ impl World {
             FaultKind::NearlyFullDisk => self.limit_disk_space(broker, fault),
             FaultKind::BrokenDisk => self.break_disk(broker, fault),
             FaultKind::StopAll => Some(self.stop_all(fault)),
+            FaultKind::CrashAll => self.crash_all(broker, fault),
             FaultKind::Reassign => self.reassign(fault.entropy, |_| true),
             FaultKind::CleanerCrash => self.pause_cleaner(broker),
             FaultKind::Upgrade => Some(self.upgrade(fault)),
@@ -300,53 +301,6 @@ impl World {
         }
         self.killed.insert(id, self.brokers[&id].boot);
         true
-    }
-
-    /// Returns true if this broker may lose its unsynced data. The guarantee covers fewer than `min.insync.replicas`
-    /// such brokers. Only an ISR member, an ELR member or the last known leader can lead, so the last of these must
-    /// keep its data.
-    pub(super) fn may_lose_data(&self, broker: i32) -> bool {
-        if self.needs_no_disks() {
-            return self.unaccepted_rollback.is_none();
-        }
-        let others = self.lost_data.keys().filter(|id| **id != broker).count();
-        let me = BrokerId(broker);
-        let mut states = self
-            .latest_image
-            .topics
-            .values()
-            .filter(|topic| !self.latest_image.is_diskless(topic.id))
-            .flat_map(|topic| topic.partitions.values());
-        let is_needed = states.any(|state| {
-            let may_lead = state.isr.iter().chain(&state.elr);
-            state.replicas.contains(&me) && may_lead.filter(|other| **other != me).count() == 0
-        });
-        let mut may_be_killed = self
-            .killed
-            .keys()
-            .chain(self.may_exit.iter().map(|(id, _)| id))
-            .chain(self.with_failed_dir());
-        // After a rollback, the latest image does not show which replicas are needed.
-        self.unaccepted_rollback.is_none()
-            && others + 1 < self.min_isr
-            && !is_needed
-            && may_be_killed.all(|id| *id == broker)
-    }
-
-    /// Returns the brokers with an offline log directory that have not restarted yet. Any stop of theirs counts as a
-    /// kill.
-    fn with_failed_dir(&self) -> impl Iterator<Item = &i32> {
-        let failed = self.brokers.iter().filter(|(id, slot)| match &slot.process {
-            Some(process) => process.has_failed_directory(),
-            None => self.restarted.get(id) == Some(&slot.boot),
-        });
-        failed.map(|(id, _)| id)
-    }
-
-    /// Returns true if a broker may be killed. A controller cannot tell a kill from a power loss, and could prefer a
-    /// broker that lost data over one that did not.
-    pub(super) fn may_kill(&self, broker: i32) -> bool {
-        self.needs_no_disks() || self.lost_data.keys().all(|id| *id == broker)
     }
 
     pub(super) fn lose_power(&mut self, broker: i32, fault: Fault) -> Option<String> {
@@ -572,6 +526,11 @@ impl World {
                     && was.elr.contains(&leader)
                 {
                     self.coverage.hit(Mark::ElectedFromElr);
+                }
+                if state.leader.is_some()
+                    && was.is_some_and(|was| was.leader.is_none() && 1 < was.last_known_elr.len())
+                {
+                    self.coverage.hit(Mark::ElectedAfterCrashes);
                 }
             }
         }

@@ -93,6 +93,8 @@ impl World {
 
     pub(super) fn check_convergence(&mut self) {
         self.restart_for_failed_dirs();
+        self.resume_retention();
+        self.rebuild_manifests();
         let mut brokers = self.brokers.values().filter_map(|slot| slot.process.as_ref());
         let missing = brokers
             .find_map(Broker::failed_takeover)
@@ -136,6 +138,9 @@ impl World {
             if existing.is_none_or(|existing| existing.fenced || Some(existing.epoch) != process.epoch()) {
                 return Some(format!("broker {id} is fenced: {:?}", process.phase()));
             }
+        }
+        if image.rollback.is_retention_paused() {
+            return Some("retention is paused".to_owned());
         }
         if let Some(id) = self.corrupted.first() {
             return Some(format!("the disk of broker {id} is damaged"));

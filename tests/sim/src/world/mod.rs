@@ -7,16 +7,19 @@ mod bit_rot;
 mod checkpoint_loss;
 mod cleaner_crash;
 mod config_changes;
+mod crash_all;
 mod diskless;
 mod disks;
 mod faults;
 mod final_checks;
 mod group_members;
+mod guarantee;
 mod isr_loss;
 mod log_moves;
 mod mirror;
 mod node_slot;
 mod object_store;
+mod operator;
 mod outputs;
 mod reassignment;
 mod restarts;
@@ -80,6 +83,8 @@ enum WorldEvent {
     FaultEnd(usize),
     Restart(NodeId),
     Stop(i32),
+    /// Kills a broker for this long.
+    Kill(i32, Duration),
     CreateTopic(usize),
     ReplaceDisk(i32),
     /// Partitions the producers from the brokers.
@@ -91,6 +96,7 @@ enum WorldEvent {
     IsrLoss(steps::IsrLossStep),
     /// An operator tries to accept a metadata rollback.
     AcceptRollback,
+    ResumeRetention,
     /// The source of the mirror and its operator take a step.
     Mirror,
     Heal,
@@ -432,6 +438,7 @@ impl World {
                     self.log_trace(format!("broker {broker} is asked to stop"));
                 }
             }
+            WorldEvent::Kill(broker, downtime) => self.kill_again(broker, downtime),
             WorldEvent::CreateTopic(topic) => self.create_topic(topic),
             WorldEvent::ReplaceDisk(broker) => self.replace_disk(broker),
             WorldEvent::BlockClients => self.block_clients(),
@@ -440,6 +447,7 @@ impl World {
             WorldEvent::Upgrade(step) => self.step_upgrade(step),
             WorldEvent::IsrLoss(step) => self.step_isr_loss(step),
             WorldEvent::AcceptRollback => self.accept_rollback(),
+            WorldEvent::ResumeRetention => self.resume_retention(),
             WorldEvent::Mirror => self.step_mirror(),
             WorldEvent::Heal => self.heal(),
             WorldEvent::CheckConvergence => self.check_convergence(),

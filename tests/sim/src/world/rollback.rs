@@ -25,6 +25,8 @@ use crate::setup;
 use crate::streams::Address;
 
 const OPERATOR_RETRY: Duration = Duration::from_millis(400);
+/// The time that the operator takes to check the retention settings.
+const RESUME_DELAY: Duration = Duration::from_secs(3);
 
 /// A point in the committed log.
 struct Point {
@@ -161,6 +163,8 @@ impl World {
         if is_accepted_since(&self.latest_image, offset) {
             self.unaccepted_rollback = None;
             self.restart_one_producer();
+            self.queue
+                .schedule(self.now + RESUME_DELAY, WorldEvent::ResumeRetention);
             return self.log_trace("the rollback is accepted".to_owned());
         }
         let brokers = self.brokers.values();

@@ -7,6 +7,7 @@
 
 mod diskless;
 mod mirrors;
+mod recovery;
 mod share_groups;
 mod streams_groups;
 mod tiering;

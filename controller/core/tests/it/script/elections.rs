@@ -6,7 +6,7 @@ use controller_core::command::{Command, ElectLeaders, ElectionType};
 use controller_core::driver::event::TICK_INTERVAL_MS;
 use controller_core::refusal::PartitionName;
 use ids::{BrokerId, LeaderEpoch};
-use metadata::image::LogEndPosition;
+use metadata::image::{LogEndPosition, LogReport};
 
 use super::{Line, ScriptRunner};
 
@@ -31,7 +31,8 @@ impl ScriptRunner {
         self.call(Command::PreviewElection(name(line.words[0])))
     }
 
-    /// Runs `log BROKER PARTITION end=N [epoch=N] [committed=N]`, which sets the log report in the broker's heartbeats.
+    /// Runs `log BROKER PARTITION end=N [epoch=N] [committed=N] [since=N [previous=N]]`, which sets the log report in the
+    /// broker's heartbeats. `since` is the offset at which the last epoch starts, and `previous` the epoch before it.
     pub(super) fn log(&mut self, line: &Line<'_>) -> Option<String> {
         let number = |key: &str| line.pairs.get(key).map(|it| it.parse::<i32>().unwrap());
         let log_end = LogEndPosition {
@@ -40,7 +41,16 @@ impl ScriptRunner {
         };
         let id = self.partition_id(line.words[1]);
         let logs = &mut self.fixture.brokers.get_mut(&line.broker()).unwrap().logs;
-        logs.insert(id, (log_end, number("committed").unwrap_or(0).into()));
+        let report = LogReport {
+            leader_epoch: LeaderEpoch::default(),
+            log_end,
+            before_last_epoch: number("since").map(|offset| LogEndPosition {
+                last_epoch: number("previous").map(LeaderEpoch),
+                end_offset: offset.into(),
+            }),
+            committed_end: number("committed").unwrap_or(0).into(),
+        };
+        logs.insert(id, report);
         None
     }
 

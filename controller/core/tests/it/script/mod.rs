@@ -634,6 +634,7 @@ impl ScriptRunner {
         };
         list("in-sync", &it.isr);
         list("eligible", &it.elr);
+        list("last-known-elr", &it.last_known_elr);
         list("replicas", &it.replicas);
         list("adding", &it.adding_replicas);
         list("removing", &it.removing_replicas);
@@ -690,6 +691,9 @@ fn state(partition: &Partition) -> String {
     );
     if !partition.elr.is_empty() {
         write!(text, " eligible={}", format_ids(&partition.elr)).unwrap();
+    }
+    if !partition.last_known_elr.is_empty() {
+        write!(text, " last-known-elr={}", format_ids(&partition.last_known_elr)).unwrap();
     }
     if partition.last_known_leader.is_some() {
         write!(text, " last-known={}", format_broker(partition.last_known_leader)).unwrap();

@@ -1,8 +1,9 @@
 //! `millrace apply` and `millrace export`: topics, users, ACLs and quotas, declared in one YAML file.
 //!
-//! From the top layer down: the commands; `requests` talks to the cluster; `plan` computes the difference; `read`,
+//! From the top layer down: the commands; `requests` and `effects` talk to the cluster; `plan` computes the difference; `read`,
 //! `read_acls` and `write` convert between text and `model`; `fields` and `yaml` know the syntax.
 
+mod effects;
 mod fields;
 mod model;
 mod plan;
@@ -100,8 +101,15 @@ async fn apply_file(args: &ApplyArgs, style: Style) -> Result<(), CliError> {
         return Err(CliError::Usage(conflicts));
     }
     let [lines, kept] = [&changes, &kept].map(|list| list.iter().flat_map(Change::lines).collect::<Vec<_>>());
+    let effects = effects::deletion_lines(client.conn_config(), &changes).await;
+    if style == Style::Json && !args.dry_run {
+        effects
+            .iter()
+            .for_each(|line| eprint(&format!("warning: {line}")));
+    }
     if style == Style::Text {
         lines.iter().for_each(|line| print(line));
+        effects.iter().for_each(|line| print(&format!("! {line}")));
         kept.iter()
             .for_each(|line| print(&format!("only with --prune: {line}")));
         terminal::check_stdout()?;
@@ -110,7 +118,9 @@ async fn apply_file(args: &ApplyArgs, style: Style) -> Result<(), CliError> {
         execute_all(&mut client, &changes, &passwords).await?;
     }
     match style {
-        Style::Json => print_json(&json!({ "changes": lines, "not_pruned": kept, "applied": !args.dry_run })),
+        Style::Json => print_json(
+            &json!({ "changes": lines, "effects": effects, "not_pruned": kept, "applied": !args.dry_run }),
+        ),
         Style::Text if lines.is_empty() => print("no changes"),
         Style::Text if args.dry_run => print(&format!("{} would be made", pluralize(lines.len(), "change"))),
         Style::Text => print(&format!("{} made", pluralize(lines.len(), "change"))),

@@ -32,6 +32,11 @@ pub struct ConfigImpact {
     deleted_bytes: BTreeMap<String, u64>,
     /// Brokers whose replicas are missing from `deleted_bytes`.
     uncounted_brokers: BTreeSet<i32>,
+    /// The size of each topic that would start to be compacted, summed over all replicas.
+    compacted_bytes: BTreeMap<String, u64>,
+    /// One line for each limit of a topic that would fall.
+    #[serde(skip)]
+    lowered_limits: Vec<String>,
 }
 
 /// The broker-level configuration layers, below the topic overrides.
@@ -90,6 +95,7 @@ impl ConfigImpact {
         }
         let mut impact = ConfigImpact::default();
         let mut by_limits: BTreeMap<[(i64, i64); 2], Vec<&TopicView>> = BTreeMap::new();
+        let mut compacted = Vec::new();
         for topic in &topics {
             let overrides = configs.remove(&topic.name).unwrap_or_default().into_iter();
             let mut overrides: ConfigValues = overrides
@@ -104,26 +110,61 @@ impl ConfigImpact {
             if old.tiering.is_some() && new.tiering.is_none() {
                 impact.record_remote_deletion(cluster, topic).await;
             }
+            if new.cleanup.compact && !old.cleanup.compact {
+                compacted.push(topic);
+            }
+            impact.record_lowered_limits(&topic.name, &old, &new);
             by_limits
                 .entry([&old, &new].map(retention_limits))
                 .or_default()
                 .push(topic);
         }
-        for ([old, new], topics) in by_limits.into_iter().filter(|([old, new], _)| old != new) {
-            let baseline = sizes::query(cluster, &topics, Some(old), broker).await;
-            let projected = sizes::query(cluster, &topics, Some(new), broker).await;
-            let more = projected.by_topic.into_iter().map(|(topic, bytes)| {
-                (
-                    bytes.saturating_sub(baseline.by_topic.get(&topic).copied().unwrap_or(0)),
-                    topic,
-                )
-            });
-            for (bytes, topic) in more.filter(|(bytes, _)| 0 < *bytes) {
-                *impact.deleted_bytes.entry(topic).or_default() += bytes;
-            }
-            impact.uncounted_brokers.extend(projected.unreported_brokers);
+        for (limits, topics) in by_limits.into_iter().filter(|([old, new], _)| old != new) {
+            impact.record_expiry(cluster, &topics, limits, broker).await;
+        }
+        if !compacted.is_empty() {
+            impact.compacted_bytes = sizes::query(cluster, &compacted, None, broker).await.by_topic;
+            impact.compacted_bytes.retain(|_, bytes| 0 < *bytes);
         }
         Ok(impact)
+    }
+
+    async fn record_expiry(
+        &mut self,
+        cluster: &mut Cluster,
+        topics: &[&TopicView],
+        [old, new]: [(i64, i64); 2],
+        broker: Option<i32>,
+    ) {
+        let baseline = sizes::query(cluster, topics, Some(old), broker).await;
+        let projected = sizes::query(cluster, topics, Some(new), broker).await;
+        for (topic, bytes) in projected.by_topic {
+            let more = bytes.saturating_sub(baseline.by_topic.get(&topic).copied().unwrap_or(0));
+            if 0 < more {
+                *self.deleted_bytes.entry(topic).or_default() += more;
+            }
+        }
+        self.uncounted_brokers.extend(projected.unreported_brokers);
+    }
+
+    fn record_lowered_limits(&mut self, topic: &str, old: &TopicSettings, new: &TopicSettings) {
+        let (old_ms, old_bytes) = retention_limits(old);
+        let (new_ms, new_bytes) = retention_limits(new);
+        for (key, from, to) in [
+            ("retention.ms", old_ms, new_ms),
+            ("retention.bytes", old_bytes, new_bytes),
+        ] {
+            if 0 <= to && (from < 0 || to < from) {
+                let from = if from < 0 {
+                    "unlimited".to_owned()
+                } else {
+                    from.to_string()
+                };
+                self.lowered_limits.push(format!(
+                    "topic {topic} would keep fewer records: {key} falls from {from} to {to}"
+                ));
+            }
+        }
     }
 
     /// Turning tiered storage off deletes the topic's remote records.
@@ -165,15 +206,6 @@ impl ConfigImpact {
 
     /// Returns one line for each kind of effect.
     pub fn lines(&self) -> Vec<String> {
-        let join_first = |names: Vec<String>| {
-            let rest = (LISTED_MAX < names.len()).then(|| format!("and {} more", names.len() - LISTED_MAX));
-            names
-                .into_iter()
-                .take(LISTED_MAX)
-                .chain(rest)
-                .collect::<Vec<_>>()
-                .join(", ")
-        };
         let partitions = |names: &[String], what: &str| {
             (!names.is_empty()).then(|| {
                 format!(
@@ -192,25 +224,7 @@ impl ConfigImpact {
             &self.elected_uncleanly,
             "have an unclean leader election (preview it with `millrace partition recover`)",
         ));
-        if !self.deleted_bytes.is_empty() {
-            let topics = self
-                .deleted_bytes
-                .iter()
-                .map(|(topic, bytes)| format!("{topic} {}", format_bytes(*bytes)))
-                .collect();
-            lines.push(format!(
-                "retention would delete {} across all replicas: {}",
-                format_bytes(self.deleted_bytes.values().sum()),
-                join_first(topics)
-            ));
-        }
-        if !self.uncounted_brokers.is_empty() {
-            let ids: Vec<i32> = self.uncounted_brokers.iter().copied().collect();
-            lines.push(format!(
-                "brokers {} did not report how much retention would delete",
-                format_ids(&ids)
-            ));
-        }
+        lines.extend(self.deletion_lines());
         if lines.is_empty() {
             lines.push(
                 "no partition would fall below min.insync.replicas, and retention would delete no \
@@ -220,6 +234,47 @@ impl ConfigImpact {
         }
         lines
     }
+
+    /// Returns one line for each retention limit that would fall, whether or not records have reached it.
+    pub fn lowered_limits(&self) -> &[String] {
+        &self.lowered_limits
+    }
+
+    /// Returns the lines about the records that would be deleted now.
+    pub fn deletion_lines(&self) -> Vec<String> {
+        let sizes = |bytes_by_topic: &BTreeMap<String, u64>| {
+            let topics = bytes_by_topic.iter();
+            let topics = topics.map(|(topic, bytes)| format!("{topic} {}", format_bytes(*bytes)));
+            let total = format_bytes(bytes_by_topic.values().sum());
+            format!("{total} across all replicas: {}", join_first(topics.collect()))
+        };
+        let mut lines = Vec::new();
+        if !self.deleted_bytes.is_empty() {
+            lines.push(format!("retention would delete {}", sizes(&self.deleted_bytes)));
+        }
+        if !self.compacted_bytes.is_empty() {
+            lines.push(format!(
+                "compaction would delete all but the newest record of each key, in {}",
+                sizes(&self.compacted_bytes)
+            ));
+        }
+        if !self.uncounted_brokers.is_empty() {
+            let ids: Vec<i32> = self.uncounted_brokers.iter().copied().collect();
+            lines.push(format!(
+                "brokers {} did not report how much retention would delete",
+                format_ids(&ids)
+            ));
+        }
+        lines
+    }
+}
+
+fn join_first(mut names: Vec<String>) -> String {
+    if LISTED_MAX < names.len() {
+        let rest = names.split_off(LISTED_MAX);
+        names.push(format!("and {} more", rest.len()));
+    }
+    names.join(", ")
 }
 
 /// Returns the effective `retention.ms` and `retention.bytes`, with -1 for a limit that does not apply.

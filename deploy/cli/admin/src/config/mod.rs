@@ -1,8 +1,8 @@
 //! `millrace config`: shows and changes the configuration of topics and brokers, and works on the files of nodes.
 
-mod change;
+pub(crate) mod change;
 mod check;
-mod dry_run;
+pub(crate) mod dry_run;
 pub mod get;
 mod import;
 pub mod set;

@@ -1,7 +1,8 @@
 //! `millrace config set`: applies all changes of one command atomically.
 
-use cli_client::Cluster;
+use cli_client::client::Client;
 use cli_client::errors::check_write_error;
+use cli_client::{Cluster, sizes};
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{Style, eprint, print, print_json};
@@ -89,26 +90,14 @@ pub async fn alter(
         ]));
     }
     let (changes, validate_only) = (configs.len(), mode != ApplyMode::Apply);
-    let (resource_type, resource_name) = wire_resource(target);
-    let request = IncrementalAlterConfigsRequest {
-        resources: vec![AlterConfigsResource {
-            resource_type,
-            resource_name,
-            configs,
-        }],
-        validate_only,
-        ..Default::default()
-    };
     let mut client = client_for(cluster, target).await?;
-    let (_, response) = client.call(1, &request).await?;
-    let result = single_result(target, &response.responses)?;
-    let reason = result.error_message.as_deref();
-    let rejected = check_write_error(result.error_code, reason, &target.to_string());
-    let pairs = [&change.set, &change.append, &change.subtract]
-        .into_iter()
-        .flatten();
-    let keys = pairs.map(|(key, _)| key).chain(&change.delete);
-    with_suggestion(rejected, target, keys)?;
+    if mode == ApplyMode::Apply && change.may_delete_records() {
+        send(&mut client, target, change, ApplyMode::ValidateOnly).await?;
+        for line in deletion_notice(cluster, target, change).await {
+            warn(&format!("warning: {line}"));
+        }
+    }
+    send(&mut client, target, change, mode).await?;
     let warnings = warnings::collect(&mut client, target, &provided_values(change)).await;
     for warning in &warnings {
         warn(&warning.to_string());
@@ -128,6 +117,43 @@ pub async fn alter(
         without_effect,
         effect,
     })
+}
+
+async fn send(
+    client: &mut Client,
+    target: &ConfigTarget,
+    change: &ConfigChangeArgs,
+    mode: ApplyMode,
+) -> Result<(), CliError> {
+    let (resource_type, resource_name) = wire_resource(target);
+    let request = IncrementalAlterConfigsRequest {
+        resources: vec![AlterConfigsResource {
+            resource_type,
+            resource_name,
+            configs: alterable_configs(change),
+        }],
+        validate_only: mode != ApplyMode::Apply,
+        ..Default::default()
+    };
+    let (_, response) = client.call(1, &request).await?;
+    let result = single_result(target, &response.responses)?;
+    let reason = result.error_message.as_deref();
+    let rejected = check_write_error(result.error_code, reason, &target.to_string());
+    with_suggestion(rejected, target, change.keys())
+}
+
+/// The change goes ahead if the amount is unknown, because lowering the retention is how an operator frees a full disk.
+async fn deletion_notice(
+    cluster: &mut Cluster,
+    target: &ConfigTarget,
+    change: &ConfigChangeArgs,
+) -> Vec<String> {
+    match sizes::within_timeout(ConfigImpact::compute(cluster, target, change)).await {
+        Ok(impact) => impact.deletion_lines(),
+        Err(error) => vec![format!(
+            "this change may delete records, and the amount is unknown: {error}"
+        )],
+    }
 }
 
 /// The keys and values that the change sets.

@@ -5,6 +5,7 @@ mod backup_file;
 mod clock_jumps;
 pub mod point;
 pub mod restore;
+mod resume_retention;
 
 use clap::Subcommand;
 use cli_client::metadata_history::{HistoryDepth, MetadataHistory};
@@ -101,6 +102,11 @@ pub enum MetadataCommand {
     /// To restore a backup, first start all controllers with empty directories. Without --execute, this only shows what
     /// would be lost, and which topics would be adopted from the brokers. An interrupted restore can be run again.
     Restore(restore::RestoreArgs),
+    /// Resume the retention and compaction that a restore or rollback has paused.
+    ///
+    /// The older metadata may have a shorter retention than the cluster had. Without --execute, this only shows how much
+    /// would be deleted.
+    ResumeRetention(resume_retention::ResumeRetentionArgs),
 }
 
 /// Also accepts resource names in the style of `millrace config`, such as `topic:orders`.
@@ -149,6 +155,7 @@ async fn execute(command: &MetadataCommand, style: Style) -> Result<(), CliError
         MetadataCommand::Blame { at, path } => blame(open(at, HistoryDepth::Full).await?, path, style).await,
         MetadataCommand::Backup(args) => backup::run(args, style).await,
         MetadataCommand::Restore(args) => restore::run(args, style).await,
+        MetadataCommand::ResumeRetention(args) => resume_retention::run(args, style).await,
     }
 }
 

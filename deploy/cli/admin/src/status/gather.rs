@@ -21,6 +21,7 @@ use super::partitions::{PartitionsView, check_partitions, list_reassignments, mi
 use super::view::StatusView;
 use super::{certificates, disks, from_image, leaderless, offline_logs, scale_down, transactions};
 use crate::explain::{self, ExplanationView};
+use crate::paused_retention::PausedRetention;
 
 /// A short timeout, because `status` is typically run when the cluster has problems.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -141,6 +142,8 @@ async fn collect_from_broker(mut client: Client, controllers: &[Address]) -> Sta
     if let Some(quorum) = &quorum {
         certificates.add_controllers(quorum);
     }
+    let paused_retention =
+        paused_retention(brokers.as_deref().unwrap_or_default(), &conn_config, &mut unknown).await;
     let cluster_id = cluster.as_ref().map(|cluster| cluster.cluster_id.clone());
     StatusView {
         cluster_id,
@@ -151,6 +154,7 @@ async fn collect_from_broker(mut client: Client, controllers: &[Address]) -> Sta
         partitions,
         unserved: offline_logs,
         blocked_scale_downs,
+        paused_retention,
         transactions,
         certificates: certificates.into_views(),
         explained: None,
@@ -177,6 +181,22 @@ async fn add_broker_details(
         quorum.and_then(|quorum| quorum.committed_end),
     )
     .await;
+}
+
+async fn paused_retention(
+    brokers: &[BrokerView],
+    conn_config: &ConnectionConfig,
+    unknown: &mut Vec<String>,
+) -> Option<PausedRetention> {
+    let topics = brokers.iter().find_map(|broker| broker.paused_topics.as_ref())?;
+    let what = "how much the paused retention would delete";
+    let Ok(paused) =
+        tokio::time::timeout(2 * REQUEST_TIMEOUT, PausedRetention::query(conn_config, topics)).await
+    else {
+        unknown.push(format!("{what}: a broker does not respond"));
+        return None;
+    };
+    ok_or_note(what, paused, unknown)
 }
 
 /// Returns true if a partition has no leader or rejects writes.

@@ -21,6 +21,8 @@ enum Remedy {
     Restore(Vec<i32>),
     /// These offline brokers may have all committed records. No broker is known to have them.
     TryRestore(Vec<i32>),
+    /// Every replica is online again after crashes.
+    CompareLogs,
     /// The eligible leaders could not be queried.
     Unknown,
     /// No broker is known to have all committed records. Holds the topic name.
@@ -97,12 +99,21 @@ fn remedy_for(item: &UnhealthyPartition) -> Remedy {
     if !missing.is_empty() {
         return Remedy::Restore(missing);
     }
-    let candidates = sorted(offline(item.last_leaders.as_ref().unwrap_or(&item.replicas)));
-    match (candidates.is_empty(), &item.eligible) {
-        (false, _) => Remedy::TryRestore(candidates),
-        (true, Some(_)) => Remedy::UncleanElection(item.topic.clone()),
-        (true, None) => Remedy::Unknown,
+    let offline = sorted(offline(&item.replicas));
+    if !offline.is_empty() {
+        return Remedy::TryRestore(offline);
     }
+    if item.eligible.is_none() {
+        return Remedy::Unknown;
+    }
+    if item
+        .last_leaders
+        .as_ref()
+        .is_some_and(|leaders| !leaders.is_empty())
+    {
+        return Remedy::CompareLogs;
+    }
+    Remedy::UncleanElection(item.topic.clone())
 }
 
 fn format_names(names: &[String]) -> String {
@@ -129,9 +140,14 @@ fn describe_remedy(remedy: &Remedy) -> String {
             brokers(ids)
         ),
         Remedy::TryRestore(ids) => format!(
-            "bring back {} or its log directory, which may have the committed records",
-            brokers(ids)
+            "bring back every offline replica ({}) with its log directory, because it may have committed records \
+             that the others lack. If one is permanently lost, `millrace partition recover PARTITION --preview` \
+             shows what an unclean election would lose",
+            format_ids(ids)
         ),
+        Remedy::CompareLogs => {
+            "the controller compares the logs of the replicas; check again in a moment".to_owned()
+        }
         Remedy::Unknown => "the eligible leaders are unknown; check again in a moment".to_owned(),
         Remedy::UncleanElection(topic) => format!(
             "no broker is known to have all committed records. If a disk was replaced, reinstall the \
@@ -184,10 +200,12 @@ mod tests {
     }
 
     #[test]
-    fn last_leader_is_suggested_if_no_replica_is_known_to_be_complete() {
+    fn every_offline_replica_is_suggested_if_none_is_known_to_be_complete() {
         let mut item = orders(0, &[1, 2], &[], Some(&[]));
-        item.last_leaders = Some(vec![1]);
-        assert_eq!(remedy_for(&item), Remedy::TryRestore(vec![1]));
+        item.last_leaders = Some(vec![3]);
+        assert_eq!(remedy_for(&item), Remedy::TryRestore(vec![1, 2]));
+        item.offline.clear();
+        assert_eq!(remedy_for(&item), Remedy::CompareLogs);
         assert_eq!(
             remedy_for(&orders(0, &[1, 2], &[], None)),
             Remedy::TryRestore(vec![1, 2]),

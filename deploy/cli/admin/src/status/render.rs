@@ -13,6 +13,7 @@ use super::leaderless;
 use super::partitions::{PartitionsView, ReassignmentView, UnhealthyPartition};
 use super::transactions::BlockingTransactionsView;
 use super::view::StatusView;
+use crate::paused_retention::PausedRetention;
 
 /// The maximum number of partitions per table, so that they do not push the rest of the status off the screen.
 const SHOWN_MAX: usize = 20;
@@ -35,6 +36,7 @@ pub fn lines(view: &StatusView) -> Vec<String> {
     }
     let mut log_problems: Vec<String> = view.unserved.iter().map(|item| item.problem()).collect();
     log_problems.extend(view.log_dirs.iter().flat_map(LogDirView::log_problems));
+    log_problems.extend(view.paused_retention.iter().map(PausedRetention::describe));
     if !log_problems.is_empty() {
         lines.push(String::new());
     }

@@ -11,6 +11,7 @@ use super::offline_logs::OfflineLogs;
 use super::partitions::PartitionsView;
 use super::transactions::BlockingTransactionsView;
 use crate::explain::ExplanationView;
+use crate::paused_retention::PausedRetention;
 
 /// The status of a cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -32,6 +33,9 @@ pub struct StatusView {
     /// One message for each broker that a Kubernetes scale-down cannot drain.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub blocked_scale_downs: Vec<String>,
+    /// Set while retention waits for an operator after a metadata rollback.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub paused_retention: Option<PausedRetention>,
     /// `None` if the brokers do not report transactions.
     pub transactions: Option<BlockingTransactionsView>,
     /// The certificates in use, soonest expiry first. Empty with plaintext.
@@ -93,6 +97,11 @@ impl StatusView {
                 .iter()
                 .flat_map(BlockingTransactionsView::problems),
         );
+        let paused = self
+            .paused_retention
+            .iter()
+            .filter(|paused| paused.keeps_expired_records());
+        found.extend(paused.map(PausedRetention::describe));
         found.extend(self.certificates.iter().filter_map(CertificateView::problem));
         found
     }

@@ -1,6 +1,10 @@
-//! `millrace store check`: tests the object store of a broker's configuration, without a cluster.
+//! `millrace store`: tests the object store of a broker's configuration, and rebuilds lost objects in it.
 
 mod checks;
+pub(crate) mod identity;
+mod manifest;
+pub(crate) mod objects;
+pub(crate) mod open;
 mod report;
 
 use clap::Subcommand;
@@ -9,13 +13,9 @@ use cli_io::error::CliError;
 use cli_io::node::NodeArgs;
 use cli_io::terminal::Style;
 use cli_io::terminal::interrupt::Interrupt;
-use metadata::config::{NodeConfig, ObjectStoreSettings, StoreLocation};
-use store::Store;
 
 use checks::Checker;
-
-/// The keys that every node needs. They replace a missing file, so that the store's keys alone are enough.
-const MINIMAL_BROKER: &str = "process.roles=broker\nnode.id=0\n";
+use open::{MINIMAL_BROKER, open_store};
 
 /// The subcommands of `store`.
 #[derive(Debug, Subcommand)]
@@ -25,18 +25,30 @@ pub enum StoreCommand {
     /// Reads the object.store.* keys as a broker does: from --config, MILLRACE_CONF_* variables and --set. In a broker
     /// pod of the Helm chart, it needs no options.
     Check(NodeArgs),
+    /// Rebuild the manifest of a tiered or diskless partition from its segments.
+    ///
+    /// Downloads and verifies every segment of the partition, and reports the offsets that none has. Without --execute,
+    /// this only shows the plan.
+    RebuildManifest(manifest::RebuildManifestArgs),
+    /// Write a lost or damaged `identity` object again, from the newest metadata copy in the store.
+    ///
+    /// Without --execute, this only shows the plan.
+    RebuildIdentity(identity::RebuildIdentityArgs),
 }
 
-/// Runs the checks and prints their results.
+/// Runs a `store` subcommand.
 ///
 /// # Errors
-/// Exit code 2 if the configuration is invalid or the store cannot be opened. Exit code 1 if a check fails.
+/// Exit code 2 if the configuration is invalid or the store cannot be opened. Exit code 1 if a check or a rebuild fails.
 pub fn run(command: &StoreCommand, style: Style) -> CommandFuture<'_> {
-    Box::pin(execute(command, style))
+    match command {
+        StoreCommand::Check(args) => Box::pin(check(args, style)),
+        StoreCommand::RebuildManifest(args) => Box::pin(manifest::run(args, style)),
+        StoreCommand::RebuildIdentity(args) => Box::pin(identity::run(args, style)),
+    }
 }
 
-async fn execute(command: &StoreCommand, style: Style) -> Result<(), CliError> {
-    let StoreCommand::Check(args) = command;
+async fn check(args: &NodeArgs, style: Style) -> Result<(), CliError> {
     let config = args.load_config(MINIMAL_BROKER).map_err(CliError::Usage)?;
     let (store, location) = open_store(
         &config,
@@ -57,20 +69,4 @@ async fn execute(command: &StoreCommand, style: Style) -> Result<(), CliError> {
     };
     report::print_results(&location, &results, style);
     report::outcome(&results)
-}
-
-/// Opens the object store of a broker's configuration.
-///
-/// # Errors
-/// Fails if the store's keys are invalid, or with `next_step` if they are missing.
-pub fn open_store(config: &NodeConfig, next_step: &str) -> Result<(Store, StoreLocation), CliError> {
-    if config.text("object.store.url").is_none() {
-        return Err(CliError::Usage(vec![format!(
-            "no object store is configured; {next_step}"
-        )]));
-    }
-    let settings = ObjectStoreSettings::from_config(config)
-        .map_err(|errors| CliError::Usage(errors.iter().map(ToString::to_string).collect()))?;
-    let store = Store::open(&settings.location).map_err(|error| CliError::Usage(vec![error.message]))?;
-    Ok((store, settings.location))
 }

@@ -1,11 +1,12 @@
 //! `millrace topic delete`.
 
 use cli_client::client::Client;
+use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe::{self, CHANGE_TIMEOUT_MS};
 use cli_client::errors::check_write_error;
 use cli_client::{Cluster, sizes};
 use cli_io::error::CliError;
-use cli_io::terminal::table::{format_bytes, format_ids, pluralize};
+use cli_io::terminal::table::{format_ids, pluralize};
 use cli_io::terminal::{Style, eprint, print, print_json};
 use serde::Serialize;
 use wire::ErrorCode;
@@ -37,6 +38,9 @@ pub async fn run(
     missing: IfMissing,
     style: Style,
 ) -> Result<(), CliError> {
+    for line in deletion_notice(client.conn_config(), names).await {
+        eprint(&format!("warning: {line}"));
+    }
     let state = |name: &String| DeleteTopicState {
         name: Some(name.clone()),
         ..Default::default()
@@ -80,6 +84,39 @@ pub async fn run(
     }
 }
 
+/// Returns one line for each of these topics that has records, or that the amount is unknown.
+pub async fn deletion_notice(conn_config: &ConnectionConfig, names: &[String]) -> Vec<String> {
+    let measure = async {
+        let mut cluster = Cluster::connect(conn_config).await?;
+        cluster.metadata(&[]).await?;
+        let all = describe::describe_all_topics(cluster.any()).await?;
+        let topics: Vec<_> = all.iter().filter(|topic| names.contains(&topic.name)).collect();
+        Ok(sizes::query(&mut cluster, &topics, None, None).await)
+    };
+    let sizes = match sizes::within_timeout(measure).await {
+        Ok(sizes) => sizes,
+        Err(error) => return vec![format!("the amount of records to delete is unknown: {error}")],
+    };
+    let has_records = |name: &&String| 0 < sizes.remote_bytes(name) || Some(&0) < sizes.by_topic.get(*name);
+    let mut lines: Vec<String> = names
+        .iter()
+        .filter(has_records)
+        .map(|name| {
+            format!(
+                "deleting topic {name} deletes its records: {}",
+                sizes.describe(name)
+            )
+        })
+        .collect();
+    if !sizes.unreported_brokers.is_empty() {
+        let brokers = format_ids(&sizes.unreported_brokers);
+        lines.push(format!(
+            "brokers {brokers} did not report how many records they delete"
+        ));
+    }
+    lines
+}
+
 /// Prints what would be deleted.
 ///
 /// # Errors
@@ -109,14 +146,13 @@ pub async fn dry_run(
         let bytes = sizes.by_topic.get(name).copied().unwrap_or(0);
         let mut entry =
             serde_json::json!({ "topic": name, "deleted": false, "partitions": partitions, "bytes": bytes });
-        let mut line = format!(
-            "would delete {name}: {}, {} across all replicas",
+        let line = format!(
+            "would delete {name}: {}, {}",
             pluralize(partitions, "partition"),
-            format_bytes(bytes)
+            sizes.describe(name)
         );
         if let remote_bytes @ 1.. = sizes.remote_bytes(name) {
             entry["remote_bytes"] = remote_bytes.into();
-            line += &format!(" and {} in the object store", format_bytes(remote_bytes));
         }
         match style {
             Style::Json => json.push(entry),

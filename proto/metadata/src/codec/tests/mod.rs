@@ -59,6 +59,7 @@ fn created() -> PartitionCreated {
             isr: vec![BrokerId(1)],
             elr: vec![BrokerId(2)],
             last_known_leader: Some(BrokerId(0)),
+            last_known_elr: Vec::new(),
             last_unclean_epoch: None,
             adding_replicas: vec![BrokerId(2)],
             removing_replicas: vec![BrokerId(300)],
@@ -75,6 +76,7 @@ fn changed() -> PartitionChanged {
         isr: Some(vec![]),
         leader: Some(LeaderChange::Nobody),
         elr: Some(vec![BrokerId(1), BrokerId(2)]),
+        last_known_elr: None,
         last_known_leader: Some(Some(BrokerId(0))),
         replicas: Some(vec![BrokerId(2), BrokerId(1)]),
         directories: Some(vec![DirectoryId::UNASSIGNED]),
@@ -123,6 +125,7 @@ fn golden_rollback() -> Vec<(Record, &'static str)> {
         is_accepted: true,
         may_share_epochs: true,
         min_isr_changed: true,
+        is_retention_paused: false,
     };
     let log = ReplicaLog {
         last_epoch: Some(LeaderEpoch(0)),

@@ -93,6 +93,8 @@ fn catalogue_contains_every_kafka_and_millrace_key() {
         "sasl.oauthbearer.header.urlencode",
         "sasl.oauthbearer.required.scopes",
         "super.users",
+        "log.truncated.retention.bytes",
+        "log.truncated.retention.ms",
         "telemetry.max.series",
         "unclean.leader.election.wait.ms",
     ];

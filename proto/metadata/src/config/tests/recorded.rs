@@ -139,6 +139,8 @@ const UNRECORDED_BROKER_KEYS: &[&str] = &[
     "restart.lease.isr.margin",
     "restart.lease.timeout.ms",
     "restart.lease.wait.ms",
+    "log.truncated.retention.bytes",
+    "log.truncated.retention.ms",
     "telemetry.max.series",
     "unclean.leader.election.wait.ms",
     // Millrace has its own defaults for these.

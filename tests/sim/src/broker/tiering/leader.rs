@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ids::{LeaderEpoch, Moment, PartitionId};
-use partition_log::{LogExcerpt, LogFault, ScratchEnvironment};
+use ids::{LeaderEpoch, Moment, Offset, PartitionId};
+use partition_log::{LogExcerpt, LogFault, RestartPoint, ScratchEnvironment};
 use remote_log::format::CopyJob;
 use remote_log::{CompactionStep, LeaderContext, LeaderStep, LocalLog, Outcome, StoreRequest};
 
@@ -91,6 +91,17 @@ impl Broker {
                 let excerpt = local.log.view().excerpt(job.from, job.max_bytes)?;
                 return Ok(Some(excerpt.map_or(Outcome::Rejected, Outcome::Excerpt)));
             }
+            LeaderStep::ReadProducers(offset) => {
+                out.push(Output::Mark(Mark::ProducersKept));
+                return Ok(Some(Outcome::Read(
+                    local.log.view().producer_snapshot_at(offset)?,
+                )));
+            }
+            LeaderStep::Roll => {
+                local.log.roll_for_flush(Self::wall(at))?;
+                self.sync_soon(at, partition, out);
+                return Ok(Some(Outcome::Done));
+            }
             LeaderStep::Pack(item) => self.tiering.packs.push(item, waiter, now),
             LeaderStep::Store(request) => self.tiering.enqueue(StoreCall::Request(request), waiter),
             LeaderStep::Commit(change) => {
@@ -101,16 +112,7 @@ impl Broker {
                 self.tiering.commits.push(change, waiter);
             }
             LeaderStep::Restart(point) if local.log.can_restart_at(&point) => {
-                self.restart_from_remote(at, partition, &point, out)?;
-                out.push(Output::Mark(Mark::LeaderRestartedFromRemote));
-                let local = self.partitions.get_mut(&partition).expect("the caller has it");
-                let assignment = local
-                    .tiering
-                    .deferred_leadership
-                    .take()
-                    .expect("only such a leader restarts");
-                let effects = local.replica.apply_assignment(assignment, now);
-                self.apply_effects(at, partition, effects, out);
+                self.restart_as_leader(at, partition, &point, out)?;
                 return Ok(Some(Outcome::Done));
             }
             LeaderStep::Restart(_) => return Ok(Some(Outcome::Rejected)),
@@ -132,6 +134,36 @@ impl Broker {
             }
         }
         Ok(None)
+    }
+
+    fn restart_as_leader(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        point: &RestartPoint,
+        out: &mut Vec<Output>,
+    ) -> Result<(), LogFault> {
+        self.restart_from_remote(at, partition, point, out)?;
+        out.push(Output::Mark(Mark::LeaderRestartedFromRemote));
+        let now = self.now(at);
+        let local = self.partitions.get_mut(&partition).expect("the caller has it");
+        let assignment = local
+            .tiering
+            .deferred_leadership
+            .take()
+            .expect("only such a leader restarts");
+        let effects = local.replica.apply_assignment(assignment, now);
+        self.apply_effects(at, partition, effects, out);
+        Ok(())
+    }
+
+    /// Returns the partitions whose leader cannot recover its remote log, each with its local start.
+    pub fn blocked_recoveries(&self) -> impl Iterator<Item = (PartitionId, Offset)> + '_ {
+        let leaders = self.tiering.leaders.iter();
+        let blocked = leaders.filter(|(id, running)| {
+            running.task.problem().is_some() && self.applied.is_remote_log_stale(**id)
+        });
+        blocked.filter_map(|(id, _)| Some((*id, self.partitions.get(id)?.log.view().local_start())))
     }
 
     fn upload_segment(&mut self, job: CopyJob, excerpt: LogExcerpt, epoch: LeaderEpoch, now: Moment) {

@@ -8,6 +8,7 @@ mod restarts;
 mod share_groups;
 mod streams_groups;
 mod tiering;
+mod truncation;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -61,6 +62,7 @@ fn state(change: impl FnOnce(&mut Partition)) -> Partition {
         isr: vec![BrokerId(1), BrokerId(2)],
         elr: Vec::new(),
         last_known_leader: None,
+        last_known_elr: Vec::new(),
         last_unclean_epoch: None,
         adding_replicas: Vec::new(),
         removing_replicas: Vec::new(),

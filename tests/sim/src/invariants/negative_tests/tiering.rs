@@ -333,3 +333,29 @@ fn a_compacted_remote_log_must_not_repeat_or_invent_a_batch() {
     assert_eq!(rejected_by(&copy_cleaned(0..3, [0, 2, 2], cleaned)), name);
     assert_eq!(rejected_by(&copy_cleaned(0..2, [0, 1, 2], cleaned)), name);
 }
+
+#[test]
+fn deleting_the_only_copy_of_a_record_is_rejected() {
+    let after_lost_pointer = |local_start| {
+        let empty_pointer = committed(tiered_image(RemoteLog {
+            version: MetadataOffset(20),
+            ..RemoteLog::default()
+        }));
+        let mut history = copy(0..5, [0, 1, 2]);
+        history.extend([
+            starts(0, local_start),
+            Observation::RolledBack(tiered_image(RemoteLog::default())),
+        ]);
+        history.extend([
+            requested(3, RemoteLog::default()),
+            empty_pointer,
+            deleted(ObjectKind::Segment),
+        ]);
+        rejected_by(&history)
+    };
+    assert_eq!(after_lost_pointer(0), ACCEPTED);
+    assert_eq!(
+        after_lost_pointer(3),
+        ["no intact committed record is deleted before its retention"]
+    );
+}

@@ -8,12 +8,11 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
-use cli_io::node::load_config;
 use cli_io::parse::parse_duration;
 use cli_io::terminal::{Style, print};
 
 use super::{RestoreOptions, restore, store_copy};
-use crate::store::open_store;
+use crate::store::open::StoreConfigArgs;
 
 /// The subcommands of `cluster`.
 #[derive(Debug, Subcommand)]
@@ -48,11 +47,8 @@ pub fn run(command: &ClusterCommand, style: Style) -> CommandFuture<'_> {
 
 async fn execute(command: &ClusterCommand, style: Style) -> Result<(), CliError> {
     let ClusterCommand::Restore(args) = command;
-    let path = &args.store_config;
-    let text = host::read_config_file(path)
-        .map_err(|error| CliError::Usage(vec![format!("--store-config {}: {error}", path.display())]))?;
-    let config = load_config(&text, &[]).map_err(CliError::Usage)?;
-    let (store, _) = open_store(&config, "pass a broker's file with --store-config")?;
+    let store_config = Some(args.store_config.clone());
+    let store = StoreConfigArgs { store_config }.open()?;
     let copy = store_copy::download(&store, async { tokio::time::sleep(args.observe).await }).await?;
     restore(&args.options, Some(copy), style).await?;
     if style == Style::Text {

@@ -9,6 +9,7 @@ mod brokers;
 pub mod cluster;
 mod losses;
 mod older_metadata;
+mod retention;
 mod seed;
 mod source;
 mod store_copy;
@@ -25,6 +26,7 @@ use cli_io::error::CliError;
 use cli_io::parse::{CommaList, flatten_lists, parse_duration};
 use cli_io::terminal::table::{format_ids, pluralize};
 use cli_io::terminal::{Style, escape_control, print, print_json};
+use controller_core::command::AdoptionPolicy;
 use ids::BrokerId;
 use metadata::image::Image;
 use millrace_proto::backup::Backup;
@@ -75,6 +77,13 @@ struct RestoreOptions {
 }
 
 impl RestoreOptions {
+    fn adoption_policy(&self) -> AdoptionPolicy {
+        AdoptionPolicy {
+            adopts_served: !self.no_adopt,
+            set_aside: self.adopt_set_aside.iter().cloned().collect(),
+        }
+    }
+
     fn adopts(&self, topic: &UnknownTopic) -> bool {
         match topic.is_set_aside {
             true => self.adopt_set_aside.contains(&topic.name),
@@ -115,6 +124,8 @@ async fn restore(
         .iter()
         .for_each(|line| say(line));
     check_selection(args, &losses)?;
+    let at_stake = older.records_at_stake(&inventories, &args.adoption_policy());
+    at_stake.iter().for_each(|records| say(&records.line()));
     let mut outcome = Ok(());
     if args.execute {
         older.seed(args.timeout, &say).await?;
@@ -144,6 +155,7 @@ async fn restore(
     if style == Style::Json {
         let mut value = older.to_json();
         (value["brokers"], value["executed"]) = (json!(losses), json!(args.execute));
+        value["paused_retention"] = json!(at_stake);
         print_json(&value);
     }
     outcome
@@ -252,6 +264,9 @@ fn report(
             "The brokers ({}) are serving.",
             format_ids(&losses.reported)
         ));
+    }
+    if image.rollback.is_retention_paused() {
+        say("Retention is paused; `millrace metadata resume-retention` shows what it would delete.");
     }
     match problems.is_empty() {
         true => Ok(()),

@@ -17,8 +17,11 @@ use serde_json::{Value, json};
 
 use super::brokers;
 use super::losses::{Losses, expected_brokers};
+use super::retention::{RecordsAtStake, with_adopted_configs};
 use super::seed::SeedPlan;
 use crate::metadata::backup_file::BackupSummary;
+use controller_core::command::AdoptionPolicy;
+use controller_core::rollback::admission::has_diverged;
 
 /// The metadata, and the controllers that have it or will get it.
 pub struct OlderMetadata {
@@ -125,6 +128,30 @@ impl OlderMetadata {
         let decoded = decoded
             .map_err(|problem| CliError::Failed(format!("a broker's report is invalid: {problem}")))?;
         Ok((inventories, Losses::new(&self.image, &decoded)))
+    }
+
+    /// Returns the records whose retention stays paused, or `None` if no pause is expected.
+    pub fn records_at_stake(
+        &self,
+        inventories: &[Inventory],
+        policy: &AdoptionPolicy,
+    ) -> Option<RecordsAtStake> {
+        let decode = |inventory: &Inventory| inventory.decode_for(&self.founding_id).ok();
+        let inventories: Vec<_> = inventories.iter().filter_map(decode).collect();
+        let is_rolled_back = self.backup.is_some()
+            || self.image.rollback.is_retention_paused()
+            || inventories
+                .iter()
+                .any(|inventory| has_diverged(&self.image, &inventory.lineage));
+        if !is_rolled_back {
+            return None;
+        }
+        let adopted = if policy.adopts_served {
+            with_adopted_configs(&self.image, &inventories)
+        } else {
+            self.image.clone()
+        };
+        RecordsAtStake::new(&self.image, &adopted, &inventories)
     }
 
     /// Describes what [`Self::seed`] would do, if anything.

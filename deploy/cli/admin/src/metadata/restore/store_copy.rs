@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use bytes::Bytes;
 use cli_io::error::CliError;
 use cli_io::terminal::escape_control;
 use metadata::image::Image;
@@ -11,10 +10,8 @@ use remote_log::format::StoreIdentity;
 use remote_log::keys::{IDENTITY, METADATA, WAL, parse_metadata_copy};
 use store::Store;
 
-/// The most keys that S3 lists in one response.
-const PAGE_KEYS: usize = 1000;
-/// A copy can be too large to read within the timeout of one request.
-const CHUNK_BYTES: u64 = 8 << 20;
+use crate::store::identity::read_identity;
+use crate::store::objects::{list_all, read};
 
 /// Returns the newest copy and its image, unless a copy or a WAL object appears during `observation`.
 ///
@@ -46,8 +43,11 @@ pub async fn download(
     };
     let backup = Backup::decode(&read(store, key).await?).map_err(|error| unusable(error.to_string()))?;
     let image = backup.image().map_err(|error| unusable(error.to_string()))?;
-    let identity = StoreIdentity::decode(&read(store, IDENTITY).await?)
-        .map_err(|error| unusable(format!("the object `{IDENTITY}` {error}")))?;
+    let identity = read_identity(store).await?.map_err(|error| {
+        CliError::Failed(format!(
+            "the object `{IDENTITY}` {error}; restore it, or run `millrace store rebuild-identity`"
+        ))
+    })?;
     check_identity(&identity, &image).map_err(unusable)?;
     Ok((backup, image))
 }
@@ -70,37 +70,9 @@ fn check_identity(identity: &StoreIdentity, image: &Image) -> Result<(), String>
 async fn list_copies_and_wals(store: &Store) -> Result<BTreeSet<String>, CliError> {
     let mut keys = BTreeSet::new();
     for prefix in [METADATA, WAL] {
-        let mut after: Option<String> = None;
-        loop {
-            let page = store.list(prefix, after.as_deref(), PAGE_KEYS).await;
-            let page = page.map_err(|error| unreadable(prefix, &error.message))?;
-            after = page.get(PAGE_KEYS - 1).cloned();
-            keys.extend(page);
-            if after.is_none() {
-                break;
-            }
-        }
+        keys.extend(list_all(store, prefix).await?.into_iter().map(|(key, _)| key));
     }
     Ok(keys)
-}
-
-async fn read(store: &Store, key: &str) -> Result<Bytes, CliError> {
-    let mut content: Vec<u8> = Vec::new();
-    loop {
-        let start = content.len() as u64;
-        let chunk = store.get(key, start..start + CHUNK_BYTES).await;
-        let chunk = chunk.map_err(|error| unreadable(key, &error.message))?;
-        content.extend_from_slice(&chunk);
-        if (chunk.len() as u64) < CHUNK_BYTES {
-            return Ok(content.into());
-        }
-    }
-}
-
-fn unreadable(key: &str, reason: &str) -> CliError {
-    CliError::Failed(format!(
-        "cannot read `{key}` in the object store: {reason}; test the store with `millrace store check`"
-    ))
 }
 
 #[cfg(test)]

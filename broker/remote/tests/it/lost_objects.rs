@@ -1,0 +1,204 @@
+//! A restore with objects missing or damaged, and the rebuild of a manifest.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ids::{LeaderEpoch, Offset};
+use metadata::remote::RemoteChange;
+use proptest::prelude::*;
+use remote_log::format::FormatError;
+use remote_log::keys::{PACKS, TOPICS};
+use remote_log::{Outcome, RebuildClient, RebuildError, RebuildPlan, StoreRequest, VerifiedSegments};
+
+use crate::fixture::{Fixture, PARTITION, copied, diskless};
+
+impl RebuildClient for Fixture {
+    fn list(&mut self, prefix: &str) -> Result<Vec<(String, u64)>, RebuildError> {
+        let objects = self.objects.iter().filter(|(key, _)| key.starts_with(prefix));
+        Ok(objects
+            .map(|(key, bytes)| (key.clone(), bytes.len() as u64))
+            .collect())
+    }
+
+    fn get(&mut self, key: &str, range: Range<u64>) -> Result<Option<Bytes>, RebuildError> {
+        let key = key.to_owned();
+        let Outcome::Read(bytes) = self.execute(StoreRequest::Get { key, range }) else {
+            unreachable!()
+        };
+        Ok(bytes)
+    }
+
+    fn put(&mut self, key: &str, parts: Vec<Bytes>) -> Result<(), RebuildError> {
+        let key = key.to_owned();
+        self.execute(StoreRequest::Put { key, parts });
+        Ok(())
+    }
+}
+
+fn plan(fixture: &mut Fixture) -> RebuildPlan {
+    let image = Arc::clone(&fixture.image);
+    RebuildPlan::new(
+        fixture,
+        &image,
+        PARTITION,
+        Offset::ZERO,
+        &mut VerifiedSegments::default(),
+    )
+    .unwrap()
+}
+
+/// Rebuilds the manifest, and returns the gaps.
+fn rebuild(fixture: &mut Fixture) -> Vec<(i64, i64)> {
+    let plan = plan(fixture);
+    let log = plan.write(fixture, 1, 0).unwrap();
+    let change = RemoteChange::Log {
+        partition: PARTITION,
+        leader_epoch: LeaderEpoch(0),
+        log,
+    };
+    assert_eq!(fixture.commit(change), Outcome::Done);
+    fixture.restart();
+    fixture.run(30);
+    plan.gaps.iter().map(|gap| (gap.start.0, gap.end.0)).collect()
+}
+
+fn remove_all(fixture: &mut Fixture, suffix: &str) {
+    fixture.objects.retain(|key, _| !key.ends_with(suffix));
+}
+
+/// Returns the offset of the first batch that a consumer gets at `offset`.
+fn first_read(fixture: &mut Fixture, offset: i64) -> i64 {
+    let batches = fixture.read(offset).unwrap();
+    batches.buffer.headers().next().unwrap().1.base_offset
+}
+
+/// One lost segment or manifest once made the leader delete all other segments.
+#[test]
+fn a_restore_without_any_one_object_names_it_and_deletes_no_segment() {
+    for key in copied().keys(TOPICS) {
+        let mut fixture = copied();
+        let object = fixture.objects.remove(&key).unwrap();
+        let segments = fixture.keys(".segment");
+
+        fixture.restore(Arc::clone(&fixture.image));
+        fixture.run(60);
+
+        assert_eq!(fixture.keys(".segment"), segments, "without {key}");
+        // Only the sweep reads the older pages, and the broker reports every download that fails.
+        let is_read_failure = key.ends_with(".page") && (0..80).any(|offset| fixture.read(offset).is_err());
+        assert!(
+            is_read_failure || fixture.task.problem().is_some_and(|object| object.key == key),
+            "{key}"
+        );
+
+        fixture.objects.insert(key.clone(), object);
+        fixture.run(60);
+        assert_eq!(fixture.task.problem(), None, "with {key} again");
+        fixture.assert_stored(0, 80);
+    }
+}
+
+#[test]
+fn a_restore_adds_the_segments_that_were_uploaded_after_the_last_manifest() {
+    let mut fixture = copied();
+    let (backup, objects) = (Arc::clone(&fixture.image), fixture.objects.clone());
+    fixture.append(16);
+    fixture.run(2);
+    // The leader failed within its second local segment, whose first half has no producer snapshot.
+    fixture.objects.retain(|key, _| key.ends_with(".segment"));
+    fixture.objects.pop_last();
+    fixture.objects.extend(objects);
+
+    fixture.restore(backup);
+    fixture.run(60);
+
+    fixture.assert_stored(0, 92);
+    assert_eq!(fixture.log.log_end(), Offset(92));
+}
+
+#[test]
+fn remote_records_that_a_serving_leader_lacks_wait_for_an_operator() {
+    let mut fixture = copied();
+    let _ = fixture.log.truncate_to(Offset(50)).unwrap();
+
+    fixture.roll_back_to(Arc::clone(&fixture.image));
+    fixture.run(60);
+
+    assert_eq!(fixture.task.problem().unwrap().reason, FormatError::NotInLocalLog);
+    assert_eq!(fixture.keys(".segment").len(), 20);
+}
+
+#[test]
+fn a_lost_manifest_and_its_pages_are_rebuilt_from_the_segments() {
+    let mut fixture = copied();
+    remove_all(&mut fixture, ".manifest");
+    remove_all(&mut fixture, ".page");
+    fixture.restore(Arc::clone(&fixture.image));
+    fixture.run(30);
+
+    assert_eq!(rebuild(&mut fixture), []);
+
+    fixture.assert_stored(0, 80);
+    assert_eq!(fixture.log.log_end(), Offset(80));
+}
+
+#[test]
+fn a_rebuild_reports_each_gap_and_reuses_no_offset() {
+    let mut fixture = copied();
+    let segments = fixture.keys(".segment");
+    for index in [0, 5, 19] {
+        fixture.objects.remove(&segments[index]);
+    }
+    remove_all(&mut fixture, ".manifest");
+    fixture.restore(Arc::clone(&fixture.image));
+
+    assert_eq!(rebuild(&mut fixture), [(0, 4), (20, 24), (76, 80)]);
+
+    assert_eq!(fixture.pointer().start, Offset(4));
+    assert_eq!(first_read(&mut fixture, 20), 24);
+    assert_eq!(fixture.log.log_end(), Offset(80));
+}
+
+#[test]
+fn an_intact_manifest_needs_no_rebuild() {
+    assert!(plan(&mut copied()).is_intact);
+}
+
+#[test]
+fn packed_segments_are_found_without_the_pack_of_their_manifest() {
+    let mut fixture = diskless(2);
+    for records in [2, 0] {
+        fixture.log.roll_for_flush(host::WallMs(0)).unwrap();
+        fixture.run(2);
+        fixture.append(records);
+    }
+    let newest = fixture.keys(PACKS).pop().unwrap();
+    fixture.objects.remove(&newest);
+
+    assert_eq!(rebuild(&mut fixture), []);
+
+    assert_eq!(fixture.pointer().packs, None);
+    assert_eq!([0, 3].map(|offset| first_read(&mut fixture, offset)), [0, 3]);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
+    #[test]
+    fn a_damaged_segment_is_a_gap(at in any::<prop::sample::Index>(), flip in 1_u8.., is_cut: bool) {
+        let mut fixture = Fixture::new(17);
+        fixture.run(30);
+        remove_all(&mut fixture, ".manifest");
+        // This segment has no producer snapshot, without which it would be intact too.
+        let key = fixture.keys(".segment").remove(2);
+        let mut object = fixture.objects[&key].to_vec();
+        let at = at.index(object.len());
+        object[at] ^= flip;
+        object.truncate(if is_cut { at } else { usize::MAX });
+        fixture.objects.insert(key, object.into());
+
+        let gap = Offset(8)..Offset(12);
+        prop_assert_eq!(plan(&mut fixture).gaps, [gap]);
+    }
+}

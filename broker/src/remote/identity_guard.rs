@@ -1,0 +1,75 @@
+//! Notices when the object store is replaced while the broker runs, as when a server returns without its volume.
+//!
+//! An empty store accepts every write, and reports every object as missing. Neither result counts until the `identity`
+//! object has been read again after it.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use ids::Uuid;
+use parking_lot::Mutex;
+use remote_log::format::{FormatError, StoreIdentity};
+use remote_log::keys::IDENTITY;
+use remote_log::{Outcome, StoreRequest};
+use store::{Store, StoreError, StoreErrorKind};
+
+/// The store that the broker has verified.
+#[derive(Default)]
+pub struct IdentityGuard {
+    expected: Mutex<Option<Uuid>>,
+    /// The last check failed. Requests then wait for a successful one, so that nothing more goes to the wrong store.
+    is_replaced: AtomicBool,
+}
+
+impl IdentityGuard {
+    /// Sets the ID of the cluster's store, or `None` until this broker has verified it.
+    pub fn set_expected(&self, store_id: Option<Uuid>) {
+        *self.expected.lock() = store_id;
+    }
+
+    /// Runs a request, and fails it unless the cluster's store has served it.
+    pub(super) async fn run(
+        &self,
+        store: &Store,
+        request: &StoreRequest,
+        execute: impl Future<Output = Result<Outcome, StoreError>>,
+    ) -> Result<Outcome, StoreError> {
+        let expected = *self.expected.lock();
+        let Some(expected) = expected else {
+            return execute.await;
+        };
+        let is_read = matches!(request, StoreRequest::Get { .. });
+        if !is_read && self.is_replaced.load(Ordering::Relaxed) {
+            self.check(store, expected).await?;
+        }
+        let outcome = execute.await?;
+        // The contents of an object have checksums, and keys are never used twice.
+        if !matches!(outcome, Outcome::Read(Some(_))) {
+            self.check(store, expected).await?;
+        }
+        Ok(outcome)
+    }
+
+    async fn check(&self, store: &Store, expected: Uuid) -> Result<(), StoreError> {
+        let identity = match store.get(IDENTITY, 0..StoreIdentity::BYTES_MAX).await {
+            Ok(bytes) => StoreIdentity::decode(&bytes),
+            Err(error) if error.kind == StoreErrorKind::NotFound => Err(FormatError::Missing),
+            Err(error) => return Err(error),
+        };
+        let finding = match identity {
+            Ok(identity) if identity.store_id == expected => None,
+            Ok(_) => Some("names another store".to_owned()),
+            Err(reason) => Some(reason.to_string()),
+        };
+        self.is_replaced.store(finding.is_some(), Ordering::Relaxed);
+        match finding {
+            None => Ok(()),
+            Some(finding) => Err(StoreError {
+                kind: StoreErrorKind::Unavailable,
+                message: format!(
+                    "its object `{IDENTITY}` {finding}, so the bucket or the mount may have been replaced; bring the \
+                     original back, or run `millrace store rebuild-identity` if only that object is lost"
+                ),
+            }),
+        }
+    }
+}

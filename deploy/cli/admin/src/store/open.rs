@@ -1,0 +1,53 @@
+//! Opens the object store that a broker's configuration names.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use cli_io::error::CliError;
+use cli_io::node::load_config;
+use metadata::config::{NodeConfig, ObjectStoreSettings, StoreLocation};
+use store::Store;
+
+/// The keys that every node needs. They replace a missing file, so that the store's keys alone are enough.
+pub(super) const MINIMAL_BROKER: &str = "process.roles=broker\nnode.id=0\n";
+
+/// The option that names the store of a cluster.
+#[derive(Debug, Args)]
+pub struct StoreConfigArgs {
+    /// A broker's configuration file, whose object.store.* keys name the store. MILLRACE_CONF_* variables override it.
+    #[arg(long, value_name = "FILE")]
+    pub store_config: Option<PathBuf>,
+}
+
+impl StoreConfigArgs {
+    /// Opens the store.
+    ///
+    /// # Errors
+    /// Exit code 2 if the file is unreadable, or the store's keys are missing or invalid.
+    pub fn open(&self) -> Result<Store, CliError> {
+        let text = match &self.store_config {
+            Some(path) => host::read_config_file(path).map_err(|error| {
+                CliError::Usage(vec![format!("--store-config {}: {error}", path.display())])
+            })?,
+            None => MINIMAL_BROKER.to_owned(),
+        };
+        let config = load_config(&text, &[]).map_err(CliError::Usage)?;
+        Ok(open_store(&config, "pass a broker's file with --store-config")?.0)
+    }
+}
+
+/// Opens the object store of a broker's configuration.
+///
+/// # Errors
+/// Fails if the store's keys are invalid, or with `next_step` if they are missing.
+pub fn open_store(config: &NodeConfig, next_step: &str) -> Result<(Store, StoreLocation), CliError> {
+    if config.text("object.store.url").is_none() {
+        return Err(CliError::Usage(vec![format!(
+            "no object store is configured; {next_step}"
+        )]));
+    }
+    let settings = ObjectStoreSettings::from_config(config)
+        .map_err(|errors| CliError::Usage(errors.iter().map(ToString::to_string).collect()))?;
+    let store = Store::open(&settings.location).map_err(|error| CliError::Usage(vec![error.message]))?;
+    Ok((store, settings.location))
+}

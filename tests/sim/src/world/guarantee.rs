@@ -1,0 +1,69 @@
+//! Decides which faults stay within the guarantee of `acks=all`: any number of kills, together with data loss on fewer than
+//! `min.insync.replicas` brokers.
+
+use ids::BrokerId;
+use metadata::feature::RequiredLevel;
+use metadata::image::Partition;
+
+use super::World;
+
+impl World {
+    /// Returns true if this broker may lose its unsynced data or its whole disk.
+    pub(super) fn may_lose_data(&self, broker: i32) -> bool {
+        if !self.tolerates_kills() {
+            return self.may_lose_data_unnoticed(broker);
+        }
+        self.is_within_guarantee(broker, |state| {
+            [&state.isr[..], &state.elr, &state.last_known_elr].concat()
+        })
+    }
+
+    /// Returns true if this broker may lose data in a way that no comparison of logs shows. Another replica must then stay
+    /// eligible, so no other broker may be recovering from a kill.
+    pub(super) fn may_lose_data_unnoticed(&self, broker: i32) -> bool {
+        let mut may_be_killed = self
+            .killed
+            .keys()
+            .chain(self.may_exit.iter().map(|(id, _)| id))
+            .chain(self.with_failed_dir());
+        self.is_within_guarantee(broker, |state| [&state.isr[..], &state.elr].concat())
+            && (self.needs_no_disks() || may_be_killed.all(|id| *id == broker))
+    }
+
+    /// Returns true if a broker may be killed.
+    pub(super) fn may_kill(&self, broker: i32) -> bool {
+        self.needs_no_disks() || self.tolerates_kills() || self.lost_data.keys().all(|id| *id == broker)
+    }
+
+    /// A log with bit rot has its full length. Without the last known ELR, an empty disk can need an operator.
+    fn tolerates_kills(&self) -> bool {
+        self.corrupted.is_empty() && RequiredLevel::FOR_LAST_KNOWN_ELR.is_met(&self.latest_image)
+    }
+
+    /// `complete` returns the replicas that count as having all committed records. The last of them must keep its data.
+    fn is_within_guarantee(&self, broker: i32, complete: impl Fn(&Partition) -> Vec<BrokerId>) -> bool {
+        // After a rollback, the latest image does not show which replicas are needed.
+        if self.unaccepted_rollback.is_some() {
+            return false;
+        }
+        let me = BrokerId(broker);
+        let image = &self.latest_image;
+        let is_needed = image.partitions().any(|(id, state)| {
+            !image.is_diskless(id.topic)
+                && state.replicas.contains(&me)
+                && complete(state).iter().all(|other| *other == me)
+        });
+        let others = self.lost_data.keys().filter(|id| **id != broker).count();
+        self.needs_no_disks() || (others + 1 < self.min_isr && !is_needed)
+    }
+
+    /// Returns the brokers with an offline log directory that have not restarted yet. Any stop of theirs counts as a
+    /// kill.
+    fn with_failed_dir(&self) -> impl Iterator<Item = &i32> {
+        let failed = self.brokers.iter().filter(|(id, slot)| match &slot.process {
+            Some(process) => process.has_failed_directory(),
+            None => self.restarted.get(id) == Some(&slot.boot),
+        });
+        failed.map(|(id, _)| id)
+    }
+}

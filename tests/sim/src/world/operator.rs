@@ -1,0 +1,106 @@
+//! The steps for which the cluster waits after a rollback, and which an operator takes once all faults have healed.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use bytes::Bytes;
+use controller_core::command::Command;
+use ids::{Offset, PartitionId};
+use metadata::remote::RemoteChange;
+use remote_log::{RebuildClient, RebuildError, RebuildPlan, StoreRequest, VerifiedSegments};
+
+use super::World;
+use super::tiering_state::StoreArrival;
+use crate::coverage::Mark;
+use crate::observation::Observation;
+use crate::store::{StoreCall, TieringEvent};
+
+/// The time after healing in which a leader gets past objects that were damaged until then.
+const REBUILD_DELAY: Duration = Duration::from_secs(15);
+
+impl World {
+    /// Does what `millrace metadata resume-retention --execute` does.
+    pub(super) fn resume_retention(&mut self) {
+        if let Some(active) = self.active()
+            && self.unaccepted_rollback.is_none()
+            && self.latest_image.rollback.is_retention_paused()
+        {
+            self.coverage.hit(Mark::RetentionResumed);
+            self.send_command(active, Command::ResumeRetention);
+        }
+    }
+
+    /// Does what `millrace store rebuild-manifest --execute --accept-gaps` does, for each leader that waits for it. The
+    /// invariants check that a gap has only expired records.
+    pub(super) fn rebuild_manifests(&mut self) {
+        if self.now < self.plan.safety + REBUILD_DELAY {
+            return;
+        }
+        let brokers = self.brokers.values().filter_map(|slot| slot.process.as_ref());
+        let blocked: Vec<_> = brokers.flat_map(|broker| broker.blocked_recoveries()).collect();
+        for (partition, local_start) in blocked {
+            self.rebuild_manifest(partition, local_start);
+        }
+    }
+
+    fn rebuild_manifest(&mut self, partition: PartitionId, local_start: Offset) {
+        let Some(active) = self.active() else {
+            return;
+        };
+        let image = self.latest_image.clone();
+        let random = self.tiering.rng.next_u64() as u32;
+        let wall_ms = self.sim_time(0).wall_ms;
+        let plan = RebuildPlan::new(
+            self,
+            &image,
+            partition,
+            local_start,
+            &mut VerifiedSegments::default(),
+        )
+        .expect("the store has healed");
+        let log = plan.write(self, random, wall_ms).expect("the store has healed");
+        self.coverage.hit(Mark::ManifestRebuilt);
+        self.log_trace(format!(
+            "an operator rebuilds {partition} as {:?}, with the gaps {:?}",
+            plan.offsets, plan.gaps
+        ));
+        self.observe(&Observation::Tiering(TieringEvent::ManifestRebuilt(partition)));
+        if let Some(state) = image.partition(partition) {
+            let change = RemoteChange::Log {
+                partition,
+                leader_epoch: state.leader_epoch,
+                log,
+            };
+            self.observe(&Observation::Tiering(TieringEvent::CommitRequested(change)));
+        }
+        self.send_command(active, Command::ReplaceRemoteLog { partition, log });
+    }
+}
+
+impl RebuildClient for World {
+    fn list(&mut self, prefix: &str) -> Result<Vec<(String, u64)>, RebuildError> {
+        let bucket = &self.tiering.store.bucket;
+        let keys = bucket.keys_under(prefix);
+        Ok(keys
+            .map(|key| (key.clone(), bucket.objects[key].len() as u64))
+            .collect())
+    }
+
+    fn get(&mut self, key: &str, range: Range<u64>) -> Result<Option<Bytes>, RebuildError> {
+        let object = self.tiering.store.bucket.objects.get(key);
+        Ok(object.map(|object| {
+            let [start, end] = [range.start, range.end].map(|position| object.len().min(position as usize));
+            object.slice(start..end)
+        }))
+    }
+
+    fn put(&mut self, key: &str, parts: Vec<Bytes>) -> Result<(), RebuildError> {
+        let key = key.to_owned();
+        self.on_store_arrival(StoreArrival {
+            call: StoreCall::Request(StoreRequest::Put { key, parts }),
+            sent_at: self.now,
+            responds_to: None,
+        });
+        Ok(())
+    }
+}

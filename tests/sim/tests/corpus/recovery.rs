@@ -1,0 +1,62 @@
+//! Seeds in which the cluster recovers from crashes of all brokers, or from a rollback.
+
+use sim::coverage::{Coverage, Mark};
+use sim::plan::{Constraints, Extension, FaultKind, Topology};
+use sim::run::run;
+
+use super::assert_passes_as_given;
+
+/// Runs a seed exactly as `cargo sim` does.
+fn assert_passes_with_all_faults(seed: u64) {
+    assert_eq!(run(seed, &Constraints::default()).violation, None, "seed {seed}");
+}
+
+#[test]
+fn acknowledged_records_survive_a_power_loss_while_all_brokers_crash() {
+    let limits = Constraints {
+        only: Some(vec![FaultKind::CrashAll]),
+        topology: Some(Topology {
+            controllers: 1,
+            brokers: 3,
+        }),
+        without: vec![Extension::Groups],
+        ..Constraints::default()
+    };
+    let mut coverage = Coverage::default();
+    for seed in 1..9 {
+        coverage.merge(&assert_passes_as_given(seed, &limits).coverage);
+    }
+    assert!(0 < coverage.count(Mark::ElectedAfterCrashes));
+}
+
+/// A leader that had lost its log start offset found segments but no manifest, and waited for ever.
+#[test]
+fn a_remote_log_without_a_manifest_recovers() {
+    assert_passes_with_all_faults(20_105_072);
+    assert_passes_with_all_faults(20_110_993);
+    let limits = Constraints {
+        tiered: true,
+        mirror: true,
+        without: vec![Extension::Groups],
+        ..Constraints::default()
+    };
+    assert_passes_as_given(6, &limits);
+}
+
+/// A broker that had missed the response to its registration rejoined with the metadata of the lost history.
+#[test]
+fn a_broker_that_has_metadata_restarts_before_it_rejoins() {
+    assert_passes_with_all_faults(20_108_530);
+}
+
+/// The election of the last known leader counted as unclean, so that a shorter log later won against an emptied one.
+#[test]
+fn an_emptied_log_wins_after_all_brokers_have_crashed() {
+    assert_passes_with_all_faults(20_108_664);
+}
+
+/// The replicas had lost their log start offset, and a follower could not fetch the offsets below their local logs.
+#[test]
+fn a_follower_catches_up_with_a_tiered_mirror_after_a_rollback() {
+    assert_passes_with_all_faults(20_109_637);
+}
