@@ -19,6 +19,11 @@ pub(crate) struct Link {
 }
 
 impl Link {
+    /// Returns true if the segment also has offsets of the previous link.
+    pub(crate) fn overlaps(&self) -> bool {
+        self.segment.offsets.start < self.start
+    }
+
     /// Returns the offsets before the segment that no segment has.
     pub(crate) fn gap(&self) -> Option<Range<Offset>> {
         let gap = self.start..self.segment.offsets.start;

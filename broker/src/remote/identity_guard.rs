@@ -26,6 +26,11 @@ impl IdentityGuard {
         *self.expected.lock() = store_id;
     }
 
+    /// Returns true if the store did not have the cluster's identity at the last check.
+    pub fn is_replaced(&self) -> bool {
+        self.is_replaced.load(Ordering::Relaxed)
+    }
+
     /// Runs a request, and fails it unless the cluster's store has served it.
     pub(super) async fn run(
         &self,
@@ -38,7 +43,7 @@ impl IdentityGuard {
             return execute.await;
         };
         let is_read = matches!(request, StoreRequest::Get { .. });
-        if !is_read && self.is_replaced.load(Ordering::Relaxed) {
+        if !is_read && self.is_replaced() {
             self.check(store, expected).await?;
         }
         let outcome = execute.await?;

@@ -47,6 +47,11 @@ impl RemoteStatus {
         was_readable
     }
 
+    /// Forgets the last download that failed.
+    pub fn forget_unreadable(&self) {
+        *self.unreadable.lock() = None;
+    }
+
     /// Returns an object of the partition that is missing or damaged.
     pub fn unreadable(&self, now: Moment) -> Option<UnreadableObject> {
         let recent = self

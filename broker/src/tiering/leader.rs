@@ -155,6 +155,9 @@ impl Leader {
                 random: node.entropy.next_u64(),
             })
         });
+        if task.take_pointer_replaced() {
+            handle.remote.forget_unreadable();
+        }
         let mut status = handle.remote.leader.lock();
         status.is_copying = policy.copy_lag.is_some();
         (status.blocked_by, status.delete_lag_segments) =

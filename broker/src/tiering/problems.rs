@@ -37,7 +37,8 @@ pub fn store_problem(node: &Node, image: &Image) -> Option<TieringProblem> {
     }
     if let Some(why) = &*remote.identity_problem.lock() {
         let next_step = "give all brokers the same object.store.url, with a prefix that no other cluster uses; \
-             if only the object `identity` is lost, run `millrace store rebuild-identity`";
+             if the bucket or the mount was replaced, bring the original back; if only the object `identity` is lost, \
+             run `millrace store rebuild-identity`";
         return Some(problem(
             format!("it does not write to the object store {}: {why}", remote.url),
             next_step,
@@ -58,7 +59,13 @@ pub fn store_problem(node: &Node, image: &Image) -> Option<TieringProblem> {
             "the object store {} is failing, so {effect} and remote reads wait: {why}",
             remote.url
         );
-        return Some(problem(cause, CHECK_STORE));
+        // An empty store passes `millrace store check`.
+        let next_step = if remote.client.identity.is_replaced() {
+            "bring the original bucket or mount back"
+        } else {
+            CHECK_STORE
+        };
+        return Some(problem(cause, next_step));
     }
     let cause = "it rejects writes to diskless topics, because too many records wait for the object store \
                  or for the controllers";

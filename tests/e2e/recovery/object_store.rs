@@ -72,6 +72,27 @@ fn an_operator_rebuilds_the_identity_and_the_manifests() {
     wait::until("a healthy status", TIMEOUT, || cli.run("status --check")).unwrap();
 }
 
+/// Consumers once waited before the gap, and `status` kept naming the segment.
+#[test]
+fn consumers_reach_the_end_offset_after_the_last_segments_are_given_up() {
+    let mut lost = LostCluster::new().unwrap();
+    let last_segment = find_key(&lost, &lost.archive_prefix, ".segment");
+    lost.reset_bucket(&last_segment, Loss::Removed).unwrap();
+    lost.restore().unwrap();
+    wait_for_output(&lost.tiered, "status", &last_segment);
+
+    let (cli, store) = (&lost.tiered.cli, lost.store_option().unwrap());
+    let rebuild = format!("store rebuild-manifest archive-0 {store} --execute --accept-gaps");
+    let gap = &cli.json(&rebuild).unwrap()["gaps"][0];
+
+    wait::until("a healthy status", TIMEOUT, || cli.run("status --check")).unwrap();
+    let read = cli
+        .run("consume archive --from-beginning --exit-at-end --timeout 30")
+        .unwrap();
+    assert_eq!(gap["end"], RECORDS);
+    assert_eq!(gap["start"], read.lines().count());
+}
+
 /// A broker once acknowledged records into the empty directory under a lost mount.
 #[test]
 fn nothing_is_acknowledged_into_a_store_that_was_replaced() {

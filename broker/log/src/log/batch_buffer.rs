@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use host::{File, WallMs};
 use ids::Offset;
-use wire::batch::{BatchError, BatchHeader, Batches};
+use wire::batch::{Attributes, BatchError, BatchHeader, Batches, FilteredBatch};
 
 use super::batch_list::{BatchList, ListLimits, ListedBatch};
 use super::file_slice::FileSlice;
@@ -19,6 +19,26 @@ use super::view::{FirstBatch, TimestampedOffset, find_record};
 pub struct BatchBuffer(pub Bytes);
 
 impl BatchBuffer {
+    /// Returns one batch that has no record, producer or leader epoch.
+    #[must_use]
+    pub fn empty_batch(offset: Offset) -> Self {
+        let batch = FilteredBatch::empty(&BatchHeader {
+            base_offset: offset.0,
+            length: 0,
+            partition_leader_epoch: -1,
+            crc: 0,
+            attributes: Attributes::default(),
+            last_offset_delta: 0,
+            base_timestamp: -1,
+            max_timestamp: -1,
+            producer_id: -1,
+            producer_epoch: -1,
+            base_sequence: -1,
+            record_count: 0,
+        });
+        Self(Bytes::copy_from_slice(&batch.header.to_bytes()))
+    }
+
     /// Returns the position and the header of each batch.
     pub fn headers(&self) -> impl Iterator<Item = (usize, BatchHeader)> {
         let mut next = 0;

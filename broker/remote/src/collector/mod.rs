@@ -122,6 +122,10 @@ impl Collector {
             "the collector must have at most one step in flight"
         );
         self.schedule.observe(ctx.image, ctx.now);
+        if self.is_store_verified(ctx.image) {
+            self.problem = None;
+            self.unattached_since = None;
+        }
         let planned = match ctx.image.remote.store {
             _ if ctx.now < self.paused_until => Err(self.paused_until),
             // The newest copy may have topics that the operator is about to adopt.
@@ -130,12 +134,10 @@ impl Collector {
             {
                 Err(ctx.now.after(self.settings.task_interval))
             }
-            Some(store) if self.is_store_verified(ctx.image) => {
-                (self.problem, self.unattached_since) = (None, None);
-                self.plan_copy(ctx, store)
-                    .or_else(|at| self.plan_cleanup(ctx, store).map_err(|other| at.min(other)))
-                    .or_else(|at| self.plan_packs(ctx, at))
-            }
+            Some(store) if self.is_store_verified(ctx.image) => self
+                .plan_copy(ctx, store)
+                .or_else(|at| self.plan_cleanup(ctx, store).map_err(|other| at.min(other)))
+                .or_else(|at| self.plan_packs(ctx, at)),
             _ => self.plan_identity(ctx),
         };
         planned.map_or_else(CollectorStep::Wait, |(in_flight, step)| {

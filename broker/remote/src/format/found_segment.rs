@@ -91,6 +91,32 @@ impl FoundSegment {
         vec![object, snapshot]
     }
 
+    /// Returns a copy of `object` without the batches that end before `start`, and changes this description to match it.
+    pub(crate) fn copy_from(&mut self, start: Offset, id: ObjectId, object: &Bytes) -> Decoded<Bytes> {
+        // The object is checked again, because it gets new checksums.
+        let original = Self::decode(self.id, object)?;
+        let batches = object.slice(..original.size_bytes as usize);
+        let (index, snapshot) = object[batches.len()..].split_at(original.index_bytes as usize);
+        let first = BatchBuffer(batches.clone())
+            .headers()
+            .find(|(_, header)| start.0 <= header.last_offset());
+        let position = first.map_or(batches.len(), |(position, _)| position);
+        let mut index = SegmentIndex::decode(index)?;
+        index
+            .chunks
+            .retain(|chunk| (position as u64) < chunk.positions.end);
+        if let Some(chunk) = index.chunks.first_mut() {
+            chunk.positions.start = position as u64;
+            chunk.crc = crc32c::crc32c(&batches[position..chunk.positions.end as usize]);
+        }
+        let copy = Bytes::from([&batches[position..], &index.encode(), snapshot].concat());
+        *self = Self {
+            first_aborted: self.first_aborted,
+            ..Self::decode(id, &copy)?
+        };
+        Ok(copy)
+    }
+
     /// Returns the manifest entry for the offsets from `start` on. Batches without timestamps age from `wall_ms`.
     pub(crate) fn to_entry(&self, start: Offset, wall_ms: i64) -> CopiedSegment {
         let summary = Summary {

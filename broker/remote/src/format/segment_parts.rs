@@ -5,7 +5,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use ids::Offset;
 use metadata::remote::ObjectId;
-use partition_log::{BatchBuffer, LogExcerpt};
+use partition_log::{BatchBuffer, LogExcerpt, RestartPoint};
 
 use super::frame::{Decoded, FormatError, require};
 use super::manifest::{SegmentEntry, Summary};
@@ -52,17 +52,27 @@ impl SegmentParts {
         }
     }
 
-    /// Returns a segment that has no records, and only holds the producer snapshot at its end.
+    /// Returns a segment that has no batch, and only holds the producer snapshot at its end.
     pub(crate) fn without_records(offsets: Range<Offset>, producer_snapshot: Bytes) -> Self {
+        Self::with_batches(offsets, Bytes::new(), producer_snapshot)
+    }
+
+    /// Returns a segment for lost offsets at the end of a log. Its empty batch moves consumers to the end offset.
+    pub(crate) fn for_gap(offsets: Range<Offset>) -> Self {
+        let BatchBuffer(batches) = BatchBuffer::empty_batch(Offset(offsets.end.0 - 1));
+        Self::with_batches(offsets, batches, RestartPoint::empty_producer_snapshot())
+    }
+
+    fn with_batches(offsets: Range<Offset>, batches: Bytes, producer_snapshot: Bytes) -> Self {
         let excerpt = LogExcerpt {
             offsets,
-            batches: Bytes::new(),
+            batches,
             largest_timestamp: -1,
             aborted: Vec::new(),
             epochs: Default::default(),
             producer_snapshot,
         };
-        Self::from_excerpt(&excerpt, 0)
+        Self::from_excerpt(&excerpt, u32::MAX)
     }
 
     /// Verifies every byte of a downloaded segment.

@@ -96,6 +96,8 @@ pub struct LeaderTask {
     /// The number of steps so far.
     steps: u32,
     problem: Option<UnreadableObject>,
+    /// Someone else has replaced the pointer, and the shell has not been told yet.
+    was_pointer_replaced: bool,
 }
 
 impl LeaderTask {
@@ -141,7 +143,14 @@ impl LeaderTask {
             has_log_failed: false,
             steps: 0,
             problem: None,
+            was_pointer_replaced: false,
         }
+    }
+
+    /// Returns true once after a rebuild or another leader has replaced the pointer. An object that could not be read may
+    /// then no longer be part of the log.
+    pub fn take_pointer_replaced(&mut self) -> bool {
+        std::mem::take(&mut self.was_pointer_replaced)
     }
 
     /// Returns the object that keeps the task from making progress, or else one that is missing.
@@ -273,6 +282,8 @@ impl LeaderTask {
         };
         let Some(update) = self.update.take().filter(is_own) else {
             self.trimmed_to = Offset::ZERO;
+            self.was_pointer_replaced = true;
+            self.merger.problem = None;
             return self.abandon_uploads(now);
         };
         if log.manifest.is_some() && log.manifest != before.manifest {

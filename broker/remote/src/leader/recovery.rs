@@ -241,6 +241,7 @@ impl Recovery {
     ) -> Result<RecoveryStep, RemoteError> {
         let mut links = self.needed_links(ctx, &manifest, unlisted)?;
         let mut upload = None;
+        let expired_end = has_only_producers(&manifest).then(|| end_of(&manifest));
         if ctx.is_diskless() {
             // The flush of these had not ended, so the write-ahead log still has their records.
             while links.pop_if(|link| !link.segment.has_snapshot()).is_some() {}
@@ -257,6 +258,9 @@ impl Recovery {
             let id = ctx.new_object_id();
             upload = Some((id, last.segment.copy_with_snapshot(id, object)));
         }
+        if expired_end.is_some() && !(links.is_empty() && ctx.keeps_producers()) {
+            manifest = Manifest::default();
+        }
         for link in links {
             let copied = link.segment.to_entry(link.start, ctx.wall_ms);
             manifest.push(copied.entry, &copied.epochs);
@@ -268,6 +272,10 @@ impl Recovery {
             }
         }
         let mut update = recovered_update(ctx, manifest)?;
+        if let Some(expired_end) = expired_end {
+            update.log.start = update.log.start.max(expired_end);
+            update.log.end = update.log.end.max(expired_end);
+        }
         if let Some((id, parts)) = upload {
             update = update.preceded_by_segment(ctx, id, parts);
         }
@@ -299,8 +307,10 @@ impl Recovery {
             is_in_local_log(ctx, offsets, link.segment.epochs.latest())
         };
         while links.pop_if(is_local).is_some() {}
-        let has_gap = links.iter().any(|link| link.gap().is_some());
-        if has_gap || (self.unreadable.is_some() && !links.is_empty()) {
+        // Only a rebuild can cut off the batches that two live segments share.
+        let needs_rebuild =
+            |link: &Link| link.gap().is_some() || (link.overlaps() && ctx.log_start() < link.start);
+        if links.iter().any(needs_rebuild) || (self.unreadable.is_some() && !links.is_empty()) {
             return Err(self.lost_manifest(ctx));
         }
         Ok(links)
@@ -349,6 +359,11 @@ fn recovered_update(ctx: &mut LeaderContext<'_>, manifest: Manifest) -> Result<U
         needs_sweep: true,
         ..update
     })
+}
+
+/// Returns true if the manifest was written when all records were deleted. Its end was then the log start offset.
+fn has_only_producers(manifest: &Manifest) -> bool {
+    manifest.summary().is_some_and(|summary| summary.size_bytes == 0)
 }
 
 fn end_of(manifest: &Manifest) -> Offset {

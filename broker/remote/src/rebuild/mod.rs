@@ -10,13 +10,12 @@ use std::ops::Range;
 use ids::{MetadataOffset, Offset, PartitionId};
 use metadata::image::Image;
 use metadata::remote::{ObjectId, ObjectRef, RemoteLog};
-use partition_log::RestartPoint;
 
 pub use self::client::{RebuildClient, RebuildError};
 use self::scan::SegmentScan;
 pub use self::scan::VerifiedSegments;
 use crate::cache::UnreadableObject;
-use crate::format::{FoundSegment, Manifest, SegmentParts};
+use crate::format::{FormatError, FoundSegment, Manifest, SegmentParts};
 use crate::keys::ObjectKind;
 use crate::segment_chain::{Link, chain};
 
@@ -124,15 +123,13 @@ impl RebuildPlan {
         let mut manifest = Manifest::default();
         let mut end = self.offsets.start;
         for link in &self.links {
-            let segment = self.store_segment(client, &link.segment, next_id())?;
+            let segment = self.store_segment(client, link, next_id())?;
             let copied = segment.to_entry(end, wall_ms);
             manifest.push(copied.entry, &copied.epochs);
             end = segment.offsets.end;
         }
         if end < self.offsets.end {
-            let filler =
-                SegmentParts::without_records(end..self.offsets.end, RestartPoint::empty_producer_snapshot());
-            let (parts, entry) = filler.encode(next_id());
+            let (parts, entry) = SegmentParts::for_gap(end..self.offsets.end).encode(next_id());
             client.put(&ObjectKind::Segment.named(entry.id).key(self.partition), parts)?;
             manifest.segments.push(entry);
         }
@@ -163,28 +160,30 @@ impl RebuildPlan {
         })
     }
 
-    /// Returns the segment as the manifest lists it. A packed one gets an object of its own, and the last one a producer
-    /// snapshot, both under `new_id`.
+    /// Returns the segment as the manifest lists it. It is copied to `new_id` if it is in a pack, overlaps the previous one,
+    /// or is the last one and has no producer snapshot.
     fn store_segment(
         &self,
         client: &mut dyn RebuildClient,
-        found: &FoundSegment,
+        link: &Link,
         new_id: ObjectId,
     ) -> Result<FoundSegment, RebuildError> {
-        let mut segment = found.clone();
-        let location = self.scan.locations[&found.id];
-        let needs_snapshot = found.offsets.end == self.offsets.end && !found.has_snapshot();
-        if location.packed.is_none() && !needs_snapshot {
+        let mut segment = link.segment.clone();
+        let location = self.scan.locations[&segment.id];
+        let needs_snapshot = segment.offsets.end == self.offsets.end && !segment.has_snapshot();
+        if location.packed.is_none() && !link.overlaps() && !needs_snapshot {
             return Ok(segment);
         }
-        let (key, range) = location.locate(self.partition, found.id);
+        let (key, range) = location.locate(self.partition, segment.id);
         let object = client.get(&key, range)?;
-        let object = object.ok_or_else(|| RebuildError(format!("{key} was deleted meanwhile")))?;
+        let copy = object
+            .ok_or(FormatError::Missing)
+            .and_then(|object| segment.copy_from(link.start, new_id, &object))
+            .map_err(|reason| RebuildError(format!("{key} {reason}, although it was intact a moment ago")))?;
         let parts = if needs_snapshot {
-            segment.copy_with_snapshot(new_id, object)
+            segment.copy_with_snapshot(new_id, copy)
         } else {
-            segment.id = new_id;
-            vec![object]
+            vec![copy]
         };
         client.put(&ObjectKind::Segment.named(new_id).key(self.partition), parts)?;
         Ok(segment)

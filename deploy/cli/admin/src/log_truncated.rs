@@ -55,6 +55,13 @@ fn find_files(dir: &Path) -> Result<Vec<TruncatedFile>, CliError> {
     let entries = OsDisk
         .list(dir)
         .map_err(|error| CliError::io(&dir.display().to_string(), &error))?;
+    let is_broker_file = |name: &str| name == "meta.properties" || name == "partition.metadata";
+    if files.is_empty() && !entries.iter().any(|entry| is_broker_file(&entry.name)) {
+        return Err(CliError::Failed(format!(
+            "{} is neither a log directory nor a partition's directory; name one of the broker's log.dirs",
+            escape_control(&dir.to_string_lossy())
+        )));
+    }
     // Other directories, such as lost+found, may be unreadable.
     let partitions = entries
         .iter()

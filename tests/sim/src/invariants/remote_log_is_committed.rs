@@ -71,12 +71,16 @@ impl RemoteLogIsCommitted {
                 if (!is_compacted && self.lacks(id, next..base)) || (base < next && 0 < size_bytes) {
                     return Err(format!("{id} has a batch at {base} where {next} is expected"));
                 }
+                size_bytes += batch.bytes.len() as u64;
+                let is_end_of_gap = batch.header.record_count == 0 && batch.header.partition_leader_epoch < 0;
+                if is_end_of_gap && self.expired_before_rebuild.contains_key(&id) {
+                    continue;
+                }
                 let mut originals = self.committed.get(&(id, base)).into_iter().flatten();
                 if !originals.any(|it| *it == batch.bytes || (is_compacted && is_cleaned_from(&batch, it))) {
                     return Err(format!("no replica has committed the batch of {id} at {base}"));
                 }
                 next = Offset(batch.header.last_offset()).next();
-                size_bytes += batch.bytes.len() as u64;
                 last_epoch = Some(LeaderEpoch(batch.header.partition_leader_epoch));
             }
             if entry.summary.end < next || (!is_compacted && self.lacks(id, next..entry.summary.end)) {

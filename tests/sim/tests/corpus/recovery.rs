@@ -60,3 +60,16 @@ fn an_emptied_log_wins_after_all_brokers_have_crashed() {
 fn a_follower_catches_up_with_a_tiered_mirror_after_a_rollback() {
     assert_passes_with_all_faults(20_109_637);
 }
+
+/// Two leaders had copied the same records into segments with different bounds, and the rebuilt log had them twice.
+#[test]
+fn a_rebuilt_log_has_no_overlapping_segments() {
+    assert_passes_with_all_faults(20_120_523);
+}
+
+/// The rollback had lost the log start offset, and a segment with only the producer snapshot counted as live.
+#[test]
+fn a_recovered_producer_snapshot_restores_the_log_start_offset() {
+    assert_passes_with_all_faults(20_120_932);
+    assert_passes_with_all_faults(20_120_993);
+}

@@ -50,7 +50,8 @@ pub fn add_problems(explanation: &mut Explanation, probed: &[BrokerView], image:
         return;
     };
     if explanation.health == Health::Healthy {
-        explanation.state.text += ", but tiered storage has a problem";
+        let state = explanation.state.text.replacen(" is healthy; ", " has ", 1);
+        explanation.state.text = format!("{state}, but there is a problem with the object store");
     }
     if explanation.health != Health::Down {
         explanation.next_step = Some(first.next.clone());

@@ -56,7 +56,7 @@ impl RecordsAtStake {
     pub fn line(&self) -> String {
         format!(
             "The older metadata may have a shorter retention, so retention and compaction of {} stay paused until \
-             `millrace metadata resume-retention`. At stake are {} on the brokers and {} in the object store.",
+             `millrace metadata resume-retention`. At stake are {} on the brokers and at least {} in the object store.",
             pluralize(self.topics, "topic"),
             format_bytes(self.local_bytes),
             format_bytes(self.remote_bytes)
