@@ -4,7 +4,7 @@ use tests::cluster::Cluster;
 use tests::diskless::replace_brokers;
 use tests::fixtures::diskless;
 use tests::fixtures::lost_objects::{Loss, LostCluster, RECORDS};
-use tests::fixtures::tiered::{ORDERS, TIMEOUT, wait_for_output};
+use tests::fixtures::tiered::{ORDERS, TIMEOUT, value_lines, wait_for_output};
 use tests::raw::requests::code;
 use tests::tiered::partition::{OffsetSpec, offset};
 use tests::{queries, wait};
@@ -90,7 +90,10 @@ fn consumers_reach_the_end_offset_after_the_last_segments_are_given_up() {
         .run("consume archive --from-beginning --exit-at-end --timeout 30")
         .unwrap();
     assert_eq!(gap["end"], RECORDS);
-    assert_eq!(gap["start"], read.lines().count());
+    assert_eq!(
+        read.trim_end(),
+        value_lines(0..gap["start"].as_i64().unwrap()).trim_end()
+    );
 }
 
 /// A broker once acknowledged records into the empty directory under a lost mount.

@@ -116,6 +116,7 @@ pub fn restore() -> Result<String> {
     let seconds = started.elapsed().as_secs_f64();
     tiered.bucket.proxy().heal();
     let records = workload.verify(&tiered.bootstrap, &acks)?;
+    tiered.cli.run("metadata resume-retention --execute")?;
     wait::until("no orphan", Duration::from_secs(180), || orphans::check(&tiered))
         .with_context(|| format!("restored in {seconds:.1} s"))?;
     let unit = format!("s until 1,000 partitions are writable, with all {records} records and no orphan");

@@ -51,6 +51,9 @@ fn packs_survive_a_restore_from_an_old_backup_and_are_deleted_after_the_merge_in
         .configure(broker(1), &[("diskless.merge.interval.ms", "100")])
         .unwrap();
     restore(&mut tiered, &format!("metadata restore {}", backup.display())).unwrap();
+    assert_reads(&tiered, "wide", 0..20);
+    assert_ne!(tiered.bucket.list("packs/").unwrap().first(), None);
+    tiered.cli.run("metadata resume-retention --execute").unwrap();
 
     let objects = tests::wait::until("each partition has one segment and a manifest", TIMEOUT, || {
         let objects = orphans::check(&tiered)?;
