@@ -90,9 +90,10 @@ fn consumers_reach_the_end_offset_after_the_last_segments_are_given_up() {
         .run("consume archive --from-beginning --exit-at-end --timeout 30")
         .unwrap();
     assert_eq!(gap["end"], RECORDS);
+    let intact = gap["start"].as_i64().unwrap();
     assert_eq!(
         read.trim_end(),
-        value_lines(0..gap["start"].as_i64().unwrap()).trim_end()
+        format!("{}{intact} records read", value_lines(0..intact))
     );
 }
 

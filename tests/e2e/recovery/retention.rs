@@ -33,6 +33,8 @@ fn a_restored_shorter_retention_deletes_nothing_until_it_is_confirmed() {
         .cli
         .expect_exit(&restore, 0, &["At stake are 2.", "KiB on the brokers"])
         .unwrap();
+    // The broker opens its listener just after it is unfenced.
+    queries::leader(&tiered.bootstrap, "orders", 0).unwrap();
     // A topic from after the restore is not paused, and shows that retention has run.
     queries::create_topic(&tiered.bootstrap, NewTopic::new("later", 1, 1)).unwrap();
     write(&tiered, ("later", 0), 0..10);

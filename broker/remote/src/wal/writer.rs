@@ -22,11 +22,13 @@ struct Position {
 }
 
 impl Position {
+    /// Ignores older records. They belong to a cursor that was dropped at the end of its leader epoch, and that a late
+    /// append has created again.
     fn advance(&mut self, offset: Offset, size_bytes: u32) {
-        *self = Self {
-            offset: self.offset.max(offset),
-            bytes: self.bytes + u64::from(size_bytes),
-        };
+        if self.offset < offset {
+            self.offset = offset;
+            self.bytes += u64::from(size_bytes);
+        }
     }
 }
 

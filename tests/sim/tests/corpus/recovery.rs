@@ -73,3 +73,15 @@ fn a_recovered_producer_snapshot_restores_the_log_start_offset() {
     assert_passes_with_all_faults(20_120_932);
     assert_passes_with_all_faults(20_120_993);
 }
+
+/// A late append created the WAL cursor of an ended leader epoch again, and its byte counts underflowed.
+#[test]
+fn an_append_after_the_end_of_a_leader_epoch_does_not_panic() {
+    assert_passes_with_all_faults(20_123_837);
+}
+
+/// The oracle did not know the records of a batch that was damaged on disk before its commit, and then expired.
+#[test]
+fn an_expired_batch_with_bit_rot_does_not_count_as_lost() {
+    assert_passes_with_all_faults(20_124_093);
+}
