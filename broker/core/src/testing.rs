@@ -71,6 +71,7 @@ pub fn assignment(me: i32, leader: Option<i32>, replicas: &[i32], min_isr: usize
         min_isr: MinIsr(min_isr),
         stored_log_start: None,
         is_mirror: false,
+        rollback_epoch: None,
         registrations: replicas.iter().map(registered).collect::<BTreeMap<_, _>>(),
     }
 }

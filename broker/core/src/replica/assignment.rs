@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ids::{BrokerEpoch, BrokerId, Offset, PartitionId};
+use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::record::ConfigResource;
 
@@ -48,6 +48,8 @@ pub struct ReplicaAssignment {
     pub stored_log_start: Option<Offset>,
     /// Only a mirror may write to the partition.
     pub is_mirror: bool,
+    /// The leader epochs from before the last metadata rollback are below this one.
+    pub rollback_epoch: Option<LeaderEpoch>,
 }
 
 impl ReplicaAssignment {
@@ -83,7 +85,14 @@ impl ReplicaAssignment {
                 .is_diskless(partition.topic)
                 .then(|| image.remote.log(partition).start),
             is_mirror: image.mirrors.is_read_only(partition.topic),
+            rollback_epoch: image.rollback.last.map(|last| last.floor.leader_epoch),
         })
+    }
+
+    /// Returns the last leader epoch that may have begun with an unclean election. A rollback can lose the record of one.
+    #[must_use]
+    pub fn possibly_unclean_epoch(&self) -> Option<LeaderEpoch> {
+        self.state.last_unclean_epoch.max(self.rollback_epoch)
     }
 
     /// Returns true if the write-ahead log in the object store takes the place of followers.

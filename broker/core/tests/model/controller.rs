@@ -64,6 +64,7 @@ impl Controller {
         ReplicaAssignment {
             stored_log_start: None,
             is_mirror: false,
+            rollback_epoch: None,
             partition: PARTITION,
             me,
             state: Arc::new(self.state.clone()),

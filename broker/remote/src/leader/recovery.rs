@@ -130,6 +130,7 @@ impl Recovery {
             let (key, range) = name.locate(ctx.partition, position, 0..size_bytes);
             match self.candidate.take() {
                 None => return Some(StoreRequest::Get { key, range }),
+                Some(Ok(manifest)) if was_never_committed(ctx, name.id, &manifest) => {}
                 Some(Ok(manifest)) => {
                     self.is_choice_final = self.is_complete(&manifest);
                     let reaches_as_far = |(_, newer): &(_, Manifest)| end_of(newer) <= end_of(&manifest);
@@ -359,6 +360,17 @@ fn recovered_update(ctx: &mut LeaderContext<'_>, manifest: Manifest) -> Result<U
         needs_sweep: true,
         ..update
     })
+}
+
+/// Returns true if a manifest that is newer than the pointer uses a pack below the pack floor. The controller rejects that.
+fn was_never_committed(ctx: &LeaderContext<'_>, id: ObjectId, manifest: &Manifest) -> bool {
+    let is_newer = ctx.log().manifest.is_none_or(|own| own.id != id);
+    let live = manifest
+        .segments
+        .iter()
+        .filter(|segment| ctx.log_start() < segment.summary.end);
+    let mut packs = live.filter_map(|segment| segment.packed);
+    is_newer && packs.any(|packed| packed.pack.written_at < ctx.image.wal.pack_floor)
 }
 
 /// Returns true if the manifest was written when all records were deleted. Its end was then the log start offset.

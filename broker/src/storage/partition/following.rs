@@ -142,7 +142,7 @@ impl LocalPartition {
     /// Copies the records from `from` on to a file, if truncating them may lose committed ones. A failure is only logged,
     /// because the replica cannot follow its leader without the truncation.
     pub(super) fn keep_committed(&mut self, shared: &LaneContext, from: Offset) {
-        let last_unclean_epoch = self.replica.assignment().state.last_unclean_epoch;
+        let last_unclean_epoch = self.replica.assignment().possibly_unclean_epoch();
         let max_bytes = u64::try_from(shared.config.integer("log.truncated.retention.bytes")).unwrap_or(0);
         if max_bytes == 0
             || !self

@@ -208,9 +208,9 @@ impl Broker {
             last_epoch: super::log_end_position(&local.log).last_epoch,
             recovered_end: None,
         };
-        let state = &local.replica.assignment().state;
-        let leader_epoch = state.leader_epoch;
-        let is_kept = before.may_lose_committed(from, state.last_unclean_epoch);
+        let assignment = local.replica.assignment();
+        let leader_epoch = assignment.state.leader_epoch;
+        let is_kept = before.may_lose_committed(from, assignment.possibly_unclean_epoch());
         // As in the broker, a failure to copy does not stop the truncation.
         if is_kept && let Ok(Some(_)) = local.log.keep_tail(from, u64::MAX, Self::wall(at)) {
             out.push(Output::Mark(Mark::TruncatedRecordsKept));

@@ -268,6 +268,12 @@ impl Member {
             }
             Reply::Join(Err(JoinGroupError { reason, .. })) => Some(reason),
             Reply::Sync(Ok(synced)) => {
+                if let MemberState::Syncing(parts) = &self.state
+                    && !parts.contains(&(self.member.clone(), synced.assignment.clone()))
+                {
+                    // An earlier SyncGroup of this generation has won, and it may have known other partitions.
+                    self.known.clear();
+                }
                 self.assigned = decode_assignment(&synced.assignment);
                 self.state = MemberState::Fetching;
                 return;

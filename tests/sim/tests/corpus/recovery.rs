@@ -85,3 +85,21 @@ fn an_append_after_the_end_of_a_leader_epoch_does_not_panic() {
 fn an_expired_batch_with_bit_rot_does_not_count_as_lost() {
     assert_passes_with_all_faults(20_124_093);
 }
+
+/// The recovery chose an uncommitted manifest whose pack was below the pack floor, and the controller rejected it for ever.
+#[test]
+fn a_recovery_ignores_a_manifest_below_the_pack_floor() {
+    assert_passes_with_all_faults(20_124_479);
+}
+
+/// The rollback had lost the record of an unclean election, so a follower truncated committed records without a copy.
+#[test]
+fn records_from_before_a_rollback_are_copied_before_a_truncation() {
+    assert_passes_with_all_faults(20_125_494);
+}
+
+/// A simulated group leader kept an empty assignment that its earlier SyncGroup request had stored.
+#[test]
+fn a_group_leader_rejoins_if_an_outdated_assignment_has_won() {
+    assert_passes_with_all_faults(20_125_434);
+}
