@@ -202,6 +202,9 @@ fn coordinator_settings(plan: &Plan) -> Settings {
         settings.groups.offsets_retention = retention.offsets_retention;
         settings.groups.expiry_interval = retention.check_interval;
     }
+    if let Some(groups) = &plan.groups {
+        settings.groups.consumer.commit_timeout = groups.commit_timeout;
+    }
     if let (Some(groups), Some(group)) = (&plan.groups, plan.consumer_group()) {
         let consumer = &mut settings.groups.consumer;
         consumer.defaults = group::GroupConfig {
@@ -212,7 +215,6 @@ fn coordinator_settings(plan: &Plan) -> Settings {
             assignment_interval: group.assignment_interval,
             offloads_assignor: true,
         };
-        consumer.commit_timeout = groups.commit_timeout;
         consumer.offload_size_min = group.offload_size_min;
     }
     if let Some(group) = plan.share_group() {

@@ -103,3 +103,9 @@ fn records_from_before_a_rollback_are_copied_before_a_truncation() {
 fn a_group_leader_rejoins_if_an_outdated_assignment_has_won() {
     assert_passes_with_all_faults(20_125_434);
 }
+
+/// In a run without a consumer group, the coordinator got the default commit timeout and the invariant a shorter one.
+#[test]
+fn a_streams_heartbeat_fails_at_the_commit_timeout() {
+    assert_passes_with_all_faults(20_125_325);
+}
