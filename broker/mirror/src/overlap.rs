@@ -45,22 +45,7 @@ pub(crate) fn compare(last: &BatchHeader, fetched: &Batch) -> Overlap {
 
 /// Returns a batch without records that ends at `end`. It takes a log and its replicas to the offsets of an empty source.
 pub(crate) fn placeholder(end: Offset) -> Bytes {
-    let mut header = BatchHeader {
-        base_offset: end.0 - 1,
-        length: 0,
-        partition_leader_epoch: -1,
-        crc: 0,
-        attributes: Attributes::default(),
-        last_offset_delta: 0,
-        base_timestamp: -1,
-        max_timestamp: -1,
-        producer_id: -1,
-        producer_epoch: -1,
-        base_sequence: -1,
-        record_count: 0,
-    };
-    header.update_length_and_checksum(&[]);
-    header.to_bytes().to_vec().into()
+    BatchBuilder::empty_at(end.0 - 1)
 }
 
 /// Returns true if the source cannot be expected to have this batch.

@@ -2,6 +2,10 @@
 //!
 //! This module must not decide what is written.
 #![deny(clippy::unwrap_used)]
+#![cfg_attr(
+ not(test),
+ deny(clippy::arithmetic_side_effects, clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)
+)]
 
 mod consumer_groups;
 mod entry;

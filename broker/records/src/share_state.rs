@@ -58,7 +58,7 @@ pub fn progress_to_wire<B: WireStateBatch>(progress: &Progress) -> (i64, Vec<B>)
         let code = code.expect("every state has a code").0;
         B::from_fields((
             batch.offsets.start.0,
-            batch.offsets.end.0 - 1,
+            batch.offsets.end.0.saturating_sub(1),
             code,
             batch.delivery_count,
         ))

@@ -8,6 +8,10 @@
 //!
 //! A string or a record is a u32 length and that many bytes. The preamble must stay the same in every version, so that
 //! a reader can distinguish a newer file from a damaged one.
+#![cfg_attr(
+ not(test),
+ deny(clippy::arithmetic_side_effects, clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)
+)]
 
 use bytes::{Buf, BufMut, Bytes};
 use ids::{MetadataOffset, Term};
@@ -75,7 +79,7 @@ impl Backup {
         if !has_valid_checksum(&file[PREAMBLE_BYTES..]) {
             return Err(BackupError::Damaged("its checksum does not match"));
         }
-        decode_body(file.slice(PREAMBLE_BYTES..file.len() - CHECKSUM_BYTES)).ok_or(MALFORMED)
+        decode_body(file.slice(PREAMBLE_BYTES..file.len().saturating_sub(CHECKSUM_BYTES))).ok_or(MALFORMED)
     }
 }
 
@@ -111,7 +115,7 @@ pub fn file_size_bytes(start: &[u8]) -> Result<u64, BackupError> {
 pub(super) fn seal(mut file: Vec<u8>, version: u32) -> Bytes {
     let mut preamble = MAGIC.to_vec();
     preamble.put_u32(version);
-    preamble.put_u64((file.len() - PREAMBLE_BYTES) as u64);
+    preamble.put_u64(file[PREAMBLE_BYTES..].len() as u64);
     preamble.put_u32(crc32c::crc32c(&preamble));
     file[..PREAMBLE_BYTES].copy_from_slice(&preamble);
     file.put_u32(crc32c::crc32c(&file[PREAMBLE_BYTES..]));
@@ -131,7 +135,7 @@ fn identify_other_file(start: &[u8]) -> BackupError {
         return BackupError::CopiedAsText;
     }
     let matching = MAGIC.iter().zip(start).filter(|(ours, theirs)| ours == theirs);
-    match matching.count() == MAGIC.len() - 1 {
+    match matching.count().saturating_add(1) == MAGIC.len() {
         true => BackupError::Damaged("its first bytes were changed"),
         false => BackupError::NotABackup,
     }

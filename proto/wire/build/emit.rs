@@ -200,16 +200,16 @@ fn write_tagged(out: &mut String, fields: &[Field], message: &Message) {
     let mut tagged: Vec<(u32, &Field)> = fields.iter().filter_map(|f| Some((f.tag?, f))).collect();
     tagged.sort_by_key(|(tag, _)| *tag);
     out.push_str("if flex {\n");
-    let mut count = String::from("0");
+    let mut flags = Vec::new();
     for (tag, field) in &tagged {
         let mut present = values::differs_from_default(field);
         if let Some(exists) = values::condition(field.versions, message.versions) {
             present = format!("{exists} && {present}");
         }
         let _ = writeln!(out, "let tag{tag} = {present};");
-        let _ = write!(count, " + u32::from(tag{tag})");
+        flags.push(format!("tag{tag}"));
     }
-    let _ = writeln!(out, "w.unsigned_varint({count});");
+    let _ = writeln!(out, "w.tag_count(&[{}]);", flags.join(", "));
     for (tag, field) in &tagged {
         let _ = writeln!(
             out,

@@ -26,7 +26,17 @@ pub fn records(kinds: &[RecordKind]) -> String {
             kind.kind
         );
     }
-    out
+    out + &visitor(kinds)
+}
+
+/// Generates a macro that visits all record kinds.
+fn visitor(kinds: &[RecordKind]) -> String {
+    let call = |kind: &RecordKind| format!("$visit!($crate::internal_topics::{}Key);\n", kind.name);
+    let calls: String = kinds.iter().map(call).collect();
+    format!(
+        "/// Calls the macro `$visit` once for every record kind, with the type of its key.\n\
+         #[macro_export]\nmacro_rules! for_each_record {{\n($visit:ident) => {{\n{calls}}};\n}}\n"
+    )
 }
 
 fn part(out: &mut String, name: &str, message: &Message) {

@@ -87,7 +87,7 @@ impl ApiKey {
     pub fn stable_versions(self) -> RangeInclusive<ApiVersion> {
         let (first, last) = self.versions().into_inner();
         match self {
-            ApiKey::InitProducerId => first..=ApiVersion(last.0 - 1),
+            ApiKey::InitProducerId => first..=ApiVersion(last.0.saturating_sub(1)),
             _ => first..=last,
         }
     }

@@ -73,7 +73,7 @@ pub fn kind_of(key: &[u8]) -> Option<i16> {
 /// # Errors
 /// The bytes are malformed.
 pub fn decode_key<K: RecordKey>(key: Bytes) -> Result<K, DecodeError> {
-    let mut reader = Reader::new(key);
+    let mut reader = Reader::for_stored_record(key);
     reader.name(K::NAME, KEY_VERSION);
     reader.i16("kind")?;
     K::read_fields(KEY_VERSION, &mut reader)
@@ -92,7 +92,7 @@ pub fn encode_key<K: RecordKey>(key: &K) -> Result<Bytes, EncodeError> {
 /// # Errors
 /// The bytes are malformed, or the version is unknown.
 pub fn decode_value<V: RecordPart>(value: Bytes) -> Result<V, DecodeError> {
-    let mut reader = Reader::new(value);
+    let mut reader = Reader::for_stored_record(value);
     reader.name(V::NAME, -1);
     let version = reader.i16("version")?;
     reader.name(V::NAME, version);

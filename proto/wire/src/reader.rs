@@ -9,7 +9,9 @@ use crate::varint::{self, BadVarint};
 use ids::Uuid;
 
 /// The longest string that Kafka accepts, in bytes.
-const STRING_SIZE_MAX: usize = i16::MAX as usize;
+pub(crate) const STRING_SIZE_MAX: usize = 32_767;
+/// The compact length that earlier releases wrote before a string of [`STRING_SIZE_MAX`] bytes. Their logs must load.
+const OVERFLOWED_STRING_LENGTH: u32 = 0xffff_8000;
 
 /// Base memory budget for a message's array elements, in bytes. Each frame byte adds [`MEMORY_PER_BYTE`]. No client
 /// needs nearly this much, but without a limit a frame of empty elements would take a hundred times its size.
@@ -111,9 +113,17 @@ impl Reader {
         }
     }
 
+    /// Creates a reader without a memory budget. A record that a coordinator could hold in memory must load again.
+    pub(crate) fn for_stored_record(bytes: Bytes) -> Reader {
+        Reader {
+            memory_left: usize::MAX,
+            ..Reader::new(bytes)
+        }
+    }
+
     /// Returns the number of unread bytes.
     pub fn remaining(&self) -> usize {
-        self.end - self.position
+        self.end.saturating_sub(self.position)
     }
 
     /// Returns the unread bytes as a slice of the frame.
@@ -158,7 +168,7 @@ impl Reader {
             return Err(self.error(field, DecodeReason::Truncated { needed: size, left }));
         }
         let start = self.position;
-        self.position += size;
+        self.position = start.saturating_add(size);
         Ok(&self.frame[start..self.position])
     }
 
@@ -209,13 +219,13 @@ impl Reader {
         let left = self.remaining();
         match varint::read_u32(&self.frame[self.position..self.end]) {
             Ok((value, taken)) => {
-                self.position += taken;
+                self.position = self.position.saturating_add(taken);
                 Ok(value)
             }
             Err(BadVarint::Truncated) => Err(self.error(
                 field,
                 DecodeReason::Truncated {
-                    needed: left + 1,
+                    needed: left.saturating_add(1),
                     left,
                 },
             )),
@@ -223,15 +233,9 @@ impl Reader {
         }
     }
 
-    /// Reads a compact length, stored as length + 1 in 32 bits that may wrap. A negative length is null.
-    fn compact_length(&mut self, field: &'static str) -> Result<Option<usize>, DecodeError> {
-        let length = (self.unsigned_varint(field)? as i32).wrapping_sub(1);
-        Ok(usize::try_from(length).ok())
-    }
-
     fn length(&mut self, field: &'static str, flex: bool) -> Result<Option<usize>, DecodeError> {
         if flex {
-            self.compact_length(field)
+            self.unsigned_varint(field).map(from_compact_length)
         } else {
             Ok(usize::try_from(self.i32(field)?).ok())
         }
@@ -252,17 +256,28 @@ impl Reader {
     /// Reads a string, replacing invalid UTF-8 as Java does.
     fn any_string(&mut self, field: &'static str, flex: bool) -> Result<Option<String>, DecodeError> {
         let length = if flex {
-            self.compact_length(field)?
+            match self.unsigned_varint(field)? {
+                OVERFLOWED_STRING_LENGTH => Some(STRING_SIZE_MAX),
+                length => from_compact_length(length),
+            }
         } else {
             usize::try_from(self.i16(field)?).ok()
         };
-        match length {
-            None => Ok(None),
-            Some(size) if size > STRING_SIZE_MAX => Err(self.error(field, DecodeReason::StringTooLong(size))),
-            Some(size) => Ok(Some(
-                String::from_utf8_lossy(self.take(field, size)?).into_owned(),
-            )),
+        let Some(size) = length else {
+            return Ok(None);
+        };
+        self.check_string_size(field, size)?;
+        let text = String::from_utf8_lossy(self.take(field, size)?).into_owned();
+        // A replacement takes up to three times the space, and a string that is read must be writable.
+        self.check_string_size(field, text.len())?;
+        Ok(Some(text))
+    }
+
+    fn check_string_size(&self, field: &'static str, size: usize) -> Result<(), DecodeError> {
+        if STRING_SIZE_MAX < size {
+            return Err(self.error(field, DecodeReason::StringTooLong(size)));
         }
+        Ok(())
     }
 
     pub(crate) fn string(&mut self, field: &'static str, flex: bool) -> Result<String, DecodeError> {
@@ -286,7 +301,7 @@ impl Reader {
         };
         let start = self.position;
         self.take(field, size)?;
-        Ok(Some(self.frame.slice(start..start + size)))
+        Ok(Some(self.frame.slice(start..self.position)))
     }
 
     pub(crate) fn bytes(&mut self, field: &'static str, flex: bool) -> Result<Bytes, DecodeError> {
@@ -325,7 +340,7 @@ impl Reader {
         };
         self.memory_left = memory;
         // Elements can be larger in memory than on the wire, so reserve no more than the input size.
-        let mut elements = Vec::with_capacity(count.min(left / size_of::<T>().max(1)));
+        let mut elements = Vec::with_capacity(count.min(left.checked_div(size_of::<T>()).unwrap_or(0)));
         for _ in 0..count {
             elements.push(read(self)?);
         }
@@ -386,7 +401,7 @@ impl Reader {
             if size > left {
                 return Err(self.error(FIELD, DecodeReason::Truncated { needed: size, left }));
             }
-            let outer = std::mem::replace(&mut self.end, self.position + size);
+            let outer = std::mem::replace(&mut self.end, self.position.saturating_add(size));
             match read(tag, self)? {
                 Tag::Known if self.position < self.end => {
                     return Err(self.error(FIELD, DecodeReason::TaggedFieldTooLong(self.remaining())));
@@ -403,4 +418,9 @@ impl Reader {
     pub(crate) fn skip_tagged(&mut self) -> Result<(), DecodeError> {
         self.tagged(|_, _| Ok(Tag::Unknown))
     }
+}
+
+/// Converts a compact length, which is the length plus 1 in 32 bits that may wrap. A negative length is null.
+fn from_compact_length(stored: u32) -> Option<usize> {
+    usize::try_from(stored.cast_signed().wrapping_sub(1)).ok()
 }

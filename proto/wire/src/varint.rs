@@ -26,13 +26,13 @@ pub(crate) fn read_u32(bytes: &[u8]) -> Result<(u32, usize), BadVarint> {
 /// A zigzag varint of at most 32 bits.
 pub(crate) fn read_i32(bytes: &[u8]) -> Result<(i32, usize), BadVarint> {
     let (value, taken) = read_u32(bytes)?;
-    Ok((((value >> 1) as i32) ^ -((value & 1) as i32), taken))
+    Ok((((value >> 1) ^ (value & 1).wrapping_neg()).cast_signed(), taken))
 }
 
 /// A zigzag varint of at most 64 bits.
 pub(crate) fn read_i64(bytes: &[u8]) -> Result<(i64, usize), BadVarint> {
     let (value, taken) = read(bytes, 10)?;
-    Ok((((value >> 1) as i64) ^ -((value & 1) as i64), taken))
+    Ok((((value >> 1) ^ (value & 1).wrapping_neg()).cast_signed(), taken))
 }
 
 fn read(bytes: &[u8], longest: usize) -> Result<(u64, usize), BadVarint> {
@@ -43,9 +43,9 @@ fn read(bytes: &[u8], longest: usize) -> Result<(u64, usize), BadVarint> {
         if i == 9 && group > 1 {
             return Err(BadVarint::TooWide);
         }
-        value |= group << (7 * i);
+        value |= group << i.wrapping_mul(7);
         if byte < 0x80 {
-            return Ok((value, i + 1));
+            return Ok((value, i.wrapping_add(1)));
         }
     }
     Err(if bytes.len() < longest {
@@ -58,13 +58,25 @@ fn read(bytes: &[u8], longest: usize) -> Result<(u64, usize), BadVarint> {
 /// Calls `put` for every byte of an unsigned varint.
 pub(crate) fn write_u64(mut value: u64, mut put: impl FnMut(u8)) {
     while value >= 0x80 {
-        put(value as u8 | 0x80);
+        put(value.to_le_bytes()[0] | 0x80);
         value >>= 7;
     }
-    put(value as u8);
+    put(value.to_le_bytes()[0]);
 }
 
 /// Calls `put` for every byte of a zigzag varint; a 32-bit value takes the same bytes as a 64-bit one.
 pub(crate) fn write_i64(value: i64, put: impl FnMut(u8)) {
-    write_u64(((value << 1) ^ (value >> 63)) as u64, put);
+    write_u64(((value << 1) ^ (value >> 63)).cast_unsigned(), put);
+}
+
+/// Calls `put` for every byte of a length as a zigzag varint.
+pub(crate) fn write_length(length: usize, put: impl FnMut(u8)) {
+    write_u64((length as u64) << 1, put);
+}
+
+/// Returns the bytes after the varint with which `bytes` start.
+pub(crate) fn skip(bytes: &[u8]) -> &[u8] {
+    let mut rest = bytes.iter();
+    rest.find(|byte| **byte < 0x80);
+    rest.as_slice()
 }

@@ -6,6 +6,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use crate::api::{ApiKey, ApiVersion};
 use crate::error::ErrorCode;
 use crate::error_counts::ErrorCounts;
+use crate::reader::STRING_SIZE_MAX;
 use crate::records::{Encoded, Part, Records};
 use crate::varint;
 use ids::Uuid;
@@ -75,7 +76,7 @@ impl Writer {
     /// # Errors
     /// The first error that occurred while writing.
     pub fn finish(self) -> Result<Encoded, EncodeError> {
-        let size = self.bytes.len() + self.inserted_size;
+        let size = self.size();
         if let Some(error) = self.error {
             return Err(error);
         }
@@ -89,7 +90,7 @@ impl Writer {
             });
         }
         let bytes = self.bytes.freeze();
-        let mut parts = Vec::with_capacity(2 * self.inserts.len() + 1);
+        let mut parts = Vec::with_capacity(self.inserts.len().saturating_mul(2).saturating_add(1));
         let mut written = 0;
         for (position, part) in self.inserts {
             if position > written {
@@ -110,11 +111,15 @@ impl Writer {
 
     /// Like `finish`, but first writes the frame length into the four reserved leading bytes.
     pub(crate) fn finish_frame(mut self) -> Result<Encoded, EncodeError> {
-        let size = self.bytes.len() + self.inserted_size - 4;
+        let size = self.size().saturating_sub(4);
         if let Ok(size) = i32::try_from(size) {
             self.bytes[..4].copy_from_slice(&size.to_be_bytes());
         }
         self.finish()
+    }
+
+    fn size(&self) -> usize {
+        self.bytes.len().saturating_add(self.inserted_size)
     }
 
     /// Sets the message name for errors. Records an error and returns false if the API has no such version.
@@ -191,42 +196,45 @@ impl Writer {
         varint::write_u64(u64::from(value), |byte| bytes.put_u8(byte));
     }
 
-    /// The length of an array, of bytes or of records; `None` is null.
+    /// Writes the number of tagged fields that are present.
+    pub(crate) fn tag_count(&mut self, is_present: &[bool]) {
+        self.unsigned_varint(is_present.iter().copied().map(u32::from).sum());
+    }
+
+    fn too_long(&mut self, field: &'static str, length: usize) {
+        self.fail(EncodeError::TooLong {
+            message: self.message,
+            version: self.version,
+            field,
+            length,
+        });
+    }
+
+    /// Writes the length of an array, of bytes or of records. `None` is null.
     fn length(&mut self, field: &'static str, flex: bool, length: Option<usize>) {
-        // i32::MAX itself has no compact form that fits.
-        let Ok(given) = i32::try_from(length.map_or(0, |length| length.saturating_add(1))) else {
-            let (message, version, length) = (self.message, self.version, length.unwrap_or_default());
-            return self.fail(EncodeError::TooLong {
-                message,
-                version,
-                field,
-                length,
-            });
+        let length = match length.map(i32::try_from) {
+            None => -1,
+            Some(Ok(length)) => length,
+            Some(Err(_)) => return self.too_long(field, length.unwrap_or_default()),
         };
         if flex {
-            self.unsigned_varint(given as u32)
+            self.unsigned_varint(length.cast_unsigned().wrapping_add(1));
         } else {
-            self.i32(given - 1)
+            self.i32(length);
         }
     }
 
     fn any_string(&mut self, field: &'static str, flex: bool, value: Option<&str>) {
-        let length = value.map_or(-1, |value| i16::try_from(value.len()).unwrap_or(i16::MIN));
-        if length == i16::MIN {
-            let (message, version, length) = (self.message, self.version, value.map_or(0, str::len));
-            return self.fail(EncodeError::TooLong {
-                message,
-                version,
-                field,
-                length,
-            });
-        }
+        let text = truncate_message(field, value.unwrap_or_default());
+        let Ok(length) = i16::try_from(text.len()) else {
+            return self.too_long(field, text.len());
+        };
         if flex {
-            self.unsigned_varint((length + 1) as u32)
+            self.length(field, flex, value.map(|_| text.len()));
         } else {
-            self.i16(length)
+            self.i16(value.map_or(-1, |_| length));
         }
-        self.bytes.put_slice(value.unwrap_or_default().as_bytes());
+        self.bytes.put_slice(text.as_bytes());
     }
 
     pub(crate) fn string(&mut self, field: &'static str, flex: bool, value: &str) {
@@ -243,11 +251,7 @@ impl Writer {
         if value.is_none() && !null {
             return self.null(field);
         }
-        self.any_string(
-            field,
-            flex,
-            value.as_deref().map(|text| truncate_error_message(field, text)),
-        );
+        self.any_string(field, flex, value.as_deref());
     }
 
     pub(crate) fn bytes(&mut self, field: &'static str, flex: bool, value: &Bytes) {
@@ -333,20 +337,22 @@ impl Writer {
             inserts == self.inserts.len(),
             "a schema must not have records inside a tagged field"
         );
-        let size = self.bytes.len() - start;
+        let size = self.bytes[start..].len();
         let mut prefix = Vec::with_capacity(5);
         varint::write_u64(size as u64, |byte| prefix.push(byte));
-        self.bytes.resize(start + prefix.len() + size, 0);
-        self.bytes.copy_within(start..start + size, start + prefix.len());
-        self.bytes[start..start + prefix.len()].copy_from_slice(&prefix);
+        self.bytes.put_slice(&prefix);
+        self.bytes[start..].rotate_right(prefix.len());
     }
 }
 
-/// Truncates an oversized error message. An error that echoes long client input must not fail to encode, which would
-/// lose the error and close the connection.
-fn truncate_error_message<'a>(field: &str, text: &'a str) -> &'a str {
-    if field.ends_with("rrorMessage") {
-        &text[..text.floor_char_boundary(i16::MAX as usize)]
+/// Truncates an oversized message for humans. One that echoes long client input must not fail to encode, which would
+/// lose the response and close the connection.
+fn truncate_message<'a>(field: &str, text: &'a str) -> &'a str {
+    let is_message = || {
+        field.ends_with("rrorMessage") || matches!(field, "statusDetail" | "notReadyReason")
+    };
+    if STRING_SIZE_MAX < text.len() && is_message() {
+        &text[..text.floor_char_boundary(STRING_SIZE_MAX)]
     } else {
         text
     }

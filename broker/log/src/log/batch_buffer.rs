@@ -22,21 +22,7 @@ impl BatchBuffer {
     /// Returns one batch that has no record, producer or leader epoch.
     #[must_use]
     pub fn empty_batch(offset: Offset) -> Self {
-        let batch = FilteredBatch::empty(&BatchHeader {
-            base_offset: offset.0,
-            length: 0,
-            partition_leader_epoch: -1,
-            crc: 0,
-            attributes: Attributes::default(),
-            last_offset_delta: 0,
-            base_timestamp: -1,
-            max_timestamp: -1,
-            producer_id: -1,
-            producer_epoch: -1,
-            base_sequence: -1,
-            record_count: 0,
-        });
-        Self(Bytes::copy_from_slice(&batch.header.to_bytes()))
+        Self(BatchBuilder::empty_at(offset.0))
     }
 
     /// Returns the position and the header of each batch.

@@ -8,7 +8,7 @@ use metadata::remote::ObjectId;
 use partition_log::{BatchBuffer, LeaderEpochCache};
 
 use super::copy_job::CopiedSegment;
-use super::frame::{Decoded, FormatError, require};
+use super::frame::{Decoded, FormatError, get_range, require, to_u32};
 use super::manifest::{SegmentEntry, Summary};
 use super::segment::{INDEX_MAGIC, SegmentIndex, decode_snapshot, encode_snapshot};
 
@@ -45,13 +45,13 @@ impl FoundSegment {
                 let _ = epochs.assign(epoch, Offset(header.base_offset));
             }
             start = start.or(Some(Offset(header.base_offset)));
-            batch_bytes = position + header.size();
+            batch_bytes = position.saturating_add(header.size());
         }
         let (batches, rest) = object.split_at(batch_bytes);
         let (index, snapshot) = rest
             .split_at_checked(SegmentIndex::encoded_size(rest)?)
             .ok_or(FormatError::Damaged)?;
-        let index_bytes = index.len() as u32;
+        let index_bytes = to_u32(index.len());
         let index = SegmentIndex::decode(index)?;
         let last = index.chunks.last();
         require(last.map_or(0, |chunk| chunk.positions.end) == batch_bytes as u64)?;
@@ -67,7 +67,7 @@ impl FoundSegment {
             size_bytes: batch_bytes as u64,
             epochs,
             index_bytes,
-            snapshot_bytes: snapshot.len() as u32,
+            snapshot_bytes: to_u32(snapshot.len()),
             max_timestamp: index
                 .chunks
                 .iter()
@@ -87,7 +87,7 @@ impl FoundSegment {
     pub(crate) fn copy_with_snapshot(&mut self, id: ObjectId, object: Bytes) -> Vec<Bytes> {
         self.id = id;
         let snapshot = encode_snapshot(&partition_log::RestartPoint::empty_producer_snapshot());
-        self.snapshot_bytes = snapshot.len() as u32;
+        self.snapshot_bytes = to_u32(snapshot.len());
         vec![object, snapshot]
     }
 
@@ -95,7 +95,7 @@ impl FoundSegment {
     pub(crate) fn copy_from(&mut self, start: Offset, id: ObjectId, object: &Bytes) -> Decoded<Bytes> {
         // The object is checked again, because it gets new checksums.
         let original = Self::decode(self.id, object)?;
-        let batches = object.slice(..original.size_bytes as usize);
+        let batches = object.slice_ref(get_range(object, 0..original.size_bytes)?);
         let (index, snapshot) = object[batches.len()..].split_at(original.index_bytes as usize);
         let first = BatchBuffer(batches.clone())
             .headers()
@@ -107,7 +107,7 @@ impl FoundSegment {
             .retain(|chunk| (position as u64) < chunk.positions.end);
         if let Some(chunk) = index.chunks.first_mut() {
             chunk.positions.start = position as u64;
-            chunk.crc = crc32c::crc32c(&batches[position..chunk.positions.end as usize]);
+            chunk.crc = crc32c::crc32c(get_range(&batches, chunk.positions.clone())?);
         }
         let copy = Bytes::from([&batches[position..], &index.encode(), snapshot].concat());
         *self = Self {

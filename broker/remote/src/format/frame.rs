@@ -5,6 +5,8 @@
 //! ```
 //! All numbers are big-endian. A list is a u32 count followed by its items.
 
+use std::ops::Range;
+
 use bytes::{Buf, BufMut, Bytes, TryGetError};
 use ids::{MetadataOffset, Offset, PartitionId, PartitionIndex, TopicId, Uuid};
 use metadata::remote::ObjectId;
@@ -70,16 +72,15 @@ pub(super) fn decode_versions<T>(
 /// Encodes the directory with which a WAL object or a pack starts: its size as u32, and then a framed list.
 pub(super) fn encode_directory<T>(magic: &[u8; 4], items: &[T], put: impl Fn(&T, &mut Vec<u8>)) -> Bytes {
     let directory = encode(magic, |out| put_list(out, items, put));
-    [&(directory.len() as u32).to_be_bytes(), &directory[..]]
+    [&to_u32(directory.len()).to_be_bytes(), &directory[..]]
         .concat()
         .into()
 }
 
 /// Returns how many bytes from the start of a WAL object or a pack its directory takes.
 pub fn directory_bytes(start: &[u8]) -> u64 {
-    4 + start
-        .first_chunk()
-        .map_or(0, |size| u64::from(u32::from_be_bytes(*size)))
+    let size = start.first_chunk().copied().map_or(0, u32::from_be_bytes);
+    u64::from(size).saturating_add(4)
 }
 
 pub(super) fn decode_directory<T>(
@@ -87,10 +88,24 @@ pub(super) fn decode_directory<T>(
     start: &[u8],
     get: impl Fn(&mut &[u8]) -> Decoded<T>,
 ) -> Decoded<Vec<T>> {
-    let directory = start
-        .get(4..directory_bytes(start) as usize)
-        .ok_or(FormatError::Damaged)?;
+    let directory = get_range(start, 4..directory_bytes(start))?;
     decode(magic, directory, |body| get_list(body, get))
+}
+
+/// Returns the bytes at positions that an object has named.
+pub(super) fn get_range(bytes: &[u8], positions: Range<u64>) -> Decoded<&[u8]> {
+    let index = |position| usize::try_from(position).map_err(|_| FormatError::Damaged);
+    let range = index(positions.start)?..index(positions.end)?;
+    bytes.get(range).ok_or(FormatError::Damaged)
+}
+
+/// Converts a size, a count or a position within one object.
+///
+/// # Panics
+/// If it does not fit. Objects are written under limits far below that, and a cut number would make one unreadable.
+pub(super) fn to_u32(number: impl TryInto<u32>) -> u32 {
+    let converted = number.try_into().ok();
+    converted.expect("an object must be smaller than 4 GiB")
 }
 
 pub(super) fn require(condition: bool) -> Decoded<()> {
@@ -98,7 +113,7 @@ pub(super) fn require(condition: bool) -> Decoded<()> {
 }
 
 pub(super) fn put_list<T>(out: &mut Vec<u8>, items: &[T], put: impl Fn(&T, &mut Vec<u8>)) {
-    out.put_u32(items.len() as u32);
+    out.put_u32(to_u32(items.len()));
     items.iter().for_each(|item| put(item, out));
 }
 

@@ -147,7 +147,7 @@ impl Manifest {
         let is_extended = self.cleaned != Cleaned::default()
             || self.oldest_pack().is_some()
             || self.summaries().any(|it| it.aborted_from.is_some());
-        frame::encode_version(MANIFEST_MAGIC, 1 + u16::from(is_extended), |out| {
+        frame::encode_version(MANIFEST_MAGIC, if is_extended { 2 } else { 1 }, |out| {
             put_list(out, self.epochs.entries(), |entry, out| {
                 out.put_i32(entry.epoch.0);
                 out.put_i64(entry.start.0);
@@ -231,7 +231,7 @@ impl Page {
     /// Encodes the page.
     pub fn encode(&self) -> Bytes {
         let is_extended = self.0.iter().any(|it| it.summary.aborted_from.is_some());
-        frame::encode_version(PAGE_MAGIC, 1 + u16::from(is_extended), |out| {
+        frame::encode_version(PAGE_MAGIC, if is_extended { 2 } else { 1 }, |out| {
             put_list(out, &self.0, SegmentEntry::put);
             if is_extended {
                 self.0.iter().for_each(|it| it.summary.put_extension(out));
@@ -276,13 +276,14 @@ impl PageEntry {
 impl SegmentEntry {
     /// Returns the position of the index in the object.
     pub fn index_range(&self) -> Range<u64> {
-        self.summary.size_bytes..self.summary.size_bytes + u64::from(self.index_bytes)
+        let start = self.summary.size_bytes;
+        start..start.saturating_add(self.index_bytes.into())
     }
 
     /// Returns the position of the producer snapshot in the object.
     pub fn snapshot_range(&self) -> Range<u64> {
         let start = self.index_range().end;
-        start..start + u64::from(self.snapshot_bytes)
+        start..start.saturating_add(self.snapshot_bytes.into())
     }
 
     /// Returns true if a replica can restart at the end of this segment.

@@ -12,7 +12,7 @@ use bytes::{Buf, BufMut, Bytes};
 use ids::PartitionId;
 use metadata::remote::{ObjectId, ObjectRef, PackPosition};
 
-use super::frame::{self, FormatError, get_id, get_partition, put_id, put_partition};
+use super::frame::{self, FormatError, get_id, get_partition, put_id, put_partition, to_u32};
 use crate::keys::{ObjectKind, ObjectName};
 
 const MAGIC: &[u8; 4] = b"MRPK";
@@ -43,22 +43,23 @@ pub struct PackDirectory(pub Vec<PackedManifest>);
 
 impl PackItem {
     pub(crate) fn size_bytes(&self) -> u32 {
-        self.parts.iter().map(|part| part.len() as u32).sum()
+        to_u32(self.parts.iter().map(Bytes::len).sum::<usize>())
     }
 
     /// Returns the parts of a pack, and the position of each item in it. The items are not copied.
     pub(crate) fn encode_all(pack: ObjectId, items: Vec<Self>) -> (Vec<Bytes>, Vec<PackPosition>) {
         let starts = items.iter().scan(0, |end, item| {
-            Some(std::mem::replace(end, *end + item.size_bytes()))
+            Some(std::mem::replace(end, add(*end, item.size_bytes())))
         });
         let placed: Vec<(&Self, u32)> = items.iter().zip(starts).collect();
         // The size of a list does not depend on the positions in it.
-        let list_bytes = encode_list(SEGMENTS_MAGIC, ObjectKind::Segment, &placed, 0).len() as u32;
+        let list_bytes = to_u32(encode_list(SEGMENTS_MAGIC, ObjectKind::Segment, &placed, 0).len());
         let directory = encode_list(MAGIC, ObjectKind::Manifest, &placed, list_bytes);
         let segments = encode_list(SEGMENTS_MAGIC, ObjectKind::Segment, &placed, list_bytes);
+        let lists_bytes = add(to_u32(directory.len()), list_bytes);
         let positions = placed.iter().map(|(_, start)| PackPosition {
             pack,
-            position: directory.len() as u32 + list_bytes + start,
+            position: add(lists_bytes, *start),
         });
         let positions = positions.collect();
         let parts = [directory, segments]
@@ -68,13 +69,17 @@ impl PackItem {
     }
 }
 
+fn add(position: u32, size_bytes: u32) -> u32 {
+    to_u32(u64::from(position).saturating_add(size_bytes.into()))
+}
+
 /// Lists the items of one kind. The first item is `shift` bytes after the directory.
 fn encode_list(magic: &[u8; 4], kind: ObjectKind, placed: &[(&PackItem, u32)], shift: u32) -> Bytes {
     let listed: Vec<_> = placed.iter().filter(|(item, _)| item.name.kind == kind).collect();
     frame::encode_directory(magic, &listed, |(item, start), out| {
         put_partition(item.partition, out);
         put_id(item.name.id, out);
-        out.put_u32(shift + start);
+        out.put_u32(add(shift, *start));
         out.put_u32(item.size_bytes());
     })
 }
@@ -88,7 +93,7 @@ fn decode_list(
     frame::decode_directory(magic, list, |body| {
         let partition = get_partition(body)?;
         let id = get_id(body)?;
-        let position = directory_bytes + u64::from(body.try_get_u32()?);
+        let position = directory_bytes.saturating_add(body.try_get_u32()?.into());
         let position = position.try_into().map_err(|_| FormatError::Damaged)?;
         let size_bytes = body.try_get_u32()?;
         Ok(PackedManifest {
@@ -111,7 +116,7 @@ impl PackDirectory {
     /// Returns how many bytes from the start of a pack its two lists take, as far as `start` tells.
     pub(crate) fn lists_bytes(start: &[u8]) -> u64 {
         let directory_bytes = frame::directory_bytes(start);
-        directory_bytes + segment_list(start).map_or(8, frame::directory_bytes)
+        directory_bytes.saturating_add(segment_list(start).map_or(8, frame::directory_bytes))
     }
 
     /// Decodes the list of segments. It is empty in the packs of earlier releases.

@@ -12,7 +12,7 @@ use bytes::{Buf, BufMut, Bytes};
 use ids::{Offset, ProducerId};
 use partition_log::AbortedTxn;
 
-use super::frame::{self, Decoded, FormatError, get_list, get_offset, put_list, require};
+use super::frame::{self, Decoded, FormatError, get_list, get_offset, get_range, put_list, require, to_u32};
 use super::manifest::Summary;
 
 pub(super) const INDEX_MAGIC: &[u8; 4] = b"MRIX";
@@ -40,13 +40,15 @@ pub struct Chunk {
 impl Chunk {
     /// Returns the size of its batches.
     pub fn size_bytes(&self) -> u64 {
-        self.positions.end - self.positions.start
+        self.positions.end.saturating_sub(self.positions.start)
     }
 
     /// Returns true if `batches` have this chunk unchanged. They start at `position` of the segment.
     pub(crate) fn is_intact(&self, batches: &[u8], position: u64) -> bool {
-        let range = (self.positions.start - position) as usize..(self.positions.end - position) as usize;
-        batches.get(range).map(crc32c::crc32c) == Some(self.crc)
+        self.positions.start.checked_sub(position).is_some_and(|start| {
+            let chunk = get_range(batches, start..start.saturating_add(self.size_bytes()));
+            chunk.map(crc32c::crc32c) == Ok(self.crc)
+        })
     }
 
     /// Reads a chunk as if it were the first of its segment.
@@ -70,7 +72,7 @@ impl SegmentIndex {
             let count = bytes.get(size..).ok_or(FormatError::Damaged)?.try_get_u32()?;
             size = (count as usize)
                 .saturating_mul(item_bytes)
-                .saturating_add(size + 4);
+                .saturating_add(size.saturating_add(4));
         }
         Ok(size.saturating_add(4))
     }
@@ -91,7 +93,7 @@ impl SegmentIndex {
     pub fn encode(&self) -> Bytes {
         frame::encode(INDEX_MAGIC, |out| {
             put_list(out, &self.chunks, |chunk, out| {
-                out.put_u32(chunk.size_bytes() as u32);
+                out.put_u32(to_u32(chunk.size_bytes()));
                 out.put_i64(chunk.end.0);
                 out.put_i64(chunk.max_timestamp);
                 out.put_u32(chunk.crc);
@@ -115,9 +117,10 @@ impl SegmentIndex {
     /// It is damaged or has an unknown version.
     pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
         frame::decode(INDEX_MAGIC, bytes, |body| {
-            let (mut chunks, mut position) = (get_list(body, Chunk::get)?, 0);
+            let mut chunks = get_list(body, Chunk::get)?;
+let mut position: u64 = 0;
             for chunk in &mut chunks {
-                chunk.positions = position..position + chunk.size_bytes();
+                chunk.positions = position..position.saturating_add(chunk.size_bytes());
                 position = chunk.positions.end;
             }
             require(chunks.is_sorted_by(|one, next| one.end < next.end))?;

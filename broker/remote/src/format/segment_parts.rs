@@ -7,7 +7,7 @@ use ids::Offset;
 use metadata::remote::ObjectId;
 use partition_log::{BatchBuffer, LogExcerpt, RestartPoint};
 
-use super::frame::{Decoded, FormatError, require};
+use super::frame::{Decoded, get_range, require, to_u32};
 use super::manifest::{SegmentEntry, Summary};
 use super::segment::{Chunk, SegmentIndex, decode_snapshot, encode_snapshot};
 use crate::mutants::{self, Mutant};
@@ -59,7 +59,7 @@ impl SegmentParts {
 
     /// Returns a segment for lost offsets at the end of a log. Its empty batch moves consumers to the end offset.
     pub(crate) fn for_gap(offsets: Range<Offset>) -> Self {
-        let BatchBuffer(batches) = BatchBuffer::empty_batch(Offset(offsets.end.0 - 1));
+        let BatchBuffer(batches) = BatchBuffer::empty_batch(Offset(offsets.end.0.saturating_sub(1)));
         Self::with_batches(offsets, batches, RestartPoint::empty_producer_snapshot())
     }
 
@@ -77,10 +77,7 @@ impl SegmentParts {
 
     /// Verifies every byte of a downloaded segment.
     pub(crate) fn decode(entry: &SegmentEntry, object: &Bytes) -> Decoded<Self> {
-        let part = |range: Range<u64>| {
-            let bytes = object.get(range.start as usize..range.end as usize);
-            bytes.map(|it| object.slice_ref(it)).ok_or(FormatError::Damaged)
-        };
+        let part = |range: Range<u64>| get_range(object, range).map(|bytes| object.slice_ref(bytes));
         let (batches, index) = (
             part(0..entry.summary.size_bytes)?,
             SegmentIndex::decode(&part(entry.index_range())?)?,
@@ -103,7 +100,7 @@ impl SegmentParts {
         self.index
             .chunks
             .extend(next.index.chunks.into_iter().map(|chunk| Chunk {
-                positions: chunk.positions.start + shift..chunk.positions.end + shift,
+                positions: chunk.positions.start.saturating_add(shift)..chunk.positions.end.saturating_add(shift),
                 ..chunk
             }));
         // A transaction that ends after the boundary overlaps the next segment, whose index is the one to list it.
@@ -131,8 +128,8 @@ impl SegmentParts {
         let entry = SegmentEntry {
             id,
             summary: self.summary,
-            index_bytes: index.len() as u32,
-            snapshot_bytes: snapshot.len() as u32,
+            index_bytes: to_u32(index.len()),
+            snapshot_bytes: to_u32(snapshot.len()),
             packed: None,
         };
         (self.batches.into_iter().chain([index, snapshot]).collect(), entry)
@@ -142,9 +139,9 @@ impl SegmentParts {
 fn split_into_chunks(batches: &BatchBuffer, chunk_bytes: u32) -> Vec<Chunk> {
     let (mut chunks, mut start, mut max_timestamp) = (Vec::new(), 0, -1);
     for (position, header) in batches.headers() {
-        let end = position + header.size();
+        let end = position.saturating_add(header.size());
         max_timestamp = header.max_timestamp.max(max_timestamp);
-        if chunk_bytes as usize <= end - start || end == batches.0.len() {
+        if chunk_bytes as usize <= end.saturating_sub(start) || end == batches.0.len() {
             chunks.push(Chunk {
                 positions: start as u64..end as u64,
                 end: Offset(header.last_offset()).next(),

@@ -65,7 +65,7 @@ impl WalDirectory {
         let mut position = frame::directory_bytes(start);
         let slices = frame::decode_directory(MAGIC, start, WalSlice::get)?;
         let located = slices.into_iter().map(|slice| {
-            let positions = position..position + u64::from(slice.size_bytes);
+            let positions = position..position.saturating_add(slice.size_bytes.into());
             position = positions.end;
             (slice, positions)
         });

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::header::{self, Attributes, BatchHeader, HEADER_SIZE, TimestampType};
+use super::header::{Attributes, BatchHeader, TimestampType};
 use crate::codec::{self, Codec};
 use crate::varint;
 
@@ -65,6 +65,13 @@ impl BatchBuilder {
             count: 0,
             body: Vec::new(),
         }
+    }
+
+    /// Returns a batch at this offset that has no record, producer or leader epoch.
+    pub fn empty_at(offset: i64) -> Bytes {
+        let mut builder = BatchBuilder::new(Codec::None).base_offset(offset);
+        builder.next_offset_delta = 1;
+        builder.build()
     }
 
     /// Sets the compression level. Without it, the codec's default applies.
@@ -135,16 +142,16 @@ impl BatchBuilder {
         put_varint(&mut record, i64::from(offset_delta));
         put_nullable(&mut record, key);
         put_nullable(&mut record, value);
-        put_varint(&mut record, headers.len() as i64);
+        put_length(&mut record, headers.len());
         for (key, value) in headers {
             put_nullable(&mut record, Some(key));
             put_nullable(&mut record, *value);
         }
-        put_varint(&mut self.body, record.len() as i64);
+        put_length(&mut self.body, record.len());
         self.body.extend_from_slice(&record);
         self.max_timestamp = self.max_timestamp.max(timestamp);
-        self.next_offset_delta = offset_delta + 1;
-        self.count += 1;
+        self.next_offset_delta = offset_delta.wrapping_add(1);
+        self.count = self.count.saturating_add(1);
     }
 
     /// Returns the uncompressed size of the records so far.
@@ -173,17 +180,13 @@ impl BatchBuilder {
             Codec::None => self.body,
             codec => codec::compress(codec, self.level, &self.body),
         };
-        let length = i32::try_from(HEADER_SIZE - 12 + body.len()).expect(
-            "the batch length must fit in an i32, because a batch is collected under a limit far below \
-             2 GiB",
-        );
-        let header = BatchHeader {
+        let mut header = BatchHeader {
             base_offset: self.base_offset,
-            length,
+            length: 0,
             partition_leader_epoch: self.leader_epoch,
             crc: 0,
             attributes: self.attributes,
-            last_offset_delta: self.next_offset_delta - 1,
+            last_offset_delta: self.next_offset_delta.wrapping_sub(1),
             base_timestamp: self.base_timestamp.unwrap_or(-1),
             max_timestamp: append_time.unwrap_or(self.max_timestamp),
             producer_id: self.producer.id,
@@ -191,11 +194,8 @@ impl BatchBuilder {
             base_sequence: self.producer.base_sequence,
             record_count: self.count,
         };
-        let mut batch = Vec::with_capacity(HEADER_SIZE + body.len());
-        batch.extend_from_slice(&header.to_bytes());
-        batch.extend_from_slice(&body);
-        header::update_checksum(&mut batch);
-        Bytes::from(batch)
+        header.update_length_and_checksum(&body);
+        Bytes::from([&header.to_bytes()[..], &body].concat())
     }
 }
 
@@ -203,10 +203,14 @@ fn put_varint(out: &mut Vec<u8>, value: i64) {
     varint::write_i64(value, |byte| out.push(byte));
 }
 
+fn put_length(out: &mut Vec<u8>, length: usize) {
+    varint::write_length(length, |byte| out.push(byte));
+}
+
 fn put_nullable(out: &mut Vec<u8>, value: Option<&[u8]>) {
     match value {
         Some(value) => {
-            put_varint(out, value.len() as i64);
+            put_length(out, value.len());
             out.extend_from_slice(value);
         }
         None => put_varint(out, -1),

@@ -9,6 +9,9 @@ use super::record::Record;
 use crate::codec::{Codec, Compressor};
 use crate::varint;
 
+/// The size of the records in the largest batch.
+const RECORDS_SIZE_MAX: usize = i32::MAX as usize - HEADER_SIZE;
+
 /// A rewritten batch, as a header and the record bytes that follow it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FilteredBatch {
@@ -39,7 +42,7 @@ impl BatchRewriter {
         BatchRewriter {
             header,
             shift_ms: 0,
-            compressor: Compressor::new(codec, level, i32::MAX as usize - HEADER_SIZE),
+            compressor: Compressor::new(codec, level, RECORDS_SIZE_MAX),
             record_prefix: Vec::new(),
         }
     }
@@ -60,7 +63,7 @@ impl BatchRewriter {
     /// Retains a record. `stored` is its complete encoding, from [`super::RecordStream::next_with_bytes`].
     pub fn retain(&mut self, record: &Record<'_>, stored: &[u8]) {
         let delta = record.timestamp_delta.wrapping_sub(self.shift_ms);
-        self.header.record_count += 1;
+        self.header.record_count = self.header.record_count.saturating_add(1);
         if self.header.attributes.timestamp_type() == TimestampType::CreateTime {
             let time = self.header.base_timestamp.wrapping_add(delta);
             self.header.max_timestamp = self.header.max_timestamp.max(time);
@@ -68,14 +71,13 @@ impl BatchRewriter {
         if self.shift_ms == 0 {
             return self.compressor.append(stored);
         }
-        let behind = |bytes: &[u8]| bytes.iter().position(|byte| *byte < 0x80).map_or(0, |at| at + 1);
-        let time_at = behind(stored) + 1;
-        let rest = &stored[time_at + behind(&stored[time_at..])..];
-        let mut size = 1 + rest.len() as i64;
-        varint::write_i64(delta, |_| size += 1);
+        // The size, the attributes and the timestamp precede the rest.
+        let rest = varint::skip(&varint::skip(stored)[1..]);
+        let mut size = rest.len().saturating_add(1);
+        varint::write_i64(delta, |_| size = size.saturating_add(1));
         self.record_prefix.clear();
-        varint::write_i64(size, |byte| self.record_prefix.push(byte));
-        self.record_prefix.push(record.attributes as u8);
+        varint::write_length(size, |byte| self.record_prefix.push(byte));
+        self.record_prefix.push(record.attributes.cast_unsigned());
         varint::write_i64(delta, |byte| self.record_prefix.push(byte));
         self.compressor.append(&self.record_prefix);
         self.compressor.append(rest);

@@ -27,7 +27,7 @@ const MAGIC: i8 = 2;
 /// The minimum length in the oldest format. A smaller length is invalid in every format.
 const LENGTH_MIN_ANY: i32 = 14;
 /// The minimum length in format v2.
-const LENGTH_MIN: i32 = (HEADER_SIZE - LENGTH_END) as i32;
+const LENGTH_MIN: i32 = 49;
 
 /// The parsed header of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,7 +79,7 @@ impl Attributes {
 
     /// Returns the codec number, 0 to 7.
     pub fn codec_id(self) -> u8 {
-        (self.0 & Self::CODEC) as u8
+        (self.0 & Self::CODEC).to_le_bytes()[0]
     }
 
     /// Returns the codec, if its number is known.
@@ -152,7 +152,7 @@ impl Attributes {
 
 fn field<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
     let mut value = [0; N];
-    value.copy_from_slice(&bytes[at..at + N]);
+    value.copy_from_slice(&bytes[at..][..N]);
     value
 }
 
@@ -171,7 +171,7 @@ impl BatchHeader {
             });
         }
         let length = i32::from_be_bytes(field(bytes, 8));
-        let magic = bytes[MAGIC_AT] as i8;
+        let magic = bytes[MAGIC_AT].cast_signed();
         if length < LENGTH_MIN_ANY {
             return Err(BatchError::Length(length));
         }
@@ -209,7 +209,7 @@ impl BatchHeader {
         bytes[0..8].copy_from_slice(&self.base_offset.to_be_bytes());
         bytes[8..12].copy_from_slice(&self.length.to_be_bytes());
         bytes[12..16].copy_from_slice(&self.partition_leader_epoch.to_be_bytes());
-        bytes[MAGIC_AT] = MAGIC as u8;
+        bytes[MAGIC_AT] = MAGIC.cast_unsigned();
         bytes[17..21].copy_from_slice(&self.crc.to_be_bytes());
         bytes[21..23].copy_from_slice(&self.attributes.0.to_be_bytes());
         bytes[23..27].copy_from_slice(&self.last_offset_delta.to_be_bytes());
@@ -227,15 +227,17 @@ impl BatchHeader {
     /// # Panics
     /// If the batch has 2 GiB or more.
     pub fn update_length_and_checksum(&mut self, records: &[u8]) {
-        let length = i32::try_from(HEADER_SIZE - LENGTH_END + records.len());
-        self.length = length.expect("a stored batch must be smaller than 2 GiB");
+        self.length = i32::try_from(records.len())
+            .ok()
+            .and_then(|size| size.checked_add(LENGTH_MIN))
+            .expect("a batch must be smaller than 2 GiB");
         self.crc = crc32c::crc32c_append(crc32c::crc32c(&self.to_bytes()[CRC_START..]), records);
     }
 
     /// Returns the size of the batch in bytes, including the header.
     pub fn size(&self) -> usize {
         // A parsed length is never negative.
-        LENGTH_END + usize::try_from(self.length).unwrap_or(0)
+        LENGTH_END.saturating_add(usize::try_from(self.length).unwrap_or(0))
     }
 
     /// Returns the offset of the last record. The addition wraps, because a client's header may hold any values.

@@ -69,7 +69,7 @@ impl<'a> Iterator for RecordIter<'a> {
             return (trailing > 0).then_some(Err(BatchError::TrailingBytes(trailing)));
         }
         let index = self.index;
-        self.index += 1;
+        self.index = index.wrapping_add(1);
         let record = record(&mut self.left).map_err(|what| BatchError::Record { index, what });
         self.done = record.is_err();
         Some(record)
@@ -100,7 +100,7 @@ pub(super) fn record<'a>(body: &mut Cursor<'a>) -> Result<Record<'a>, &'static s
     let mut bytes = Cursor {
         bytes: body.take(size)?,
     };
-    let attributes = bytes.take(1)?[0] as i8;
+    let attributes = bytes.take(1)?[0].cast_signed();
     let timestamp_delta = bytes.varlong()?;
     let offset_delta = bytes.varint()?;
     let key = bytes.nullable()?;

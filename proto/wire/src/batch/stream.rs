@@ -69,7 +69,7 @@ impl<'a> RecordStream<'a> {
         let mut whole = Cursor { bytes: buffered };
         let summary = match record(&mut whole) {
             Ok(record) => {
-                let size = buffered.len() - whole.bytes.len();
+                let size = buffered.len().saturating_sub(whole.bytes.len());
                 let summary = RecordSummary::from_record(&record);
                 self.chunks.consume(size);
                 Ok(summary)
@@ -92,7 +92,7 @@ impl<'a> RecordStream<'a> {
         }
         let buffered = self.chunks.buffer_record(self.record_size_max);
         let index = self.index;
-        self.index += 1;
+        self.index = index.wrapping_add(1);
         self.done = true;
         let size = match buffered {
             Ok(size) => size,
@@ -124,7 +124,7 @@ impl<'a> RecordStream<'a> {
 
     fn advance_index<T>(&mut self, read: Result<T, RecordError>) -> Result<T, BatchError> {
         let index = self.index;
-        self.index += 1;
+        self.index = index.wrapping_add(1);
         self.done = read.is_err();
         read.map_err(|error| error.into_batch_error(index))
     }
@@ -199,7 +199,7 @@ impl<'a> ChunkBuffer<'a> {
     fn consume(&mut self, size: usize) {
         match self.decompressor {
             None => self.stored = &self.stored[size..],
-            Some(_) => self.position += size,
+            Some(_) => self.position = self.position.saturating_add(size),
         }
     }
 
@@ -233,9 +233,9 @@ impl<'a> ChunkBuffer<'a> {
                 Ok((size, field)) => {
                     let size =
                         usize::try_from(size).map_err(|_| RecordError::Record("negative record size"))?;
-                    field + size
+                    size.saturating_add(field)
                 }
-                Err(varint::BadVarint::Truncated) => buffered.len() + 1,
+                Err(varint::BadVarint::Truncated) => buffered.len().saturating_add(1),
                 Err(varint::BadVarint::TooWide) => return Err(RecordError::Record("invalid varint")),
             };
             if size <= buffered.len() {
@@ -263,8 +263,9 @@ impl<'a> ChunkBuffer<'a> {
                 taken
             }
             Some(_) => {
-                self.position += size;
-                &self.chunk[self.position - size..self.position]
+                let start = self.position;
+                self.position = start.saturating_add(size);
+                &self.chunk[start..self.position]
             }
         }
     }
@@ -317,7 +318,7 @@ impl<'p, 'a> SpanningRecord<'p, 'a> {
                 return Err(RecordError::Record(TRUNCATED));
             }
             self.chunks.consume(step);
-            size -= step;
+            size = size.saturating_sub(step);
         }
         Ok(())
     }
@@ -356,7 +357,7 @@ impl<'p, 'a> SpanningRecord<'p, 'a> {
                 .ok_or(RecordError::Record(TRUNCATED))?;
             self.skip(1)?;
             if *byte < 0x80 {
-                return Ok((bytes, at + 1));
+                return Ok((bytes, at.saturating_add(1)));
             }
         }
         Err(RecordError::Record("invalid varint"))

@@ -55,7 +55,7 @@ impl Compressor {
     /// Never in practice, because compressing into memory cannot fail.
     pub fn append(&mut self, plain: &[u8]) {
         if let State::Buffered(text) = &mut self.state {
-            if text.len() + plain.len() <= ONE_SHOT_MAX {
+            if text.len().saturating_add(plain.len()) <= ONE_SHOT_MAX {
                 text.extend_from_slice(plain);
                 return;
             }
@@ -135,7 +135,7 @@ struct LimitedSink {
 
 impl LimitedSink {
     fn put(&mut self, part: &[u8]) {
-        self.size += part.len();
+        self.size = self.size.saturating_add(part.len());
         if self.size <= self.limit {
             self.bytes.extend_from_slice(part);
         } else {

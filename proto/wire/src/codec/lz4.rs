@@ -113,15 +113,17 @@ fn header(stored: &[u8]) -> Result<(Frame, &[u8]), CodecError> {
     if flags & VERSION_MASK != VERSION || flags & INDEPENDENT == 0 || flags & RESERVED != 0 {
         return Err(Codec::Lz4.corrupt(format!("unsupported frame flags {flags:#04x}")));
     }
-    // Classes 4 to 7 are 64 KiB, 256 KiB, 1 MiB and 4 MiB.
     let block_size_max = match class {
-        0x40 | 0x50 | 0x60 | 0x70 => 1 << (8 + 2 * (class >> 4)),
+        0x40 => 64 << 10,
+0x50 => 256 << 10,
+0x60 => 1 << 20,
+0x70 => 4 << 20,
         _ => return Err(Codec::Lz4.corrupt(format!("invalid block size class {class:#04x}"))),
     };
     let size = if flags & CONTENT_SIZE == 0 { 2 } else { 10 };
     let (described, rest) = described.split_at_checked(size).ok_or_else(truncated)?;
     let (checksum, blocks) = rest.split_first().ok_or_else(truncated)?;
-    if *checksum != (XxHash32::oneshot(0, described) >> 8) as u8 {
+    if *checksum != XxHash32::oneshot(0, described).to_le_bytes()[1] {
         return Err(Codec::Lz4.corrupt("header checksum mismatch"));
     }
     let frame = Frame {
@@ -140,10 +142,10 @@ fn decompress_block(
 ) -> Result<(), CodecError> {
     let start = plain.len();
     let possible = block_size_max.min(stored.len().saturating_mul(EXPANSION_MAX));
-    plain.resize(start + possible.min(budget.remaining()), 0);
+    plain.resize(start.saturating_add(possible.min(budget.remaining())), 0);
     match block::decompress_into(stored, &mut plain[start..]) {
         Ok(written) => {
-            plain.truncate(start + written);
+            plain.truncate(start.saturating_add(written));
             budget.consume(written)
         }
         Err(block::DecompressError::OutputTooSmall { .. }) if budget.remaining() < possible => {

@@ -7,6 +7,7 @@
 use super::budget::Budget;
 use super::kind::{Codec, CodecError};
 use super::snappy_large::LargeBlock;
+use crate::varint;
 
 const MAGIC: [u8; 8] = *b"\x82SNAPPY\0";
 /// The magic and two versions.
@@ -52,7 +53,7 @@ impl<'a> SnappyBlocks<'a> {
         while plain.len() == before {
             if let Some(large) = &mut self.large {
                 large.append_next(plain)?;
-                budget.consume(plain.len() - before)?;
+                budget.consume(plain[before..].len())?;
                 if plain.len() == before {
                     self.large = None;
                 }
@@ -106,20 +107,15 @@ impl<'a> SnappyBlocks<'a> {
             return Err(budget.exceeded());
         }
         if ONE_SHOT_MAX < size {
-            // Skip the size varint, which may be longer than necessary.
-            let behind = stored
-                .iter()
-                .position(|byte| *byte < 0x80)
-                .map_or(stored.len(), |at| at + 1);
-            self.large = Some(LargeBlock::new(&stored[behind..], size));
+            self.large = Some(LargeBlock::new(varint::skip(stored), size));
             return Ok(());
         }
         let start = plain.len();
-        plain.resize(start + size, 0);
+        plain.resize(start.saturating_add(size), 0);
         let written = snap::raw::Decoder::new()
             .decompress(stored, &mut plain[start..])
             .map_err(|error| codec.corrupt(error))?;
-        plain.truncate(start + written);
+        plain.truncate(start.saturating_add(written));
         budget.consume(written)
     }
 }
@@ -138,13 +134,14 @@ pub(super) fn each_block(plain: &[u8], mut put: impl FnMut(&[u8])) {
         let block = encoder
             .compress_vec(block)
             .expect("a block of 32 KiB must be within snappy's limits");
-        put(&(block.len() as u32).to_be_bytes());
+        let size = u32::try_from(block.len()).expect("a block of 32 KiB cannot grow to 4 GiB");
+        put(&size.to_be_bytes());
         put(&block);
     }
 }
 
 pub(super) fn compress(plain: &[u8]) -> Vec<u8> {
-    let mut stored = Vec::with_capacity(HEADER_SIZE + plain.len() / 2);
+    let mut stored = Vec::with_capacity(HEADER_SIZE.saturating_add(plain.len() / 2));
     stored.extend_from_slice(&HEADER);
     each_block(plain, |part| stored.extend_from_slice(part));
     stored

@@ -40,7 +40,7 @@ impl<'a> LargeBlock<'a> {
         let old = self.recent.len().saturating_sub(HISTORY);
         self.recent.drain(..old);
         let start = self.recent.len();
-        while self.recent.len() - start < CHUNK_SIZE && !(self.stored.is_empty() && self.literal == 0) {
+        while self.recent[start..].len() < CHUNK_SIZE && !(self.stored.is_empty() && self.literal == 0) {
             let before = self.recent.len();
             if self.literal == 0 {
                 self.decode_element()?;
@@ -48,9 +48,9 @@ impl<'a> LargeBlock<'a> {
                 let size = self.literal.min(CHUNK_SIZE);
                 let bytes = self.take(size)?;
                 self.recent.extend_from_slice(bytes);
-                self.literal -= size;
+                self.literal = self.literal.saturating_sub(size);
             }
-            self.left = self.left.checked_sub(self.recent.len() - before).ok_or_else(|| {
+            self.left = self.left.checked_sub(self.recent[before..].len()).ok_or_else(|| {
                 Codec::Snappy.corrupt("a block decompresses to more than its declared size")
             })?;
         }
@@ -67,18 +67,22 @@ impl<'a> LargeBlock<'a> {
         let high = tag >> 2;
         let (size, offset) = match tag & 3 {
             0 => {
-                self.literal = 1 + if high < 60 { high } else { self.read_le(high - 59)? };
+                let length = match high.checked_sub(59) {
+                    None | Some(0) => high,
+                    Some(length_bytes) => self.read_le(length_bytes)?,
+                };
+                self.literal = length.saturating_add(1);
                 return Ok(());
             }
-            1 => (4 + (high & 7), ((tag >> 5) << 8) | self.read_le(1)?),
-            2 => (1 + high, self.read_le(2)?),
-            _ => (1 + high, self.read_le(4)?),
+            1 => ((high & 7).saturating_add(4), ((tag >> 5) << 8) | self.read_le(1)?),
+            2 => (high.saturating_add(1), self.read_le(2)?),
+            _ => (high.saturating_add(1), self.read_le(4)?),
         };
         let from = self.recent.len().checked_sub(offset).filter(|_| 0 < offset);
         let from =
             from.ok_or_else(|| Codec::Snappy.corrupt("a copy refers to data outside the available history"))?;
         // The source of a copy may overlap its destination.
-        for at in from..from + size {
+        for at in from..from.saturating_add(size) {
             self.recent.push(self.recent[at]);
         }
         Ok(())

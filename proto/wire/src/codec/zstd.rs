@@ -96,7 +96,7 @@ impl<'a> Frames<'a> {
             let hint = decoder.run(&mut input, &mut output).map_err(corrupt)?;
             let read = input.pos();
             self.stored = &self.stored[read..];
-            let given = plain.len() - before;
+            let given = plain[before..].len();
             budget.consume(given)?;
             frame.record_output(given)?;
             if hint == 0 {
@@ -145,7 +145,7 @@ impl Frame {
     }
 
     fn record_output(&mut self, size: usize) -> Result<(), CodecError> {
-        self.decompressed += size as u64;
+        self.decompressed = self.decompressed.saturating_add(size as u64);
         if WINDOW_UNRESTRICTED_MAX < self.window && LARGE_WINDOW_CONTENT_MAX < self.decompressed {
             return Err(Codec::Zstd.corrupt(format!(
                 "a frame with a window of {} bytes decompresses to more than {LARGE_WINDOW_CONTENT_MAX} \
@@ -162,16 +162,17 @@ fn window(frame: &[u8]) -> Option<u64> {
     let (descriptor, rest) = frame.strip_prefix(&MAGIC)?.split_first()?;
     if descriptor & SINGLE_SEGMENT == 0 {
         let byte = rest.first()?;
-        let power = 1_u64 << (10 + (byte >> 3));
-        return Some(power + power / 8 * u64::from(byte & 7));
+        // The window is a power of two from 1 KiB, plus some eighths of it.
+        let eighth = 128_u64 << (byte >> 3);
+        return eighth.checked_mul(u64::from(8 | (byte & 7)));
     }
     let dictionary_id = [0, 1, 2, 4][usize::from(descriptor & 3)];
     let size = 1 << (descriptor >> 6);
     let mut bytes = [0; 8];
-    bytes[..size].copy_from_slice(rest.get(dictionary_id..dictionary_id + size)?);
+    bytes[..size].copy_from_slice(rest.get(dictionary_id..)?.get(..size)?);
     let content = u64::from_le_bytes(bytes);
     // A two-byte content size has an offset of 256.
-    Some(if size == 2 { content + 256 } else { content })
+    content.checked_add(if size == 2 { 256 } else { 0 })
 }
 
 /// Creates an encoder for one frame of unknown length.

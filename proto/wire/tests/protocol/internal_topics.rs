@@ -2,8 +2,7 @@
 
 use bytes::Bytes;
 use wire::internal_topics::{
-    self, GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue, RecordKey, RecordPart,
-    TransactionLogKey,
+    self, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue, RecordKey, RecordPart,
 };
 
 use crate::hex;
@@ -43,30 +42,12 @@ fn compare<K: RecordKey>(kinds: &[RecordKind]) {
 #[test]
 fn every_version_of_a_record_is_read_and_written_back_to_the_same_bytes() {
     let kinds = samples::record_kinds();
-    compare::<OffsetCommitKey>(&kinds);
-    compare::<GroupMetadataKey>(&kinds);
-    compare::<TransactionLogKey>(&kinds);
-    compare::<internal_topics::ConsumerGroupMetadataKey>(&kinds);
-    compare::<internal_topics::ConsumerGroupMemberMetadataKey>(&kinds);
-    compare::<internal_topics::ConsumerGroupTargetAssignmentMetadataKey>(&kinds);
-    compare::<internal_topics::ConsumerGroupTargetAssignmentMemberKey>(&kinds);
-    compare::<internal_topics::ConsumerGroupCurrentMemberAssignmentKey>(&kinds);
-    compare::<internal_topics::ConsumerGroupRegularExpressionKey>(&kinds);
-    compare::<internal_topics::ShareGroupMetadataKey>(&kinds);
-    compare::<internal_topics::ShareGroupMemberMetadataKey>(&kinds);
-    compare::<internal_topics::ShareGroupTargetAssignmentMetadataKey>(&kinds);
-    compare::<internal_topics::ShareGroupTargetAssignmentMemberKey>(&kinds);
-    compare::<internal_topics::ShareGroupCurrentMemberAssignmentKey>(&kinds);
-    compare::<internal_topics::ShareGroupStatePartitionMetadataKey>(&kinds);
-    compare::<internal_topics::StreamsGroupMetadataKey>(&kinds);
-    compare::<internal_topics::StreamsGroupMemberMetadataKey>(&kinds);
-    compare::<internal_topics::StreamsGroupTargetAssignmentMetadataKey>(&kinds);
-    compare::<internal_topics::StreamsGroupTargetAssignmentMemberKey>(&kinds);
-    compare::<internal_topics::StreamsGroupCurrentMemberAssignmentKey>(&kinds);
-    compare::<internal_topics::StreamsGroupTopologyKey>(&kinds);
-    compare::<internal_topics::ShareSnapshotKey>(&kinds);
-    compare::<internal_topics::ShareUpdateKey>(&kinds);
-    assert_eq!(kinds.len(), 23, "every kind is compared");
+    macro_rules! compare {
+        ($key:path) => {
+            compare::<$key>(&kinds);
+        };
+    }
+    wire::for_each_record!(compare);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Black-box tests of the wire protocol: agreement with other implementations, golden bytes, malformed input, batches.
 
 mod batches;
+mod boundaries;
 mod codecs;
 mod counting_allocator;
 mod frames;

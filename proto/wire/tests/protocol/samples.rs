@@ -20,15 +20,35 @@ pub fn record_kinds() -> Vec<RecordKind> {
 
 /// The bytes of a body in the given version.
 pub fn body(message: &Message, version: i16, rng: &mut Rng) -> Vec<u8> {
-    let flex = message.flexible.is_some_and(|first| version >= first);
-    let mut sampler = Sampler {
-        message,
-        version,
-        flex,
-        rng,
-        out: Vec::new(),
-    };
+    let mut sampler = Sampler::new(message, version, rng);
     sampler.fields(&message.fields, Choice::Random);
+    sampler.out
+}
+
+/// The bytes of a body in which one field has this encoded value. `path` has the fields that lead to it, and ends with it.
+pub fn body_with_value(message: &Message, version: i16, path: &[&Field], value: &[u8]) -> Vec<u8> {
+    let rng = &mut Rng::new(0);
+    let mut sampler = Sampler::new(message, version, rng);
+    sampler.fields_with_value(&message.fields, path, value);
+    sampler.out
+}
+
+/// The bytes of an array that announces `announced` elements, and has `count` with default values.
+pub fn array(message: &Message, version: i16, field: &Field, announced: usize, count: usize) -> Vec<u8> {
+    let rng = &mut Rng::new(0);
+    let mut sampler = Sampler::new(message, version, rng);
+    sampler.length(Some(announced));
+    for _ in 0..count {
+        sampler.item(field, Choice::Default);
+    }
+    sampler.out
+}
+
+/// The bytes of the length of an array, of bytes or of a compact string.
+pub fn length(message: &Message, version: i16, length: usize) -> Vec<u8> {
+    let rng = &mut Rng::new(0);
+    let mut sampler = Sampler::new(message, version, rng);
+    sampler.length(Some(length));
     sampler.out
 }
 
@@ -47,7 +67,52 @@ struct Sampler<'a> {
     out: Vec<u8>,
 }
 
-impl Sampler<'_> {
+impl<'a> Sampler<'a> {
+    fn new(message: &'a Message, version: i16, rng: &'a mut Rng) -> Self {
+        Self {
+            message,
+            version,
+            flex: message.flexible.is_some_and(|first| version >= first),
+            rng,
+            out: Vec::new(),
+        }
+    }
+
+    fn fields_with_value(&mut self, fields: &[Field], path: &[&Field], value: &[u8]) {
+        let chosen = path[0];
+        let before = std::mem::take(&mut self.out);
+        self.value(chosen, Choice::Default);
+        let default = std::mem::take(&mut self.out);
+        self.value_on_path(path, value);
+        let encoded = std::mem::replace(&mut self.out, before);
+        for field in fields.iter().filter(|field| field.tag.is_none()) {
+            if field.name == chosen.name {
+                self.out.extend(&encoded);
+            } else if self.in_version(field.versions) {
+                self.value(field, Choice::Default);
+            }
+        }
+        match chosen.tag.filter(|_| encoded != default) {
+            Some(tag) => self.tagged_fields(vec![(tag, encoded)]),
+            None if self.flex => self.tagged_fields(Vec::new()),
+            None => {}
+        }
+    }
+
+    fn value_on_path(&mut self, path: &[&Field], value: &[u8]) {
+        let (field, rest) = (path[0], &path[1..]);
+        let (Item::Struct(name), [_, ..]) = (&field.item, rest) else {
+            return self.out.extend(value);
+        };
+        if field.array {
+            self.length(Some(1));
+        } else if field.nullable.is_some_and(|range| self.in_version(range)) {
+            self.out.push(1);
+        }
+        let message = self.message;
+        self.fields_with_value(&message.structs[name], rest, value);
+    }
+
     fn in_version(&self, range: Versions) -> bool {
         (range.first..=range.last).contains(&self.version)
     }
@@ -80,6 +145,10 @@ impl Sampler<'_> {
                 values.push((field.tag.unwrap(), value));
             }
         }
+        self.tagged_fields(values);
+    }
+
+    fn tagged_fields(&mut self, values: Vec<(u32, Vec<u8>)>) {
         self.varint(values.len() as u64);
         for (tag, value) in values {
             self.varint(u64::from(tag));
