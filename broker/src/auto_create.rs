@@ -13,24 +13,46 @@ use tracing::{debug, warn};
 use crate::controller_client::forwarding;
 use crate::coordinator;
 use crate::node::Node;
-use crate::task;
 
 /// The timeout for an auto-creation, which no client waits for.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Creates the topics that are not already being created, in one command with the client's identity.
 pub fn create_topics<'a>(node: &Arc<Node>, caller: v1::Caller, names: impl IntoIterator<Item = &'a str>) {
-    send_create(node, Some(caller), names, &[]);
+    send_create(node, Some(caller), names);
 }
 
 /// Creates a coordinator's internal topic with the broker's identity, regardless of the client's permissions.
 pub fn create_internal_topic(node: &Arc<Node>, kind: CoordinatorType) {
-    send_create(node, None, [kind.topic()], &[]);
+    send_create(node, None, [kind.topic()]);
 }
 
-/// Creates a topic with this configuration and the broker's identity.
-pub fn create_configured_topic(node: &Arc<Node>, name: &str, configs: &[(&str, &str)]) {
-    send_create(node, None, [name], configs);
+/// Creates a topic with this configuration and the broker's identity. After an error that may pass, it does not exist yet.
+///
+/// # Errors
+/// The reason why the controller will keep rejecting it.
+pub async fn create_configured_topic(
+    node: &Node,
+    name: &str,
+    configs: &[(&str, &str)],
+) -> Result<(), String> {
+    use v1::RefusalKind as Kind;
+    let command = create_command(None, vec![new_topic(node, name, configs)]);
+    let reply = forwarding::forward(&node.controllers, command, TIMEOUT).await;
+    let result = reply.ok().and_then(|mut reply| reply.topics.pop()?.result);
+    let Some(v1::new_topic_result::Result::Refused(refusal)) = result else {
+        return Ok(());
+    };
+    match refusal.kind() {
+        Kind::InvalidTopicName
+        | Kind::InvalidPartitions
+        | Kind::InvalidReplicationFactor
+        | Kind::InvalidConfig
+        | Kind::InvalidRequest
+        | Kind::PolicyViolation
+        | Kind::TopicAuthorizationFailed => Err(refusal.message),
+        _ => Ok(()),
+    }
 }
 
 /// Creates the topics that are not already being created, as they are defined and with the client's identity.
@@ -43,20 +65,12 @@ pub fn create_defined_topics(node: &Arc<Node>, caller: v1::Caller, mut topics: V
     send_command(node, Some(caller), topics);
 }
 
-fn send_create<'a>(
-    node: &Arc<Node>,
-    caller: Option<v1::Caller>,
-    names: impl IntoIterator<Item = &'a str>,
-    configs: &[(&str, &str)],
-) {
+fn send_create<'a>(node: &Arc<Node>, caller: Option<v1::Caller>, names: impl IntoIterator<Item = &'a str>) {
     let requested = node.auto_creations.begin(names);
     send_command(
         node,
         caller,
-        requested
-            .iter()
-            .map(|name| new_topic(node, name, configs))
-            .collect(),
+        requested.iter().map(|name| new_topic(node, name, &[])).collect(),
     );
 }
 
@@ -66,13 +80,7 @@ fn send_command(node: &Arc<Node>, caller: Option<v1::Caller>, topics: Vec<v1::Ne
         return;
     }
     let requested: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
-    let command = v1::CreateTopicsRequest {
-        strict_quota: false,
-        caller,
-        topics,
-        validate_only: false,
-        timeout_ms: i32::try_from(TIMEOUT.as_millis()).unwrap_or(i32::MAX),
-    };
+    let command = create_command(caller, topics);
     let node = Arc::clone(node);
     task::spawn(async move {
         match forwarding::forward(&node.controllers, command, TIMEOUT).await {
@@ -86,6 +94,16 @@ fn send_command(node: &Arc<Node>, caller: Option<v1::Caller>, topics: Vec<v1::Ne
         }
         node.auto_creations.finish(&requested);
     });
+}
+
+fn create_command(caller: Option<v1::Caller>, topics: Vec<v1::NewTopic>) -> v1::CreateTopicsRequest {
+    v1::CreateTopicsRequest {
+        strict_quota: false,
+        caller,
+        topics,
+        validate_only: false,
+        timeout_ms: i32::try_from(TIMEOUT.as_millis()).unwrap_or(i32::MAX),
+    }
 }
 
 /// Returns the creation parameters of a topic. An internal topic uses its coordinator's settings.

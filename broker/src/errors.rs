@@ -268,6 +268,7 @@ pub fn code_for_group(refusal: group::Refusal) -> ErrorCode {
         R::UnreleasedInstance => ErrorCode::UNRELEASED_INSTANCE_ID,
         R::ShareGroupBusy => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
         R::ShareStateUnavailable => ErrorCode::COORDINATOR_NOT_AVAILABLE,
+        R::MemberTooLarge(_) => ErrorCode::UNKNOWN_SERVER_ERROR,
         R::MemberEpochUnsupported => ErrorCode::UNSUPPORTED_VERSION,
         R::WriteFailed(reason) => code_for_write_error(reason),
     }

@@ -22,7 +22,6 @@ use wire::messages::ApiVersionsRequest;
 use wire::{ApiKey, ApiVersion, Request};
 
 use crate::replication::broker_client::{BrokerAddress, BrokerClient};
-use crate::task;
 
 /// The maximum number of connections per broker and request type.
 const CONNECTIONS_MAX: usize = 8;

@@ -52,8 +52,8 @@ pub async fn monitor(disk: Arc<dyn Disk>, dir: PathBuf, sender: watch::Sender<Di
     loop {
         ticks.tick().await;
         let (disk, dir) = (disk.clone(), dir.clone());
-        let checking = tokio::task::spawn_blocking(move || check(&disk, &dir));
-        let Ok(Ok((free_bytes, now))) = checking.await else {
+        let checking = task::run_blocking(move || check(&disk, &dir));
+        let Ok((free_bytes, now)) = checking.await else {
             continue;
         };
         sender.send_if_modified(|current| {

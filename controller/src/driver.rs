@@ -26,7 +26,6 @@ use metadata::record::Record;
 use metadata::replay::ReplayOutcome;
 use metadata::snapshot::{SnapshotHeader, snapshot_records};
 use parking_lot::Mutex;
-use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::MissedTickBehavior;
 
@@ -62,14 +61,6 @@ pub struct DriverTask {
     /// The newest acknowledgement passed to the driver.
     last_acknowledged: Option<Moment>,
     overridden_keys: OverriddenKeys,
-}
-
-/// Runs a step, which takes seconds for a large decision. A blocked Tokio worker can stall every socket and timer.
-fn without_blocking_other_tasks<T>(step: impl FnOnce() -> T) -> T {
-    match Handle::current().runtime_flavor() {
-        RuntimeFlavor::MultiThread => tokio::task::block_in_place(step),
-        _ => step(),
-    }
 }
 
 /// The shared state that the driver task updates.
@@ -287,7 +278,7 @@ impl DriverTask {
             at: self.clock.now(),
             wall_time_ms: self.clock.wall().0,
         };
-        let effects = without_blocking_other_tasks(|| self.driver.step(now, event));
+        let effects = task::block_in_place(|| self.driver.step(now, event));
         let elapsed = self.clock.now().since(now.at);
         self.metrics.processing_time.record(elapsed);
         for effect in effects {

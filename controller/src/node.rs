@@ -296,7 +296,7 @@ fn start_monitoring(settings: &ControllerSettings, clock: Arc<dyn Clock>) -> Res
             let bound = observe::bind(host, *port)
                 .map_err(|fault| StartError::ListenForMetrics(format!("{host}:{port}"), fault))?;
             tracing::info!(address = ?bound.addresses(), "metrics and probes are served");
-            Some(tokio::spawn(bound.serve(watch.clone())))
+            Some(task::spawn(bound.serve(watch.clone())))
         }
     };
     Ok(Monitoring {
@@ -392,8 +392,8 @@ impl Components<'_> {
         tasks.extend(self.monitoring.endpoint.take());
         let (disk, dir) = (self.platform.disk.clone(), self.settings.metadata_dir.clone());
         let restore = RestoreTarget::new(context.clone(), self.settings, disk.as_ref(), LOG_DIR);
-        tasks.push(tokio::spawn(monitor(disk, dir, sender)));
-        tasks.push(tokio::spawn(resign_while_disk_full(self.quorum.clone(), space)));
+        tasks.push(task::spawn(monitor(disk, dir, sender)));
+        tasks.push(task::spawn(resign_while_disk_full(self.quorum.clone(), space)));
         let (stopping, stop) = watch::channel(false);
         let (quorum, acceptors) = (self.quorum.clone(), self.acceptors(listeners));
         let addresses = listening_addresses(&acceptors);
@@ -475,22 +475,22 @@ impl Components<'_> {
     fn spawn_duplicate_id_check(&self, exit_tx: &mpsc::UnboundedSender<String>) -> Option<JoinHandle<()>> {
         let address = self.external_address.clone()?;
         let peers = self.quorum.peers().clone();
-        Some(tokio::spawn(watch_for_duplicate(peers, address, exit_tx.clone())))
+        Some(task::spawn(watch_for_duplicate(peers, address, exit_tx.clone())))
     }
 
     fn spawn_background_tasks(&self) -> Vec<JoinHandle<()>> {
         let (bootstrapper, maintainer, snapshots) =
             (self.quorum.clone(), self.quorum.clone(), self.quorum.clone());
-        let bootstrap = tokio::spawn(async move {
+        let bootstrap = task::spawn(async move {
             if let Err(fault) = bootstrapper.bootstrap().await {
                 tracing::error!(%fault, "cannot bootstrap the cluster");
             }
         });
         vec![
             bootstrap,
-            tokio::spawn(async move { maintainer.maintain_membership().await }),
-            tokio::spawn(async move { snapshots.run_snapshot_policy().await }),
-            tokio::spawn(Tls::reload_loop(self.security.tls_configs.clone())),
+            task::spawn(async move { maintainer.maintain_membership().await }),
+            task::spawn(async move { snapshots.run_snapshot_policy().await }),
+            task::spawn(Tls::reload_loop(self.security.tls_configs.clone())),
         ]
     }
 

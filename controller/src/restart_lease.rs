@@ -29,7 +29,7 @@ impl RestartLeaseClient {
     /// Starts to wait for the moment at which the previous process's lease can be released.
     pub fn start(context: Arc<ServiceContext>) -> Self {
         Self {
-            release: tokio::spawn(release_when_caught_up(Arc::clone(&context))),
+            release: task::spawn(release_when_caught_up(Arc::clone(&context))),
             context,
         }
     }

@@ -3,7 +3,7 @@
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-/// Spawns a task and reports when it exits, including by a panic.
+/// Spawns a task that must never end, and reports if it does.
 pub fn spawn_critical(
     name: &'static str,
     exit_tx: mpsc::UnboundedSender<String>,
@@ -16,7 +16,7 @@ pub fn spawn_critical(
             let _ = self.1.send(format!("{} exited", self.0));
         }
     }
-    tokio::spawn(async move {
+    task::spawn(async move {
         let _guard = ExitGuard(name, exit_tx);
         task.await;
     })

@@ -996,6 +996,24 @@ pub struct BrokerReport {
     /// The topics whose retention waits for an operator after a metadata rollback. Absent if retention is not paused.
     #[prost(message, optional, tag = "13")]
     pub paused_retention: ::core::option::Option<PausedRetention>,
+    #[prost(message, repeated, tag = "14")]
+    pub coordinator_problems: ::prost::alloc::vec::Vec<CoordinatorProblem>,
+}
+/// A record of an internal topic that its coordinator cannot load.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CoordinatorProblem {
+    /// As TOPIC-NUMBER.
+    #[prost(string, tag = "1")]
+    pub partition: ::prost::alloc::string::String,
+    #[prost(int64, tag = "2")]
+    pub offset: i64,
+    /// The group or transactional ID that is unavailable. Absent if the whole partition is.
+    #[prost(string, optional, tag = "3")]
+    pub owner: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(string, tag = "4")]
+    pub reason: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub next_step: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PausedRetention {

@@ -7,6 +7,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     ("proto/ids", "ids", &[]),
     ("proto/metadata", "metadata", &[]),
     ("proto/host", "host", &[]),
+    ("proto/task", "task", &[]),
     ("proto/tls", "tls", &["metadata", "host"]),
     ("proto/sasl", "sasl", &["metadata", "host"]),
     ("proto/net", "net", &["metadata", "host", "tls", "sasl"]),
@@ -234,8 +235,9 @@ pub fn forbidden_dependencies(tree: &Tree) -> Vec<String> {
                 .iter()
                 .any(|(_, package, _)| *package == dependency)
                 || ["tests", "interop"].contains(&dependency.as_str());
-            // Every package may use the ID types.
-            if ours && dependency != "ids" && !allowed.contains(&dependency.as_str()) {
+            // Every package may use the ID types, and must use `task` if it starts any.
+            let is_basic = dependency == "ids" || (dependency == "task" && !PURE.contains(&dir));
+            if ours && !is_basic && !allowed.contains(&dependency.as_str()) {
                 violations.push(format!("{}: {name} must not import {dependency}", file.path));
             }
             if !ours && PURE.contains(&dir) && !PURE_DEPENDENCIES.contains(&dependency.as_str()) {

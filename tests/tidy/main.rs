@@ -13,6 +13,7 @@ mod names;
 mod purity;
 mod rules;
 mod source;
+mod spawning;
 mod words;
 
 use source::Tree;
@@ -191,6 +192,39 @@ fn clock_or_file_use_outside_host_is_caught() {
         purity::host_apis_outside_host(&Tree::from_file("broker/src/lanes.rs", in_a_test)).len(),
         0
     );
+}
+
+#[test]
+fn every_task_and_thread_is_guarded() {
+    assert_no_violations(spawning::unguarded_spawns(Tree::workspace()));
+}
+
+#[test]
+fn unguarded_task_or_thread_is_caught() {
+    let count = |code: &str| {
+        let tree = Tree::from_file("controller/src/a.rs", &format!("//! x\nfn f() {{ {code} }}\n"));
+        spawning::unguarded_spawns(&tree).len()
+    };
+    for planted in [
+        "tokio::spawn(work)",
+        "tokio::task::spawn(work)",
+        "tokio::task::spawn_blocking(work)",
+        "spawn_local(work)",
+        "runtime.spawn(work)",
+        "let set: JoinSet<()> = all.collect();",
+        "all.map(std::thread::spawn)",
+        "use tokio::task;",
+    ] {
+        assert_eq!(count(planted), 1, "{planted}");
+    }
+    for allowed in [
+        "task::spawn(work)",
+        "task::spawn_blocking(work)",
+        "scope.spawn(work)",
+        "command.spawn()",
+    ] {
+        assert_eq!(count(allowed), 0, "{allowed}");
+    }
 }
 
 #[test]

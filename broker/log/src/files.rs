@@ -4,8 +4,7 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use host::{Disk, Entropy, File, OpenMode};
 
@@ -67,9 +66,9 @@ pub(crate) fn parse_file_name(name: &str, suffix: &str) -> Option<Offset> {
 pub(crate) struct LazyFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
-    open: Mutex<Option<Arc<dyn File>>>,
-    /// True if another file has taken this name. Accessed only under the lock.
-    is_retired: AtomicBool,
+    handle: Mutex<Option<Arc<dyn File>>>,
+    /// True if another file has taken this name. The lock is held while the file is opened, and that of `handle` is not.
+    is_retired: Mutex<bool>,
     /// True if the file may not exist yet, so that its first use creates it.
     is_created_on_open: bool,
 }
@@ -79,8 +78,8 @@ impl LazyFile {
         LazyFile {
             disk,
             path,
-            open: Mutex::new(None),
-            is_retired: AtomicBool::new(false),
+            handle: Mutex::new(None),
+            is_retired: Mutex::new(false),
             is_created_on_open: false,
         }
     }
@@ -93,19 +92,15 @@ impl LazyFile {
     /// Returns this open file under the `path` that it will be renamed to.
     pub(crate) fn renamed(&self, path: PathBuf) -> Result<LazyFile, LogFault> {
         Ok(LazyFile {
-            open: Mutex::new(Some(self.get()?)),
+            handle: Mutex::new(Some(self.get()?)),
             ..LazyFile::new(self.disk.clone(), path)
         })
     }
 
     /// Prevents further opens, because another file is about to take this name. Existing handles stay valid.
     pub(crate) fn retire(&self) {
-        let mut open = self
-            .open
-            .lock()
-            .expect("a thread must not panic while it opens a file");
-        *open = None;
-        self.is_retired.store(true, Ordering::Relaxed);
+        *lock(&self.is_retired) = true;
+        self.release();
     }
 
     /// Returns the same file with a separate handle.
@@ -133,11 +128,10 @@ impl LazyFile {
 
     /// Returns the cached handle, or opens one without caching it. Use it to scan all files of a log.
     pub(crate) fn get_uncached(&self) -> Result<Arc<dyn File>, LogFault> {
-        let open = self
-            .open
-            .lock()
-            .expect("a thread must not panic while it opens a file");
-        open.clone().map_or_else(|| self.open_file(OpenMode::Read), Ok)
+        match self.cached() {
+            Some(file) => Ok(file),
+            None => self.open_file(&*self.lock_for_open()?, OpenMode::Read),
+        }
     }
 
     /// Reads the first `size_bytes` of the file.
@@ -150,18 +144,29 @@ impl LazyFile {
     }
 
     fn get_with(&self, mode: OpenMode) -> Result<Arc<dyn File>, LogFault> {
-        let mut open = self
-            .open
-            .lock()
-            .expect("a thread must not panic while it opens a file");
-        if let Some(file) = &*open {
-            return Ok(file.clone());
+        if let Some(file) = self.cached() {
+            return Ok(file);
         }
-        Ok(open.insert(self.open_file(mode)?).clone())
+        let is_retired = self.lock_for_open()?;
+        let file = match self.cached() {
+            Some(file) => file,
+            None => self.open_file(&is_retired, mode)?,
+        };
+        *lock(&self.handle) = Some(Arc::clone(&file));
+        Ok(file)
     }
 
-    fn open_file(&self, mode: OpenMode) -> Result<Arc<dyn File>, LogFault> {
-        let file = match self.is_retired.load(Ordering::Relaxed) {
+    fn cached(&self) -> Option<Arc<dyn File>> {
+        lock(&self.handle).clone()
+    }
+
+    fn lock_for_open(&self) -> Result<MutexGuard<'_, bool>, LogFault> {
+        host::check_may_wait().map_err(LogFault::io("open", &self.path))?;
+        Ok(lock(&self.is_retired))
+    }
+
+    fn open_file(&self, is_retired: &bool, mode: OpenMode) -> Result<Arc<dyn File>, LogFault> {
+        let file = match is_retired {
             true => Err(std::io::ErrorKind::NotFound.into()),
             false if self.is_created_on_open => self.disk.open(&self.path, OpenMode::CreateOrWrite),
             false => self.disk.open(&self.path, mode),
@@ -170,18 +175,14 @@ impl LazyFile {
     }
 
     pub(crate) fn is_open(&self) -> bool {
-        self.open
-            .lock()
-            .expect("a thread must not panic while it opens a file")
-            .is_some()
+        lock(&self.handle).is_some()
     }
 
     /// Drops the cached handle. The file closes when its last user drops it.
     pub(crate) fn release(&self) {
-        *self
-            .open
-            .lock()
-            .expect("a thread must not panic while it opens a file") = None;
+        // Closing may wait for the disk, so it happens after the lock is released.
+        let file = lock(&self.handle).take();
+        drop(file);
     }
 
     /// Removes the file if it exists.
@@ -189,6 +190,12 @@ impl LazyFile {
         self.release();
         remove_if_exists(&*self.disk, &self.path)
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex
+        .lock()
+        .expect("a thread must not panic while it opens a file")
 }
 
 /// Replaces a file atomically for all processes on this host. The change is durable only after a sync.

@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use ids::Offset;
 use partition_log::mirrored_header;
-use wire::batch::{Attributes, Batch, BatchHeader};
+use wire::batch::{Batch, BatchBuilder, BatchHeader};
 
 /// The result of the comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

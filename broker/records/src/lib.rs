@@ -3,8 +3,13 @@
 //! This module must not decide what is written.
 #![deny(clippy::unwrap_used)]
 #![cfg_attr(
- not(test),
- deny(clippy::arithmetic_side_effects, clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)
+    not(test),
+    deny(
+        clippy::arithmetic_side_effects,
+        clippy::cast_possible_truncation,
+        clippy::cast_possible_wrap,
+        clippy::cast_sign_loss
+    )
 )]
 
 mod consumer_groups;
@@ -20,6 +25,7 @@ mod transactions;
 use broker_core::coordinator::{CoordinatorType, Record};
 use bytes::Bytes;
 use wire::EncodeError;
+use wire::internal_topics::{self, GroupMetadataKey};
 
 pub use self::error::RecordDecodeError;
 pub use self::partitions::{group_by_topic, group_by_topic_id, partition_ids, topic_partitions};
@@ -35,6 +41,13 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
         Record::Transaction(record) => transactions::encode(record),
         Record::Share(record) => share_state::encode(record),
     }
+}
+
+/// Returns the group ID or transactional ID with which every key of these topics starts.
+#[must_use]
+pub fn owner_of(key: &Bytes) -> Option<String> {
+    let key: GroupMetadataKey = internal_topics::decode_key(key.clone()).ok()?;
+    Some(key.group)
 }
 
 /// Decodes a key and value. Returns `None` for an unknown key type (T-36).

@@ -26,7 +26,6 @@ use self::pass::CleaningOutcome;
 pub use self::pass::limits;
 use self::queue::CleanerQueue;
 use self::throttler::Throttler;
-use crate::critical_task;
 use crate::node::Node;
 use crate::storage::event::LaneHandle;
 
@@ -63,10 +62,8 @@ pub async fn run(node: Arc<Node>, lanes: Vec<LaneHandle>) {
     loop {
         while started < settings.threads {
             let (cleaner, index) = (Arc::clone(&cleaner.0), started);
-            match critical_task::spawn_thread(format!("cleaner-{index}"), "log cleaner", move || {
-                cleaner.run_worker(index)
-            }) {
-                Ok(()) => started += 1,
+            match task::spawn_thread(format!("cleaner-{index}"), move || cleaner.run_worker(index)) {
+                Ok(_) => started += 1,
                 Err(error) => {
                     error!(%error, started, "cannot start another log cleaner thread");
                     break;

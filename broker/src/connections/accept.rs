@@ -20,7 +20,6 @@ use super::{connection, reserved_connections};
 use crate::handlers::context::ConnectionContext;
 use crate::net::socket::Socket;
 use crate::node::Node;
-use crate::task;
 
 /// The state shared by the connections of one listener.
 #[derive(Clone)]
@@ -67,10 +66,12 @@ pub async fn accept(
                 AcceptedConnection::without_sasl(Socket::Plain(stream), Peer::anonymous()),
                 host,
             ),
-            FdHeadroom::Available => drop(task::spawn(ctx.clone().handshake_and_serve(stream, host))),
+            FdHeadroom::Available => drop(task::spawn_isolated(
+                ctx.clone().handshake_and_serve(stream, host),
+            )),
             FdHeadroom::Reserved => {
                 acceptor.warn_out_of_fds();
-                task::spawn(ctx.clone().serve_if_internal(stream, host));
+                task::spawn_isolated(ctx.clone().serve_if_internal(stream, host));
             }
             FdHeadroom::Exhausted => acceptor.warn_out_of_fds(),
         }
@@ -115,7 +116,7 @@ impl ListenerContext {
         let Ok(permit) = Arc::clone(&client_listener.throttled_permits).try_acquire_owned() else {
             return;
         };
-        task::spawn(async move {
+        task::spawn_isolated(async move {
             let delay = tokio::time::sleep(wait);
             let closed = ctx.serve_if_internal(stream, host).await;
             if closed.is_some() {
@@ -151,7 +152,7 @@ impl ListenerContext {
             authenticator: self.listener.authenticator.clone(),
         };
         let (stopping, client_listener) = (self.stopping.clone(), Arc::clone(&self.listener));
-        task::spawn(async move {
+        task::spawn_isolated(async move {
             match connection::serve(transport, node, client, stopping).await {
                 Ok(CloseReason::UnexpectedTls) => client_listener.record_unexpected_tls(host),
                 Ok(ended) => debug!(%host, ?ended, "connection closed"),

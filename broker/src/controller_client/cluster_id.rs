@@ -15,7 +15,6 @@ use millrace_proto::v1::StatusReply;
 use tracing::{debug, info};
 
 use super::ControllerClient;
-use crate::task;
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);

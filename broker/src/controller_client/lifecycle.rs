@@ -29,7 +29,6 @@ use super::events::LifecycleInput;
 use super::rollback;
 use crate::node::Node;
 use crate::node::stop::StopReason;
-use crate::task;
 
 /// The send queue size. One request is outstanding at a time, and a goodbye may follow it.
 const SEND_QUEUE_CAPACITY: usize = 4;
@@ -268,11 +267,8 @@ impl LifecycleManager {
             );
             self.rejoin = Rejoin::RecoveringLogs;
             let (dirs, sender) = (Arc::clone(&self.node.dirs), self.sender.clone());
-            tokio::task::spawn_blocking(move || {
-                sender
-                    .send(Incoming::Recovered(dirs.recover_stored_logs()))
-                    .is_ok()
-            });
+            // The receiver is gone only if the session has ended.
+            task::spawn_blocking(move || drop(sender.send(Incoming::Recovered(dirs.recover_stored_logs()))));
         }
     }
 

@@ -18,7 +18,6 @@ use parking_lot::Mutex;
 use tracing::debug;
 
 use super::lineage_format;
-use crate::task;
 
 /// The files are rewritten after this many offsets even if only no-op records were published.
 const WRITE_INTERVAL_OFFSETS: i64 = 1_000;
@@ -169,8 +168,7 @@ impl LineageFile {
 
     async fn write_async(self: &Arc<Self>) {
         let lineage = Arc::clone(self);
-        // The panic hook reports a panic in the task.
-        let _ = tokio::task::spawn_blocking(move || lineage.write()).await;
+        task::run_blocking(move || lineage.write()).await;
     }
 
     fn write(&self) {

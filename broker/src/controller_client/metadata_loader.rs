@@ -28,7 +28,6 @@ use crate::node::Node;
 use crate::node::stop::StopReason;
 use crate::storage::event::{Event as LaneEvent, LaneHandle};
 use crate::storage::shared::configured_min_isr;
-use crate::task;
 
 /// An input to the task, other than a timer tick.
 enum Incoming {

@@ -71,7 +71,7 @@ pub(super) async fn offer(node: Arc<Node>, address: String) {
     }
     node.lineage_file().flush().await;
     let reader = Arc::clone(&node);
-    let inventory = tokio::task::spawn_blocking(move || inventory(&reader)).await.ok();
+    let inventory = Some(task::run_blocking(move || inventory(&reader)).await);
     if let Ok(Err(status)) = tokio::time::timeout(INVENTORY_TIMEOUT, client.offer(request(inventory))).await {
         debug!(%address, %status, "cannot send the inventory of the logs");
     }

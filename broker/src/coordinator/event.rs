@@ -11,9 +11,11 @@ use broker_core::group::{self, ComputedAssignment, GroupListing, ShareStateJob, 
 use broker_core::shard::{WriteId, WriteOutcome};
 use broker_core::transaction::{MarkerRequest, MarkerResult};
 use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
+use metadata::config::SkipOffsets;
 use metadata::image::Image;
 use tokio::sync::oneshot;
 
+use crate::damaged_records::{DamagedRecord, DamagedRecords};
 use crate::storage::partition_handle::PartitionHandle;
 
 /// The combined list replies of this broker's shards of one type.
@@ -41,6 +43,10 @@ pub trait CoordinatorServices: Send + Sync {
     fn image(&self) -> Arc<Image>;
     /// Reads the records of a diskless partition that only the object store has.
     fn scan_remote(&self, handle: Arc<PartitionHandle>, offsets: std::ops::Range<ids::Offset>) -> RemoteRuns;
+    /// Returns the damaged records that an operator has given up.
+    fn skip_offsets(&self) -> SkipOffsets;
+    /// Returns the place for the records that could not be loaded.
+    fn damaged_records(&self) -> &DamagedRecords;
     /// Returns an unused producer ID if one is available.
     fn next_producer_id(&self) -> Option<ProducerId>;
     /// Sends transaction markers to the partition leaders.
@@ -99,8 +105,8 @@ pub enum Event {
 
 /// The result of an operation that a coordinator started.
 pub enum CoordinatorReport {
-    /// The state replayed from the log, or `None` if the log cannot be read.
-    Loaded(Option<Shard>),
+    /// The state replayed from the log, or `None` if the log cannot be read, and the records that it lacks.
+    Loaded(Option<Shard>, Vec<DamagedRecord>),
     Written(Vec<WriteId>, WriteOutcome),
     MarkersWritten(MarkerResult),
     Assigned(ComputedAssignment),

@@ -23,10 +23,8 @@ use super::event::{CoordinatorHandle, CoordinatorServices, Event, ShardListing};
 use super::load::{self, LoadOptions};
 use super::runtime::CoordinatorRuntime;
 use super::settings;
-use crate::critical_task;
 use crate::metrics::BrokerMetrics;
 use crate::storage::partition_handle::PartitionHandle;
-use crate::task;
 
 /// The maximum interval between timer checks.
 const TICK: Duration = Duration::from_millis(500);
@@ -51,7 +49,7 @@ pub fn start(
         next_reply: 0,
     };
     let runtime = Handle::current();
-    critical_task::spawn_thread(format!("coordinator-{index}"), "coordinator", move || {
+    task::spawn_thread(format!("coordinator-{index}"), move || {
         // Anything that waits runs in tasks on the runtime.
         let _guard = runtime.enter();
         lane.run(&events)
@@ -216,6 +214,7 @@ impl Lane {
             kind,
             settings: settings::shard_settings(&self.config),
             read_bytes: settings::load_buffer_size(&self.config, kind),
+            skipped: services.skip_offsets().of_partition(&handle.name.to_string()),
         };
         task::spawn(load::run(
             Arc::clone(&handle),

@@ -9,14 +9,15 @@ use broker_core::coordinator::{self, CoordinatorChange, CoordinatorContexts};
 use broker_core::group::ShareStateJob;
 use broker_core::transaction::MarkerRequest;
 use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
+use metadata::config::SkipOffsets;
 use metadata::delta::Delta;
 use metadata::image::Image;
 
 use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices, Event, RemoteRuns};
+use crate::damaged_records::DamagedRecords;
 use crate::node::Node;
 use crate::share::state_client;
 use crate::storage::partition_handle::PartitionHandle;
-use crate::task;
 use crate::tiering::scan::RemoteScan;
 use crate::transactions::markers;
 
@@ -30,6 +31,15 @@ impl CoordinatorServices for NodeServices {
 
     fn scan_remote(&self, handle: Arc<PartitionHandle>, offsets: std::ops::Range<ids::Offset>) -> RemoteRuns {
         Box::new(RemoteScan::new(Arc::clone(&self.0), handle, offsets))
+    }
+
+    fn skip_offsets(&self) -> SkipOffsets {
+        // An older controller stores the value without checking it.
+        SkipOffsets::parse(&self.0.dynamic_value(&self.image(), SkipOffsets::KEY)).unwrap_or_default()
+    }
+
+    fn damaged_records(&self) -> &DamagedRecords {
+        &self.0.health.damaged_records
     }
 
     fn next_producer_id(&self) -> Option<ProducerId> {

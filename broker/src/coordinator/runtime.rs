@@ -23,11 +23,11 @@ use super::batches::BatchAccumulator;
 use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices};
 use super::settings::WriteSettings;
 use super::writes::PendingAppend;
+use crate::damaged_records::DamagedRecord;
 use crate::metrics::BrokerMetrics;
 use crate::storage::delayed_produce::DelayedProduce;
 use crate::storage::event::{AppendOptions, Event as StorageEvent};
 use crate::storage::partition_handle::PartitionHandle;
-use crate::task;
 
 /// The channel for a request's reply.
 pub type ReplySender = oneshot::Sender<Result<Reply, CoordinatorUnavailable>>;
@@ -66,7 +66,12 @@ impl CoordinatorRuntime {
     /// Handles the result of a load, a write or a marker request.
     pub fn handle_report(&mut self, now: Now, report: CoordinatorReport) {
         let effects = match report {
-            CoordinatorReport::Loaded(shard) => self.context.on_loaded(shard, now),
+            CoordinatorReport::Loaded(shard, damaged) => {
+                let owners = damaged.iter().filter_map(|record| record.owner.clone());
+                self.context.quarantine(owners.collect());
+                self.report_damage(damaged);
+                self.context.on_loaded(shard, now)
+            }
             CoordinatorReport::Written(writes, outcome) => {
                 // A committed write may start the group's next one.
                 self.context.set_batch_limit(self.batch_limit());
@@ -103,6 +108,11 @@ impl CoordinatorRuntime {
         self.prepare_step(None);
         let effects = self.context.on_topics_deleted(deleted, now);
         self.apply_effects(effects);
+    }
+
+    fn report_damage(&self, damaged: Vec<DamagedRecord>) {
+        let name = self.handle.name.to_string();
+        self.services.damaged_records().set(self.handle.id, name, damaged);
     }
 
     fn batch_limit(&self) -> BatchLimit {
@@ -145,9 +155,7 @@ impl CoordinatorRuntime {
                 }
                 Effect::Assign(job) => {
                     let coordinator = self.coordinator.clone();
-                    tokio::task::spawn_blocking(move || {
-                        coordinator.report(CoordinatorReport::Assigned(job.run()))
-                    });
+                    task::spawn_blocking(move || coordinator.report(CoordinatorReport::Assigned(job.run())));
                 }
                 Effect::ChangeShareState(job) => {
                     self.services.change_share_state(job, self.coordinator.clone())
@@ -258,5 +266,11 @@ impl CoordinatorRuntime {
             };
             task::spawn(pending.run(delayed));
         }
+    }
+}
+
+impl Drop for CoordinatorRuntime {
+    fn drop(&mut self) {
+        self.report_damage(Vec::new());
     }
 }

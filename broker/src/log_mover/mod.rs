@@ -14,7 +14,6 @@ use metadata::config::broker_value;
 use metadata::record::ConfigResource;
 use partition_log::{CopyProgress, FutureLog, LogFault};
 use tokio::sync::oneshot;
-use tokio::task::spawn_blocking;
 use tracing::{error, info, warn};
 
 use crate::node::Node;
@@ -94,15 +93,7 @@ async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce(&Node) -> T + Send + 'static,
 ) -> T {
     let node = Arc::clone(node);
-    match spawn_blocking(move || work(&node))
-        .await
-        .map_err(|error| error.try_into_panic())
-    {
-        Ok(done) => done,
-        Err(Ok(panic)) => std::panic::resume_unwind(panic),
-        // The process is exiting.
-        Err(Err(_)) => std::future::pending().await,
-    }
+    task::run_blocking(move || work(&node)).await
 }
 
 /// Restarts the moves that an earlier process, or Apache Kafka, left unfinished.

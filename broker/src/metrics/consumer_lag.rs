@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
 use super::groups::GroupCounts;
-use crate::high_watermarks::{self, HighWatermarks};
+use crate::leader_offsets::{self, Offsets};
 use crate::node::Node;
 
 /// The maximum number of series per broker.
@@ -72,7 +72,7 @@ pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
         cache.groups.collect(collected);
         if INTERVAL_MIN <= age && !cache.is_measuring {
             cache.is_measuring = true;
-            runtime.spawn(measure(node, Arc::clone(&shared)));
+            task::spawn_on(&runtime, measure(node, Arc::clone(&shared)));
         }
     });
 }
@@ -91,7 +91,7 @@ async fn measure(node: Arc<Node>, cache: Arc<Mutex<LagCache>>) {
         .flat_map(|topic| &topic.committed)
         .map(|(id, _)| *id)
         .collect();
-    let high_watermarks = high_watermarks::query(&node, &image, partitions).await;
+    let high_watermarks = leader_offsets::high_watermarks(&node, &image, partitions).await;
     let latest = Measurement::new(offsets, &high_watermarks);
     let mut cache = cache.lock();
     (cache.latest, cache.measured_at, cache.is_measuring) = (latest, Some(node.now()), false);
@@ -144,7 +144,7 @@ impl TopicOffsets {
         })
     }
 
-    fn into_series(self, high_watermarks: &HighWatermarks) -> Option<LagSeries> {
+    fn into_series(self, high_watermarks: &Offsets) -> Option<LagSeries> {
         let lag = self.committed.iter().try_fold(0_u64, |sum, (id, committed)| {
             let behind = high_watermarks.get(id)?.0.saturating_sub(committed.0);
             Some(sum.saturating_add(u64::try_from(behind).unwrap_or(0)))
@@ -158,7 +158,7 @@ impl TopicOffsets {
 }
 
 impl Measurement {
-    fn new(offsets: Vec<TopicOffsets>, high_watermarks: &HighWatermarks) -> Self {
+    fn new(offsets: Vec<TopicOffsets>, high_watermarks: &Offsets) -> Self {
         let total = offsets.len();
         let mut series: Vec<_> = offsets
             .into_iter()

@@ -13,6 +13,7 @@ use observe::{HealthSource, Metrics, NotReady};
 use parking_lot::Mutex;
 
 use super::counters::BrokerMetrics;
+use crate::damaged_records::DamagedRecords;
 use crate::storage::recovery::RecoveryProgress;
 
 /// The broker's lifecycle state.
@@ -71,6 +72,7 @@ impl HealthStatus {
 pub struct Health {
     inner: Mutex<HealthState>,
     security: OnceLock<SecurityHealth>,
+    pub damaged_records: DamagedRecords,
 }
 
 #[derive(Debug)]
@@ -101,6 +103,7 @@ impl Default for Health {
                 metadata_refusal: None,
             }),
             security: OnceLock::new(),
+            damaged_records: DamagedRecords::default(),
         }
     }
 }
@@ -273,6 +276,7 @@ impl HealthSource for BrokerMonitor {
         self.health
             .security_problem()
             .or_else(|| self.health.lease_denial())
+            .or_else(|| self.health.damaged_records.failed_partition())
             .or_else(out_of_sync)
             .map_or(Ok(()), |reason| Err(NotReady(reason)))
     }

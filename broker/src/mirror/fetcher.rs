@@ -174,7 +174,7 @@ impl Fetcher {
         };
         let (partitions, source): (Vec<_>, _) = (locating.iter().map(named).collect(), &self.mirror.source);
         // The local end is read first, so that it cannot have passed the source's.
-        let locals: Vec<_> = tokio::task::block_in_place(|| {
+        let locals: Vec<_> = task::block_in_place(|| {
             locating
                 .iter()
                 .map(|(it, _)| local_end(&self.node, &it.handle))

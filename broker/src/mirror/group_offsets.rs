@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 
 use super::queries::{self, CommittedOffsets};
 use super::state::{RunningMirror, SyncResult};
-use crate::high_watermarks::{self, HighWatermarks};
+use crate::leader_offsets::{self, Offsets};
 use crate::node::Node;
 use crate::{auto_create, errors};
 
@@ -62,7 +62,7 @@ pub(super) async fn follow(
         .flat_map(|it| it.offsets.keys().copied())
         .collect();
     let (ends, sync) = (
-        high_watermarks::query(node, &round.image, partitions).await,
+        leader_offsets::high_watermarks(node, &round.image, partitions).await,
         Mutex::new(sync),
     );
     let (groups, mut checksum): (Vec<_>, _) = (groups.into_values().collect(), DefaultHasher::new());
@@ -168,7 +168,7 @@ impl Round<'_> {
     async fn copy(
         &self,
         group: &SourceGroup,
-        ends: &HighWatermarks,
+        ends: &Offsets,
         sync: &Mutex<&mut OffsetSync>,
     ) -> Result<bool, String> {
         let local = self.local_offsets(&group.id).await?;

@@ -10,12 +10,11 @@ use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 use metadata::mirror::{MirrorAction, StopCause};
 use mirror::MirrorPartition;
-use tokio::task::JoinSet;
+use task::OwnedTask;
 use tracing::{debug, error};
 
 use super::state::{LedPartition, RunningMirror};
 use super::{fetcher, topics};
-use crate::critical_task;
 use crate::node::Node;
 
 const TICK: Duration = Duration::from_millis(100);
@@ -34,7 +33,7 @@ pub(super) async fn run(node: Arc<Node>, mirror: Arc<RunningMirror>) {
 }
 
 async fn follow_leaders(node: &Arc<Node>, mirror: &Arc<RunningMirror>) {
-    let mut fetchers: BTreeMap<BrokerId, JoinSet<()>> = BTreeMap::new();
+    let mut fetchers: BTreeMap<BrokerId, OwnedTask> = BTreeMap::new();
     let mut complete_at = None;
     loop {
         let image = Arc::clone(&node.published.load().image);
@@ -51,12 +50,11 @@ async fn follow_leaders(node: &Arc<Node>, mirror: &Arc<RunningMirror>) {
         fetchers.retain(|broker, _| leaders.contains(broker));
         for broker in leaders {
             fetchers.entry(broker).or_insert_with(|| {
-                let mut task = JoinSet::new();
-                task.spawn(critical_task::guard(
-                    "a mirror's fetcher",
-                    fetcher::run(Arc::clone(node), Arc::clone(mirror), broker),
-                ));
-                task
+                OwnedTask(task::spawn(fetcher::run(
+                    Arc::clone(node),
+                    Arc::clone(mirror),
+                    broker,
+                )))
             });
         }
         tokio::time::sleep(TICK).await;

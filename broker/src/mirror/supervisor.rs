@@ -5,18 +5,16 @@ use std::sync::Arc;
 
 use ids::MetadataOffset;
 use metadata::mirror::MirrorState;
-use tokio::task::JoinSet;
+use task::OwnedTask;
 use tracing::info;
 
 use super::state::RunningMirror;
 use super::{router, sync};
-use crate::critical_task;
 use crate::node::Node;
 
 /// Runs until it is cancelled.
 pub async fn run(node: Arc<Node>) {
-    // Dropping a set cancels its tasks.
-    let mut tasks: BTreeMap<String, JoinSet<()>> = BTreeMap::new();
+    let mut tasks: BTreeMap<String, [OwnedTask; 2]> = BTreeMap::new();
     let mut seen = MetadataOffset(0);
     loop {
         node.wait_for_next_image(seen).await;
@@ -36,15 +34,9 @@ pub async fn run(node: Arc<Node>) {
     }
 }
 
-fn start(node: &Arc<Node>, mirror: &Arc<RunningMirror>) -> JoinSet<()> {
-    let mut tasks = JoinSet::new();
-    tasks.spawn(critical_task::guard(
-        "a mirror's router",
-        router::run(Arc::clone(node), Arc::clone(mirror)),
-    ));
-    tasks.spawn(critical_task::guard(
-        "a mirror's sync",
-        sync::run(Arc::clone(node), Arc::clone(mirror)),
-    ));
-    tasks
+fn start(node: &Arc<Node>, mirror: &Arc<RunningMirror>) -> [OwnedTask; 2] {
+    [
+        OwnedTask(task::spawn(router::run(Arc::clone(node), Arc::clone(mirror)))),
+        OwnedTask(task::spawn(sync::run(Arc::clone(node), Arc::clone(mirror)))),
+    ]
 }

@@ -4,10 +4,10 @@
 
 use std::io::{self, IoSlice};
 
-use super::page_cache::{is_cold, prefetch};
 use super::response::ResponsePart;
 use super::tls_stream::{CHUNK_MAX, TlsConnection, with_scratch_buffer};
 use super::write_timeout::WriteTimeout;
+use crate::disk_read;
 
 /// Sends all parts, like [`super::writer::send`].
 pub async fn send(
@@ -15,18 +15,11 @@ pub async fn send(
     parts: &[ResponsePart],
     timeout: WriteTimeout<'_>,
 ) -> io::Result<()> {
-    for part in parts {
-        if let ResponsePart::File(slice) = part
-            && 0 < slice.size
-            && is_cold(slice)
-        {
-            prefetch(slice).await?;
-        }
-    }
     let mut next = Cursor::default();
     while next.part < parts.len() || tls_conn.has_pending_writes() {
         if !tls_conn.has_pending_writes() {
-            next = with_scratch_buffer(|scratch| encrypt_chunk(tls_conn, parts, next, scratch))?;
+            let encrypt = || with_scratch_buffer(|scratch| encrypt_chunk(tls_conn, parts, next, scratch));
+            next = disk_read::run(encrypt).await?;
         }
         timeout.run(tls_conn.send()).await?;
     }
@@ -41,7 +34,7 @@ struct Cursor {
     offset: usize,
 }
 
-/// Encrypts the next chunk and returns the position after it.
+/// Encrypts the next chunk and returns the position after it. Nothing is encrypted if a read fails.
 fn encrypt_chunk(
     tls_conn: &mut TlsConnection,
     parts: &[ResponsePart],

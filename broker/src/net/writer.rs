@@ -11,12 +11,13 @@ use tokio::io::Interest;
 use tokio::net::TcpStream;
 
 use super::memory_pool::MemoryPool;
-use super::page_cache::{is_cold, prefetch, read_if_cached};
+use super::page_cache::{is_cached, read_if_cached};
 use super::response::{FileSlice, Response, ResponsePart};
 use super::socket::Socket;
 use super::tls_stream::{CHUNK_MAX, with_scratch_buffer};
 use super::tls_writer;
 use super::write_timeout::WriteTimeout;
+use crate::disk_read;
 
 /// The maximum number of parts in one vectored write.
 const VECTORED_PARTS_MAX: usize = 64;
@@ -137,6 +138,17 @@ impl TimedWriter<'_> {
             .run(self.stream.async_io(Interest::WRITABLE, send))
             .await
     }
+
+    /// Like [`Self::write_with`], for a `send` that may wait for the disk. That time does not count against the peer.
+    async fn write_from_disk<T>(self, mut send: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+        loop {
+            self.timeout.run(self.stream.writable()).await?;
+            match disk_read::blocking(|| self.stream.try_io(Interest::WRITABLE, &mut send)).await {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                sent => return sent,
+            }
+        }
+    }
 }
 
 async fn send_bytes(writer: TimedWriter<'_>, parts: &[ResponsePart], flags: SendFlags) -> io::Result<()> {
@@ -167,23 +179,23 @@ async fn send_slice(writer: TimedWriter<'_>, slice: &FileSlice) -> io::Result<()
     if slice.size == 0 {
         return Ok(());
     }
-    if is_cold(slice) {
-        prefetch(slice).await?;
-    }
-    if slice.file.as_fd().is_none() {
+    let Some(file) = slice.file.as_fd() else {
         return send_copied(writer, slice).await;
-    }
+    };
+    let is_cached = is_cached(slice);
     let mut at = slice.position;
     let end = slice.position + slice.size as u64;
     while at < end {
         let size = usize::try_from(end - at).unwrap_or(usize::MAX);
-        let sent = writer
-            .write_with(|| {
-                let file = slice.file.as_fd().ok_or(io::ErrorKind::Unsupported)?;
-                let mut from = at;
-                rustix::fs::sendfile(writer.stream, file, Some(&mut from), size).map_err(io::Error::from)
-            })
-            .await?;
+        let send = || {
+            let mut from = at;
+            rustix::fs::sendfile(writer.stream, file, Some(&mut from), size).map_err(io::Error::from)
+        };
+        let sent = if is_cached {
+            writer.write_with(send).await?
+        } else {
+            writer.write_from_disk(send).await?
+        };
         if sent == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }

@@ -23,6 +23,7 @@ use ids::{BrokerEpoch, BrokerId, MetadataOffset, Moment};
 use metadata::config::{BrokerSettings, NodeConfig};
 use metadata::image::Image;
 use metadata::reassignment_keys;
+use metadata::record::ConfigResource;
 use metadata::record::Endpoint;
 use net::NodeSecurity;
 use parking_lot::Mutex;
@@ -146,6 +147,15 @@ pub struct NodeParts {
 }
 
 impl Node {
+    /// Returns the value of a broker key that can change at run time.
+    pub fn dynamic_value(&self, image: &Image, key: &str) -> String {
+        let resources = [ConfigResource::Broker(self.id), ConfigResource::ClusterDefault];
+        match resources.iter().find_map(|resource| image.config(resource, key)) {
+            Some(value) => value.trim().to_owned(),
+            None => self.config.value(key).text().unwrap_or_default(),
+        }
+    }
+
     /// Creates a node with an empty metadata image.
     pub fn new(parts: NodeParts) -> Arc<Node> {
         let cluster_id: Arc<str> = parts.cluster_id.into();

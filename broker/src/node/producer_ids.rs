@@ -14,7 +14,6 @@ use tracing::warn;
 
 use crate::controller_client::ControllerClient;
 use crate::controller_client::forwarding;
-use crate::task;
 
 const ALLOCATE_TIMEOUT: Duration = Duration::from_secs(10);
 

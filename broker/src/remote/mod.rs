@@ -22,7 +22,6 @@ use tracing::error;
 
 use self::client::StoreClient;
 use self::limits::Limits;
-use crate::critical_task;
 use crate::metrics::RemoteCounter;
 use crate::storage::partition_handle::PartitionHandle;
 
@@ -94,8 +93,9 @@ impl RemoteStorage {
     }
 
     /// Runs a task on the store's threads.
-    pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
-        self.runtime.spawn(critical_task::guard("tiered storage", task))
+    #[track_caller]
+    pub fn start_task(&self, task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
+        task::spawn_on(&self.runtime, task)
     }
 
     /// Uses the cache for one partition, and starts the downloads that this has queued.
@@ -107,7 +107,7 @@ impl RemoteStorage {
         let mut cache = self.cache.lock();
         let result = lookup(&mut cache);
         for download in cache.take_downloads() {
-            self.spawn(Arc::clone(self).download(Arc::clone(partition), download));
+            self.start_task(Arc::clone(self).download(Arc::clone(partition), download));
         }
         result
     }

@@ -10,7 +10,6 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::fetcher;
 use super::fetcher_command::FetcherCommand;
-use crate::critical_task;
 use crate::node::Node;
 
 /// Routes commands until the node stops.
@@ -34,7 +33,7 @@ pub async fn run(node: Arc<Node>, mut commands: UnboundedReceiver<FetcherCommand
             followed.insert(partition, leader);
             let task = leaders.entry(leader).or_insert_with(|| {
                 let (sender, commands) = unbounded_channel();
-                critical_task::spawn("fetcher", fetcher::run(Arc::clone(&node), leader, commands));
+                task::spawn(fetcher::run(Arc::clone(&node), leader, commands));
                 sender
             });
             let _ = task.send(command);

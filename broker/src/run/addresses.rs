@@ -62,10 +62,10 @@ pub fn local_hostname(settings: &BrokerSettings) -> impl Future<Output = Option<
         .listeners
         .iter()
         .any(is_unnamed)
-        .then(|| tokio::task::spawn_blocking(net::canonical_hostname));
+        .then(|| task::run_blocking(net::canonical_hostname));
     let lookup = lookup.map(|name| tokio::time::timeout(RESOLVE_TIMEOUT, name));
     async move {
-        if let Ok(Ok(name)) = lookup?.await {
+        if let Ok(name) = lookup?.await {
             return Some(name);
         }
         let name = rustix::system::uname().nodename().to_string_lossy().into_owned();

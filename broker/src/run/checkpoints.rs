@@ -8,7 +8,7 @@ use std::time::Duration;
 use ids::Moment;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
-use tracing::{error, warn};
+use tracing::warn;
 
 use crate::storage::dirs::{CheckpointOffsets, LogDirs};
 use crate::storage::event::{Event, LaneHandle};
@@ -37,14 +37,11 @@ pub async fn checkpoint_high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<LogDir
         tokio::time::sleep(interval).await;
         if dirs.now().since(last_full) < FULL_HIGH_WATERMARKS_INTERVAL {
             let changed = collect_offsets(&lanes, Event::CollectChangedCheckpoints).await;
-            write_checkpoint("watermarks", &dirs, move |dirs| {
-                dirs.update_high_watermarks(&changed)
-            })
-            .await;
+            write_checkpoint(&dirs, move |dirs| dirs.update_high_watermarks(&changed)).await;
         } else {
             last_full = dirs.now();
             let all = collect_offsets(&lanes, Event::CollectCheckpoints).await;
-            write_checkpoint("watermarks", &dirs, move |dirs| dirs.write_high_watermarks(&all)).await;
+            write_checkpoint(&dirs, move |dirs| dirs.write_high_watermarks(&all)).await;
         }
     }
 }
@@ -60,10 +57,7 @@ pub async fn checkpoint_recovery_points(lanes: Vec<LaneHandle>, dirs: Arc<LogDir
         )
         .await;
         let offsets = collect_offsets(&lanes, Event::CollectCheckpoints).await;
-        write_checkpoint("recovery points", &dirs, move |dirs| {
-            dirs.write_recovery_checkpoints(&offsets)
-        })
-        .await;
+        write_checkpoint(&dirs, move |dirs| dirs.write_recovery_checkpoints(&offsets)).await;
     }
 }
 
@@ -82,16 +76,12 @@ async fn collect_offsets(
 }
 
 async fn write_checkpoint(
-    operation: &'static str,
     dirs: &Arc<LogDirs>,
     write: impl FnOnce(&LogDirs) -> Result<(), partition_log::LogFault> + Send + 'static,
 ) {
     let dirs = Arc::clone(dirs);
-    match tokio::task::spawn_blocking(move || write(&dirs)).await {
-        // Disk errors are reported where they occur.
-        Ok(_) => {}
-        Err(error) => error!(what = operation, %error, "cannot write a checkpoint"),
-    }
+    // Disk errors are reported where they occur.
+    let _ = task::run_blocking(move || write(&dirs)).await;
 }
 
 /// Triggers retention on the lanes until the node stops. Runs immediately when a disk fills, because retention may free
@@ -156,19 +146,13 @@ pub async fn run_deletions(
             continue;
         }
         let dirs = Arc::clone(&dirs);
-        let remaining = tokio::task::spawn_blocking(move || {
+        let remaining = task::run_blocking(move || {
             let due = due.into_iter().map(|(_, deletion)| deletion);
             due.filter_map(|deletion| remove(&dirs, deletion))
                 .collect::<Vec<_>>()
         });
         let retry_at = now.after(REMOVE_RETRY_BACKOFF);
-        pending.extend(
-            remaining
-                .await
-                .unwrap_or_default()
-                .into_iter()
-                .map(|deletion| (retry_at, deletion)),
-        );
+        pending.extend(remaining.await.into_iter().map(|deletion| (retry_at, deletion)));
     }
 }
 

@@ -23,9 +23,7 @@ pub async fn watch(dirs: Arc<LogDirs>, lifecycle_tx: UnboundedSender<LifecycleIn
             false => tokio::time::sleep(POLL_INTERVAL).await,
         }
         let dirs_ref = Arc::clone(&dirs);
-        let Ok(full) = tokio::task::spawn_blocking(move || dirs_ref.full_dirs()).await else {
-            return;
-        };
+        let full = task::run_blocking(move || dirs_ref.full_dirs()).await;
         if full != known {
             known.clone_from(&full);
             if lifecycle_tx.send(LifecycleInput::DirectoriesFull(full)).is_err() {

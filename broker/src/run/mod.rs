@@ -33,7 +33,6 @@ use crate::metrics::{BrokerMonitor, register_gauges};
 use crate::node::{Node, NodeParts};
 use crate::remote::RemoteStorage;
 use crate::storage::dirs::{self, LogDirs, LogDirsError};
-use crate::task;
 
 /// Runs a broker until it is asked to stop.
 pub fn run(config: NodeConfig) -> ExitReason {

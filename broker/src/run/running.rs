@@ -28,8 +28,7 @@ use crate::node::Node;
 use crate::node::stop::StopReason;
 use crate::storage::dirs::LogLoading;
 use crate::storage::event::{Event, LaneHandle};
-use crate::task;
-use crate::{coordinator, critical_task, replication};
+use crate::{coordinator, replication};
 
 /// The time allowed for the last responses. Delayed requests already completed when leadership moved.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
@@ -76,18 +75,9 @@ impl RunningBroker {
         start::witness_task(&node, &lifecycle_tx);
         let housekeeping = start::housekeeping(&node, &lanes, removals);
         start::log_dir_watcher(&node, &lanes, &lifecycle_tx);
-        critical_task::spawn(
-            "ISR proposals",
-            replication::alter_partition::run(Arc::clone(&node), submitted),
-        );
-        critical_task::spawn(
-            "coordinator leadership",
-            coordinator::metadata_listener::run(Arc::clone(&node)),
-        );
-        critical_task::spawn(
-            "fetchers",
-            replication::fetcher_pool::run(Arc::clone(&node), commands),
-        );
+        task::spawn(replication::alter_partition::run(Arc::clone(&node), submitted));
+        task::spawn(coordinator::metadata_listener::run(Arc::clone(&node)));
+        task::spawn(replication::fetcher_pool::run(Arc::clone(&node), commands));
         Ok(RunningBroker {
             node,
             security,
@@ -222,7 +212,7 @@ impl RunningBroker {
             self.incarnation,
             dirs.clean_shutdown_marker(),
         );
-        let written = tokio::task::spawn_blocking(move || {
+        let written = task::run_blocking(move || {
             // If not all logs were opened, the lanes' offsets would overwrite the checkpoints of the rest.
             let written = match loading {
                 LogLoading::Finished => dirs
@@ -233,10 +223,8 @@ impl RunningBroker {
             // A directory with a failed write is not marked clean; the others are.
             written.and(marker.map_or(Ok(()), |marker| dirs.mark_clean_shutdown(&marker, loading)))
         });
-        match written.await {
-            Ok(Ok(())) => {}
-            Ok(Err(fault)) => error!(%fault, "cannot record a clean shutdown"),
-            Err(error) => error!(%error, "cannot record a clean shutdown"),
+        if let Err(fault) = written.await {
+            error!(%fault, "cannot record a clean shutdown");
         }
         // Measure from the shutdown request, which is the time that the operator waited.
         let now = self.node.clock.now();

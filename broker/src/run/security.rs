@@ -14,8 +14,6 @@ use sasl::FetchFn;
 use tls::Tls;
 use tracing::warn;
 
-use crate::task;
-
 /// Warns if brokers connect to each other anonymously and anonymous clients may not replicate. It is not an error,
 /// because an ACL may allow it and a single broker does not replicate.
 pub fn warn_if_brokers_anonymous(settings: &BrokerSettings) {

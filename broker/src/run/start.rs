@@ -27,8 +27,7 @@ use crate::storage::lane;
 use crate::storage::shared::{LaneContext, PendingDeletion};
 use crate::storage::stall_watchdog::StallWatchdog;
 use crate::storage::sync::SyncThreads;
-use crate::task;
-use crate::{cleaner, critical_task, log_mover, tiering};
+use crate::{cleaner, log_mover, tiering};
 
 /// The maximum number of lanes. More threads would only contend for the disk.
 const LANES_MAX: usize = 8;
@@ -97,7 +96,7 @@ pub fn session(
     let lifecycle = BrokerLifecycle::new(timing, node.now());
     let session = LifecycleManager::new(Arc::clone(node), lifecycle, incarnation, status);
     session.forward_inputs(lifecycle_rx);
-    critical_task::spawn("session", session.run());
+    task::spawn(session.run());
     task::spawn(rollback::offer_while_without_session(Arc::clone(node)));
     incarnation
 }
@@ -119,10 +118,7 @@ pub fn metadata_loader(
     };
     let loader = MetadataLoader::new(Some(node.known_cluster_id()), count, idle, node.now())
         .with_incarnation(node.id, incarnation);
-    critical_task::spawn(
-        "metadata",
-        MetadataStream::new(Arc::clone(node), loader, lanes.to_vec(), lifecycle_tx.clone()).run(),
-    );
+    task::spawn(MetadataStream::new(Arc::clone(node), loader, lanes.to_vec(), lifecycle_tx.clone()).run());
 }
 
 /// Starts probing the neighbours, and passes the witness reports to the lifecycle manager.
@@ -136,7 +132,7 @@ pub fn witness_task(node: &Arc<Node>, lifecycle_tx: &UnboundedSender<LifecycleIn
         }))
     };
     if node.settings.is_witness {
-        critical_task::spawn("witness", witness::run(Arc::clone(node), report));
+        task::spawn(witness::run(Arc::clone(node), report));
     }
 }
 
@@ -155,14 +151,8 @@ pub fn housekeeping(
     vec![
         task::spawn(high_watermarks),
         task::spawn(recovery),
-        tokio::spawn(critical_task::guard(
-            "tiered storage",
-            tiering::supervisor::run(Arc::clone(node)),
-        )),
-        tokio::spawn(critical_task::guard(
-            "mirrors",
-            crate::mirror::supervisor::run(Arc::clone(node)),
-        )),
+        task::spawn(tiering::supervisor::run(Arc::clone(node))),
+        task::spawn(crate::mirror::supervisor::run(Arc::clone(node))),
         task::spawn(cleaner::run(Arc::clone(node), lanes.clone())),
         task::spawn(log_mover::run(Arc::clone(node))),
         task::spawn(log_mover::directory_assignment::run(Arc::clone(node))),

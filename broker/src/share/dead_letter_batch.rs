@@ -29,18 +29,26 @@ const ONE_BATCH: ListLimits = ListLimits {
 pub struct Letter {
     /// Covers one offset.
     pub source: DeadLetters,
+    /// False if compaction has removed the offset. A member can reject such an offset along with its neighbours.
+    pub is_sent: bool,
     pub key: Option<Vec<u8>>,
     pub value: Option<Vec<u8>>,
 }
 
-/// Returns one letter without key and value for each offset.
-pub fn split(due: &[DeadLetters]) -> Vec<Letter> {
+impl Letter {
+    fn offset(&self) -> Offset {
+        self.source.offsets.start
+    }
+}
+
+fn split(due: &[DeadLetters]) -> Vec<Letter> {
     let letters = due.iter().flat_map(|letters| {
         (letters.offsets.start.0..letters.offsets.end.0).map(|offset| Letter {
             source: DeadLetters {
                 offsets: Offset(offset)..Offset(offset + 1),
                 ..letters.clone()
             },
+            is_sent: true,
             key: None,
             value: None,
         })
@@ -48,58 +56,82 @@ pub fn split(due: &[DeadLetters]) -> Vec<Letter> {
     letters.collect()
 }
 
-/// Copies keys and values from the log, and drops the letters that do not fit into one batch. A record that the log no
-/// longer has, or that cannot be decoded, gets a letter without them.
+/// Returns the first letters of these offsets, as many as fit into one batch. `list_from` returns `None` for a record that
+/// is deleted or corrupt, whose letter then has no key and value.
 ///
 /// # Errors
 /// The log cannot be read.
-pub fn copy_records(
-    list_from: impl Fn(Offset, ListLimits) -> Result<BatchList, String>,
-    letters: &mut Vec<Letter>,
-) -> Result<(), String> {
-    let (mut done, mut copied_bytes) = (0, 0);
-    while done < letters.len() && copied_bytes < COPIED_BYTES_MAX {
-        let (batch, mut end) = read_batch(&list_from(letters[done].source.offsets.start, ONE_BATCH)?)?;
-        if let Some(batch) = &batch
-            && let Ok(mut records) = batch.stream(DECODED_BYTES_MAX)
-        {
-            while let Some(Ok(record)) = records.next_record() {
-                let offset = Offset(batch.header.base_offset + i64::from(record.offset_delta));
-                if COPIED_BYTES_MAX <= copied_bytes {
-                    end = offset;
-                    break;
-                }
-                if let Ok(index) = letters.binary_search_by_key(&offset, |letter| letter.source.offsets.start)
-                {
-                    copied_bytes += record
-                        .key
-                        .iter()
-                        .chain(&record.value)
-                        .map(|bytes| bytes.len())
-                        .sum::<usize>();
-                    (letters[index].key, letters[index].value) =
-                        (record.key.map(Vec::from), record.value.map(Vec::from));
-                }
-            }
+pub fn read_letters(
+    list_from: impl Fn(Offset, ListLimits) -> Result<Option<BatchList>, String>,
+    due: &[DeadLetters],
+    copies_records: bool,
+) -> Result<Vec<Letter>, String> {
+    let mut letters = split(due);
+    let mut bytes_left = COPIED_BYTES_MAX;
+    let mut done = 0;
+    while done < letters.len() && 0 < bytes_left {
+        let rest = &mut letters[done..];
+        let Some(list) = list_from(rest[0].offset(), ONE_BATCH)? else {
+            done += 1;
+            continue;
+        };
+        let covered = rest.partition_point(|letter| letter.offset() < list.end).max(1);
+        let covered = &mut rest[..covered];
+        let has_all_offsets = list.batches.first().is_some_and(|batch| {
+            batch.offsets().start <= covered[0].offset()
+                && batch.header.last_offset_delta < batch.header.record_count
+        });
+        if copies_records || !has_all_offsets {
+            done += fill(covered, &list, copies_records, &mut bytes_left)?;
+        } else {
+            done += covered.len();
         }
-        done = letters
-            .partition_point(|letter| letter.source.offsets.start < end)
-            .max(done + 1);
     }
     letters.truncate(done);
-    Ok(())
+    Ok(letters)
 }
 
-/// Returns the batch of a list, and the offset after it.
-fn read_batch(list: &BatchList) -> Result<(Option<Batch>, Offset), String> {
-    let bytes = list
-        .slice(ListedBatch::has_user_records)
-        .map(|slice| slice.read())
-        .transpose();
-    let batch = bytes
-        .map_err(|error| error.to_string())?
-        .and_then(|bytes| Batch::parse(&bytes.into()).ok());
-    Ok((batch.filter(|batch| batch.check().is_ok()), list.end))
+/// Looks the letters up in the batch of a list, until `bytes_left` are copied. Returns how many are done.
+fn fill(
+    letters: &mut [Letter],
+    list: &BatchList,
+    copies_records: bool,
+    bytes_left: &mut usize,
+) -> Result<usize, String> {
+    let Some(slice) = list.slice(ListedBatch::has_user_records) else {
+        letters.iter_mut().for_each(|letter| letter.is_sent = false);
+        return Ok(letters.len());
+    };
+    let bytes = slice.read().map_err(|error| error.to_string())?;
+    let batch = Batch::parse(&bytes.into())
+        .ok()
+        .filter(|batch| batch.check().is_ok());
+    let Some(Ok(mut records)) = batch.as_ref().map(|batch| batch.stream(DECODED_BYTES_MAX)) else {
+        return Ok(letters.len());
+    };
+    letters.iter_mut().for_each(|letter| letter.is_sent = false);
+    while let Some(Ok(record)) = records.next_record() {
+        let offset = Offset(slice.base_offset.0 + i64::from(record.offset_delta));
+        let Ok(index) = letters.binary_search_by_key(&offset, Letter::offset) else {
+            continue;
+        };
+        letters[index].is_sent = true;
+        if copies_records {
+            letters[index].key = record.key.map(Vec::from);
+            letters[index].value = record.value.map(Vec::from);
+            let size_bytes = record
+                .key
+                .iter()
+                .chain(&record.value)
+                .map(|bytes| bytes.len())
+                .sum();
+            *bytes_left = bytes_left.saturating_sub(size_bytes);
+        }
+        if *bytes_left == 0 {
+            return Ok(index + 1);
+        }
+    }
+    Ok(letters.len())
 }
 
 /// A call that appends a batch to a partition of a dead-letter topic.
@@ -118,7 +150,7 @@ impl DeadLetterBatch {
     ) -> Self {
         let mut builder = BatchBuilder::new(Codec::None);
         let partition = source.partition.to_string();
-        for letter in letters {
+        for letter in letters.iter().filter(|letter| letter.is_sent) {
             let (offset, count) = (
                 letter.source.offsets.start.0.to_string(),
                 letter.source.delivery_count.to_string(),

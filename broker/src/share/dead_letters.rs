@@ -79,28 +79,10 @@ async fn attempt(
     else {
         return Ok(due.to_vec());
     };
-    let (address, destination) = find_destination(node, &image, &config.topic, handle.key.partition.index)?;
-    let mut letters = dead_letter_batch::split(due);
-    if config.copies_records {
-        let (node, replica) = (Arc::clone(node), Arc::clone(&handle.replica));
-        let list_from = move |offset, limits| {
-            let log = TieredLog {
-                node: &node,
-                handle: &replica,
-            };
-            match log.list_batches(offset..replica.log.bounds().log_end, limits) {
-                Ok(Some(listed)) => Ok(listed.list),
-                Ok(None) => Err("waiting for the object store".to_owned()),
-                Err(code) => Err(format!("reading the records fails with {code}")),
-            }
-        };
-        let copy = move || dead_letter_batch::copy_records(list_from, &mut letters).map(|()| letters);
-        let copied = tokio::task::spawn_blocking(copy)
-            .await
-            .unwrap_or_else(|error| Err(error.to_string()));
-        letters = copied.map_err(Failure::Retriable)?;
-    }
-    loop {
+    let source_index = handle.key.partition.index;
+    let (address, destination) = find_destination(node, &image, &config.topic, source_index).await?;
+    let mut letters = read_letters(node, handle, due, config.copies_records).await?;
+    while letters.iter().any(|letter| letter.is_sent) {
         let source = (&handle.key.group, &handle.replica.name);
         let batch = DeadLetterBatch::new(destination.clone(), source, &letters, node.clock.wall().0);
         let has_left = |image: &Image| leader_address(node, image, &destination).as_ref() != Some(&address);
@@ -116,6 +98,14 @@ async fn attempt(
                     "{destination} rejects them with {code}; check its max.message.bytes, and that it is not compacted"
                 )));
             }
+            ErrorCode::POLICY_VIOLATION
+            | ErrorCode::INVALID_TIMESTAMP
+            | ErrorCode::INVALID_TOPIC_EXCEPTION
+            | ErrorCode::TOPIC_AUTHORIZATION_FAILED => {
+                return Err(Failure::Misconfigured(format!(
+                    "{destination} rejects them with {code}; check that brokers may write to it, and that no mirror owns it"
+                )));
+            }
             _ => {
                 return Err(Failure::Retriable(format!(
                     "{destination} responds with {code}; run `millrace status`"
@@ -123,44 +113,73 @@ async fn attempt(
             }
         }
     }
-    node.metrics.share.dead_letters.inc_by(letters.len() as u64);
+    let sent = letters.iter().filter(|letter| letter.is_sent).count();
+    node.metrics.share.dead_letters.inc_by(sent as u64);
     Ok(letters.into_iter().map(|letter| letter.source).collect())
+}
+
+async fn read_letters(
+    node: &Arc<Node>,
+    handle: &SharePartitionHandle,
+    due: &[DeadLetters],
+    copies_records: bool,
+) -> Result<Vec<Letter>, Failure> {
+    let (node, replica) = (Arc::clone(node), Arc::clone(&handle.replica));
+    let list_from = move |offset, limits| {
+        let log = TieredLog {
+            node: &node,
+            handle: &replica,
+        };
+        let listed = log.list_batches(offset..replica.log.bounds().log_end, limits);
+        match listed {
+            _ if offset < replica.log.bounds().log_start => Ok(None),
+            Ok(Some(listed)) => Ok(Some(listed.list)),
+            Ok(None) => Err("waiting for the object store".to_owned()),
+            Err(ErrorCode::CORRUPT_MESSAGE) => Ok(None),
+            Err(code) => Err(format!("reading the records fails with {code}")),
+        }
+    };
+    let due = due.to_vec();
+    let read = task::run_blocking(move || dead_letter_batch::read_letters(list_from, &due, copies_records));
+    read.await.map_err(Failure::Retriable)
 }
 
 /// Halves a batch, or removes the key and value of its only letter. Returns false if nothing is left to remove.
 fn shrink(letters: &mut Vec<Letter>) -> bool {
     if let [only] = letters.as_mut_slice() {
-        return only.value.take().or_else(|| only.key.take()).is_some();
+        // A key without its value would look like the copy of a tombstone.
+        return only.key.take().or(only.value.take()).is_some();
     }
     letters.truncate(letters.len() / 2);
     true
 }
 
-fn find_destination(
+async fn find_destination(
     node: &Arc<Node>,
     image: &Image,
     name: &str,
     source: PartitionIndex,
 ) -> Result<(BrokerAddress, TopicPartition), Failure> {
-    let prefix = broker_value(node, image, "errors.deadletterqueue.topic.name.prefix");
+    let prefix = node.dynamic_value(image, "errors.deadletterqueue.topic.name.prefix");
     if name.starts_with("__") || !name.starts_with(&prefix) {
         return Err(Failure::Misconfigured(format!(
             "the name {name:?} must start with {prefix:?} (errors.deadletterqueue.topic.name.prefix), and not with \"__\""
         )));
     }
     let Some(topic) = image.topic_by_name(name) else {
-        if !broker_value(node, image, "errors.deadletterqueue.auto.create.topics.enable")
+        if !node
+            .dynamic_value(image, "errors.deadletterqueue.auto.create.topics.enable")
             .eq_ignore_ascii_case("true")
         {
             return Err(Failure::Misconfigured(format!(
                 "the topic {name:?} does not exist; create it with {ENABLE_KEY}=true"
             )));
         }
-        auto_create::create_configured_topic(
-            node,
-            name,
-            &[(ENABLE_KEY, "true"), ("message.timestamp.type", "CreateTime")],
-        );
+        let configs = [(ENABLE_KEY, "true"), ("message.timestamp.type", "CreateTime")];
+        let created = auto_create::create_configured_topic(node, name, &configs).await;
+        created.map_err(|reason| {
+            Failure::Misconfigured(format!("cannot create the topic {name:?}: {reason}"))
+        })?;
         return Err(Failure::Retriable(format!("the topic {name:?} is being created")));
     };
     if !is_dead_letter_topic(image, name) {
@@ -187,13 +206,4 @@ fn leader_address(node: &Node, image: &Image, partition: &TopicPartition) -> Opt
         .partitions
         .get(&PartitionIndex(partition.partition))?;
     BrokerAddress::from_image(image, state.leader?, &node.settings.inter_broker_listener)
-}
-
-/// Returns the value of a broker key that can change at run time.
-fn broker_value(node: &Node, image: &Image, key: &str) -> String {
-    let resources = [ConfigResource::Broker(node.id), ConfigResource::ClusterDefault];
-    match resources.iter().find_map(|resource| image.config(resource, key)) {
-        Some(value) => value.trim().to_owned(),
-        None => node.config.value(key).text().unwrap_or_default(),
-    }
 }

@@ -8,7 +8,8 @@ use broker_core::coordinator;
 use broker_core::fetch::FetchIsolation;
 use broker_core::replica::ServingState;
 use broker_core::share::{
-    DeadLetters, OffsetReset, Operation, Refusal, Reply, ShareConfig, SharePartition, StoredState,
+    DeadLetters, EpochStarts, OffsetReset, Operation, Refusal, Reply, ShareConfig, SharePartition,
+    StoredState,
 };
 use futures::future::{BoxFuture, FutureExt};
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
@@ -22,7 +23,6 @@ use crate::errors;
 use crate::node::Node;
 use crate::storage::delayed_fetch::FetchWatcher;
 use crate::storage::partition_handle::PartitionHandle;
-use crate::task;
 use crate::tiering::reads::TieredLog;
 
 /// The delay before a failed load is reported, because clients retry without a backoff.
@@ -152,8 +152,8 @@ async fn finish<T>(slot: &mut Option<BoxFuture<'_, T>>) -> T {
 }
 
 async fn load(node: &Arc<Node>, handle: &SharePartitionHandle) -> Result<SharePartition, ErrorCode> {
-    let reply =
-        state_client::call_until_decided(node, &handle.key, Operation::Read(handle.leader_epoch)).await;
+    let read = Operation::Read(handle.leader_epoch, epoch_starts(handle));
+    let reply = state_client::call_until_decided(node, &handle.key, read).await;
     let config = ShareConfig::resolve(
         &node.published.load().image,
         node.share.defaults,
@@ -171,6 +171,11 @@ async fn load(node: &Arc<Node>, handle: &SharePartitionHandle) -> Result<SharePa
         tokio::time::sleep(LOAD_ERROR_BACKOFF).await;
     }
     loaded
+}
+
+fn epoch_starts(handle: &SharePartitionHandle) -> EpochStarts {
+    let epochs = handle.replica.log.epochs();
+    EpochStarts::new(epochs.entries().iter().map(|entry| (entry.epoch, entry.start)))
 }
 
 async fn start_offset(
@@ -200,7 +205,9 @@ async fn start_offset(
                 .wall()
                 .0
                 .saturating_sub(age.as_millis().try_into().unwrap_or(i64::MAX));
-            let found = log.offset_for_timestamp(since_ms.max(0), bounds.high_watermark);
+            let log = log.clone();
+            let search = move || log.offset_for_timestamp(since_ms.max(0), bounds.high_watermark);
+            let found = task::run_blocking(search).await;
             let found = found.map_err(|fault| errors::code_for_fault(&fault))?;
             let remote = TieredLog {
                 node,

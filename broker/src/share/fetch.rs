@@ -1,6 +1,7 @@
 //! Acquires the records of a ShareFetch, and waits until there are some (H-3, H-11).
 //!
-//! This module reads batch headers only. The records go from the segment file to the socket.
+//! This module reads batch headers only. The records go from the segment file to the socket. Under a share partition's
+//! lock it reads only the page cache.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,9 +18,9 @@ use wire::ErrorCode;
 
 use super::driver;
 use super::handle::{Inactive, Session, SharePartitionHandle};
-use crate::errors;
 use crate::node::Node;
 use crate::tiering::reads::{TieredList, TieredLog};
+use crate::{disk_read, errors};
 
 /// How long a fetch waits for a share partition's load, lease or download, even if its own wait is shorter. A client that polls
 /// without waiting would otherwise never get a record from a slow cluster.
@@ -51,8 +52,19 @@ enum Attempt {
     Acquired(Delivery),
     /// The listed batches had nothing to deliver, but later ones may.
     Skipped,
+    /// The batches from this offset must first be listed without the lock.
+    NeedsDisk(Offset, FetchBounds),
     Preparing,
     Nothing,
+}
+
+/// The result of reading a partition's batch headers.
+#[allow(clippy::large_enum_variant, reason = "the large variant is the usual one")]
+enum Listing {
+    Batches(TieredList, LogBatches),
+    Downloading,
+    /// Local retention has meanwhile deleted the segment, and with it the aborted transactions.
+    Deleted,
 }
 
 /// The share partitions in whose queues a fetch may be.
@@ -88,7 +100,7 @@ impl ShareFetch<'_> {
             if self.max_wait <= waited || !results.is_empty() {
                 self.bytes_min = 0;
             }
-            let wait = self.attempt_all(&mut queued, &mut results);
+            let wait = self.attempt_all(&mut queued, &mut results).await;
             if !results.is_empty() || wait <= waited || *self.session.has_ended.borrow() {
                 return results;
             }
@@ -99,20 +111,21 @@ impl ShareFetch<'_> {
     }
 
     /// Tries each partition once. Returns how long the fetch may wait in total if it found nothing.
-    fn attempt_all(&mut self, queued: &mut Queued, results: &mut FetchResults) -> Duration {
+    async fn attempt_all(&mut self, queued: &mut Queued, results: &mut FetchResults) -> Duration {
         let mut wait = self.max_wait;
-        let is_enough = self.has_enough_bytes(queued);
+        let is_enough = self.bytes_min <= 1 || disk_read::run(|| self.has_enough_bytes(queued)).await;
         for handle in &mut queued.handles {
             let (id, session) = (handle.key.partition, self.session);
-            let attempt = handle.try_fetch(session, &queued.waker, |partition| match is_enough {
-                true => self.attempt(handle, partition),
-                false => Ok(Attempt::Nothing),
-            });
+            let attempt = if is_enough {
+                self.attempt(handle, &queued.waker).await
+            } else {
+                handle.try_fetch(session, &queued.waker, |_| Ok(Attempt::Nothing))
+            };
             match attempt {
                 Ok(Ok(Attempt::Acquired(delivery))) => results.push((id, Ok(delivery))),
                 Ok(Ok(Attempt::Nothing)) => {}
                 Ok(Ok(Attempt::Preparing)) | Err(Inactive::Loading) => wait = wait.max(PREPARATION_WAIT),
-                Ok(Ok(Attempt::Skipped)) => {
+                Ok(Ok(Attempt::Skipped | Attempt::NeedsDisk(..))) => {
                     wait = wait.max(PREPARATION_WAIT);
                     queued.waker.notify_one();
                 }
@@ -135,9 +148,6 @@ impl ShareFetch<'_> {
 
     /// Returns true if the partitions have `MinBytes`, or as many records as the fetch can take.
     fn has_enough_bytes(&self, queued: &Queued) -> bool {
-        if self.bytes_min <= 1 {
-            return true;
-        }
         let (mut bytes, mut records) = (0, 0);
         for handle in &queued.handles {
             let bounds = handle.bounds(self.config.isolation);
@@ -160,7 +170,24 @@ impl ShareFetch<'_> {
         self.bytes_min as usize <= bytes || self.budget.records_left() <= records
     }
 
-    fn attempt(
+    async fn attempt(
+        &mut self,
+        handle: &SharePartitionHandle,
+        waker: &Arc<Notify>,
+    ) -> Result<Result<Attempt, ErrorCode>, Inactive> {
+        let session = self.session;
+        let attempt = handle.try_fetch(session, waker, |partition| self.attempt_cached(handle, partition))?;
+        let Ok(Attempt::NeedsDisk(from, bounds)) = attempt else {
+            return Ok(attempt);
+        };
+        let listing = disk_read::blocking(|| self.read_listing(handle, from, &bounds)).await;
+        // Other members may have taken some of these records meanwhile.
+        handle.try_fetch(session, waker, |partition| {
+            listing.map(|listing| self.acquire(handle, partition, listing, &bounds))
+        })
+    }
+
+    fn attempt_cached(
         &mut self,
         handle: &SharePartitionHandle,
         partition: &mut SharePartition,
@@ -172,11 +199,23 @@ impl ShareFetch<'_> {
             Availability::AwaitingLease => return Ok(Attempt::Preparing),
             Availability::Nothing => return Ok(Attempt::Nothing),
         };
-        let Some(listed) = self.list(handle, from, &bounds)? else {
-            return Ok(Attempt::Preparing);
-        };
-        let Some(log) = self.classify(handle, from, &listed)? else {
-            return Ok(Attempt::Skipped);
+        match host::without_waiting(|| self.read_listing(handle, from, &bounds)) {
+            Some(listing) => Ok(self.acquire(handle, partition, listing?, &bounds)),
+            None => Ok(Attempt::NeedsDisk(from, bounds)),
+        }
+    }
+
+    fn acquire(
+        &mut self,
+        handle: &SharePartitionHandle,
+        partition: &mut SharePartition,
+        listing: Listing,
+        bounds: &FetchBounds,
+    ) -> Attempt {
+        let (listed, log) = match listing {
+            Listing::Batches(listed, log) => (listed, log),
+            Listing::Downloading => return Attempt::Preparing,
+            Listing::Deleted => return Attempt::Skipped,
         };
         let member = &self.session.key.member;
         let acquired = partition.acquire(member, &log, bounds.memory, &mut self.budget, self.node.now());
@@ -187,7 +226,7 @@ impl ShareFetch<'_> {
                 .get(next)
                 .is_some_and(|it| it.offsets.start < offsets.end)
         };
-        Ok(match listed.list.slice(has_acquired) {
+        match listed.list.slice(has_acquired) {
             Some(slice) => {
                 if listed.remote.is_some() {
                     self.log(handle).record_remote_bytes(slice.size_bytes);
@@ -196,9 +235,14 @@ impl ShareFetch<'_> {
                 handle.replica.traffic.consumed(slice.size_bytes.into());
                 Attempt::Acquired(Delivery { acquired, slice })
             }
-            None if Some(from) < partition.next_offset(&bounds) => Attempt::Skipped,
+            None if partition
+                .next_offset(bounds)
+                .is_some_and(|next| next != log.offsets.start) =>
+            {
+                Attempt::Skipped
+            }
             None => Attempt::Nothing,
-        })
+        }
     }
 
     fn list(
@@ -229,13 +273,16 @@ impl ShareFetch<'_> {
         }
     }
 
-    /// Returns `None` if local retention has meanwhile deleted the segment, and with it the aborted transactions.
-    fn classify(
+    fn read_listing(
         &self,
         handle: &SharePartitionHandle,
         from: Offset,
-        TieredList { list, remote }: &TieredList,
-    ) -> Result<Option<LogBatches>, ErrorCode> {
+        bounds: &FetchBounds,
+    ) -> Result<Listing, ErrorCode> {
+        let Some(listed) = self.list(handle, from, bounds)? else {
+            return Ok(Listing::Downloading);
+        };
+        let TieredList { list, remote } = &listed;
         let log = &handle.replica.log;
         let aborted = match (self.config.isolation, remote) {
             (IsolationLevel::ReadUncommitted, _) => Vec::new(),
@@ -249,7 +296,7 @@ impl ShareFetch<'_> {
                     .first()
                     .is_some_and(|first| first.offsets().end <= log.local_start())
                 {
-                    return Ok(None);
+                    return Ok(Listing::Deleted);
                 }
                 aborted
             }
@@ -258,9 +305,10 @@ impl ShareFetch<'_> {
             offsets: batch.offsets(),
             is_deliverable: batch.has_user_records() && aborted.get(index) != Some(&true),
         });
-        Ok(Some(LogBatches {
+        let log = LogBatches {
             offsets: from..list.end,
             batches: batches.collect(),
-        }))
+        };
+        Ok(Listing::Batches(listed, log))
     }
 }

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use broker_core::shard::WriteError;
 use broker_core::share::{
-    Operation, Progress, Refusal, Reply, Request, SharePartitionKey, StateEpoch, StateUpdate, StoredState,
+    EpochStarts, Operation, Progress, Refusal, Reply, Request, SharePartitionKey, StateEpoch, StateUpdate,
+    StoredState,
 };
 use coordinator_records::{complete_count_to_wire, progress_from_wire, progress_to_wire};
 use ids::{LeaderEpoch, Offset, PartitionId, PartitionIndex, TopicId};
@@ -147,8 +148,10 @@ fn optional_offset(offset: i64) -> Option<Offset> {
 
 impl PartitionRequest for initialize::PartitionData {
     fn new(partition: i32, operation: &Operation) -> Self {
-        let Operation::Initialize(epoch, start) = operation else {
-            panic!("a call must use the API of its operation");
+        let (epoch, start) = match *operation {
+            Operation::Initialize(epoch, start) => (epoch, start),
+            Operation::Reset(epoch, start) => (epoch, Some(start)),
+            _ => panic!("a call must use the API of its operation"),
         };
         Self {
             partition,
@@ -167,17 +170,28 @@ impl PartitionRequest for initialize::PartitionData {
 
 impl PartitionRequest for read::PartitionData {
     fn new(partition: i32, operation: &Operation) -> Self {
-        let Operation::Read(epoch) = operation else {
+        let Operation::Read(epoch, epoch_starts) = operation else {
             panic!("a call must use the API of its operation");
         };
+        let entries = epoch_starts
+            .entries()
+            .iter()
+            .map(|(epoch, start)| read::EpochStart {
+                leader_epoch: epoch.0,
+                start_offset: start.0,
+            });
         Self {
             partition,
             leader_epoch: epoch.0,
+            epoch_starts: entries.collect(),
         }
     }
 
     fn operation(&self) -> Option<Operation> {
-        Some(Operation::Read(LeaderEpoch(self.leader_epoch)))
+        let entry =
+            |entry: &read::EpochStart| (LeaderEpoch(entry.leader_epoch), Offset(entry.start_offset.max(0)));
+        let epoch_starts = EpochStarts::new(self.epoch_starts.iter().map(entry));
+        Some(Operation::Read(LeaderEpoch(self.leader_epoch), epoch_starts))
     }
 }
 
@@ -260,6 +274,7 @@ impl PartitionResponse for summary::PartitionResult {
         Self {
             state_epoch: state.state_epoch.0,
             leader_epoch: state.leader_epoch.map_or(0, |epoch| epoch.0),
+            has_leader_epoch: state.leader_epoch.is_some(),
             start_offset: start.map_or(-1, |start| start.0),
             delivery_complete_count: start
                 .map_or(-1, |_| complete_count_to_wire(state.progress.complete_count())),
@@ -270,7 +285,7 @@ impl PartitionResponse for summary::PartitionResult {
     fn state(&self) -> Option<StoredState> {
         Some(StoredState {
             state_epoch: StateEpoch(self.state_epoch),
-            leader_epoch: Some(LeaderEpoch(self.leader_epoch)),
+            leader_epoch: self.has_leader_epoch.then_some(LeaderEpoch(self.leader_epoch)),
             progress: Progress::from_summary(
                 optional_offset(self.start_offset),
                 self.delivery_complete_count.into(),

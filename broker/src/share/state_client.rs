@@ -111,13 +111,13 @@ async fn call(node: &Arc<Node>, request: Request) -> Reply {
 async fn call_remote(node: &Node, address: BrokerAddress, request: Request) -> Reply {
     let (queues, timeout) = (&node.share.state_queues, node.share.state_timeout);
     let result = match request.operation {
-        Operation::Initialize(..) => {
+        Operation::Initialize(..) | Operation::Reset(..) => {
             queues
                 .initialize
                 .call(address, Initialize(request), timeout)
                 .await
         }
-        Operation::Read(_) => queues.read.call(address, Read(request), timeout).await,
+        Operation::Read(..) => queues.read.call(address, Read(request), timeout).await,
         Operation::Write(_) => queues.write.call(address, Write(request), timeout).await,
         Operation::Delete => queues.delete.call(address, Delete(request), timeout).await,
         Operation::Summarize => queues.summary.call(address, Summarize(request), timeout).await,

@@ -14,8 +14,6 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
-use crate::critical_task;
-
 /// The check interval. Other work waits at most twice this long.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -79,7 +77,7 @@ impl StallWatchdog {
             ..StallWatchdog::default()
         });
         let this = Arc::clone(&watchdog);
-        critical_task::spawn_thread("lookout".to_owned(), "lookout", move || this.run())?;
+        task::spawn_thread("lookout", move || this.run())?;
         Ok(watchdog)
     }
 
@@ -99,7 +97,7 @@ impl StallWatchdog {
     pub fn watch_network_threads(self: &Arc<Self>) -> Watch {
         let network = self.network.clone();
         // Spawning from outside wakes a parked thread, which then takes over polling the sockets.
-        self.watch(move || drop(network.as_ref().map(|runtime| runtime.spawn(async {}))))
+        self.watch(move || drop(network.as_ref().map(|runtime| task::spawn_on(runtime, async {}))))
     }
 
     /// Returns the finished and the started writes of each watch.

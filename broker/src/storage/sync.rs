@@ -11,7 +11,6 @@ use partition_log::{LogFault, SyncJob, SyncReceipt, Writeback};
 
 use super::dirs::DirIndex;
 use super::event::{Event, LaneHandle};
-use crate::critical_task;
 use crate::metrics::BrokerMetrics;
 
 /// A request to sync a log.
@@ -48,7 +47,7 @@ impl SyncThreads {
         let senders = (0..dirs).map(|index| {
             let (sender, jobs) = std::sync::mpsc::channel();
             let (metrics, queued) = (Arc::clone(metrics), Arc::clone(&queued));
-            critical_task::spawn_thread(format!("sync-{index}"), "sync", move || {
+            task::spawn_thread(format!("sync-{index}"), move || {
                 run(&jobs, &metrics, &queued);
             })?;
             std::io::Result::Ok(sender)

@@ -62,6 +62,8 @@ pub struct Samples {
 /// malformed.
 pub fn decode_samples(payload: &[u8], subscription: &Subscription, count_max: usize) -> Option<Samples> {
     let mut samples = Samples::default();
+    // Repeated and oversized series count too, because building their keys takes time.
+    let mut attempts = 0..count_max.saturating_mul(2);
     for resource in MetricsData::decode(payload).ok()?.resource_metrics {
         let shared = resource.resource.unwrap_or_default().attributes;
         let metrics = resource.scope_metrics.iter().flat_map(|scope| &scope.metrics);
@@ -75,7 +77,7 @@ pub fn decode_samples(payload: &[u8], subscription: &Subscription, count_max: us
                 .iter()
                 .filter_map(|it| Some((it, sample(points, it)?)))
             {
-                let has_room = samples.by_key.len() < count_max;
+                let has_room = samples.by_key.len() < count_max && attempts.next().is_some();
                 match has_room
                     .then(|| series_key(&name, &shared, &point.attributes))
                     .flatten()
@@ -113,7 +115,7 @@ fn exported_name(name: &str, is_counter: bool) -> String {
 
 /// Returns `None` if the series exceeds a limit.
 fn series_key(name: &str, shared: &[KeyValue], own: &[KeyValue]) -> Option<SeriesKey> {
-    if LABELS_MAX < shared.len() + own.len() {
+    if LABELS_MAX < shared.len() + own.len() || KEY_BYTES_MAX < name.len() {
         return None;
     }
     let (mut labels, mut size) = (BTreeMap::new(), name.len());
@@ -138,7 +140,7 @@ fn series_key(name: &str, shared: &[KeyValue], own: &[KeyValue]) -> Option<Serie
     let key = labels.iter().fold(name.to_owned(), |key, (name, value)| {
         key + "\0" + name + "=" + value
     });
-    (size <= KEY_BYTES_MAX).then(|| SeriesKey(key.into()))
+    Some(SeriesKey(key.into()))
 }
 
 fn sanitize(name: &str) -> String {

@@ -197,7 +197,7 @@ impl TelemetryStore {
         now: Moment,
     ) -> Result<&mut Instance, TelemetryError> {
         self.sweep(now);
-        let (key, subscription_id) = (key(client), subscription.id());
+        let (key, subscription_id) = (key(client), subscription.id(client.instance));
         if INSTANCES_MAX <= self.instances.len() && !self.instances.contains_key(&key) {
             return Err(TelemetryError::Throttled);
         }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ids::Uuid;
 use metadata::image::Image;
 use metadata::record::ConfigResource;
 use parking_lot::Mutex;
@@ -34,9 +35,10 @@ impl Subscription {
             .any(|prefix| prefix == ALL_METRICS || name.starts_with(prefix))
     }
 
-    /// Returns a checksum, which is the same on every broker. A push with another ID is rejected.
-    pub fn id(&self) -> i32 {
-        let start = crc32c::crc32c(&self.interval.as_millis().to_be_bytes());
+    /// Returns a checksum for one client instance, which is the same on every broker. A push with another ID is rejected.
+    pub fn id(&self, instance: Uuid) -> i32 {
+        let interval = self.interval.as_millis().to_be_bytes();
+        let start = crc32c::crc32c_append(crc32c::crc32c(&instance.to_bytes()), &interval);
         let append =
             |crc, prefix: &String| crc32c::crc32c_append(crc32c::crc32c_append(crc, b","), prefix.as_bytes());
         self.metrics.iter().fold(start, append).cast_signed()

@@ -44,9 +44,7 @@ pub(super) async fn run(node: Arc<Node>, remote: Arc<RemoteStorage>, committer: 
             }
             CollectorStep::Store(request) => remote.client.send(&request).await,
             CollectorStep::CopyMetadata { key, image } => {
-                let parts = vec![tokio::task::block_in_place(|| {
-                    backup(&node, cluster, &image).encode()
-                })];
+                let parts = vec![task::block_in_place(|| backup(&node, cluster, &image).encode())];
                 remote.client.send(&StoreRequest::Put { key, parts }).await
             }
             CollectorStep::Commit(change) => committer.commit(change).await,

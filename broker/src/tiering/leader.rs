@@ -248,7 +248,7 @@ impl Leader {
             entropy: Arc::clone(&node.entropy),
             now: node.clock.wall(),
         };
-        let result = tokio::task::block_in_place(|| step.execute(scratch, &env));
+        let result = task::block_in_place(|| step.execute(scratch, &env));
         if let Some(why) = result.as_ref().err().filter(|_| handle.is_leader()) {
             warn!(partition = %handle.name, %why, "cannot compact a diskless partition; it must fit on this broker's disk");
         }
@@ -260,7 +260,7 @@ impl Leader {
         read: impl FnOnce(&ReadView) -> Result<T, LogFault> + Send + 'static,
     ) -> Option<T> {
         let log = self.handle.log.clone();
-        let result = tokio::task::spawn_blocking(move || read(&log)).await.ok()?;
+        let result = task::run_blocking(move || read(&log)).await;
         let report = |fault: &LogFault| {
             // The files of a deleted topic disappear before its task is cancelled.
             if self.node.partitions.get(self.handle.id).is_some()

@@ -42,7 +42,7 @@ impl Packer {
                 self.queue.lock().take_due(node.now(), || node.entropy.next_u64())
             {
                 let storage = Arc::clone(remote);
-                remote.spawn(async move {
+                remote.start_task(async move {
                     let is_stored = storage.client.send(&request).await == Outcome::Done;
                     for (sender, position) in senders.into_iter().filter(|_| is_stored) {
                         // The partition may have another leader by now.

@@ -186,8 +186,6 @@ async fn search_chunk(
     timestamp: i64,
     lowest: Offset,
 ) -> Result<Option<TimestampedOffset>, ErrorCode> {
-    let searched = tokio::task::spawn_blocking(move || chunk.offset_for_timestamp(timestamp, lowest)).await;
-    searched
-        .map_err(|_| errors::HANDLER_PANICKED)?
-        .map_err(|_| errors::REMOTE_UNREADABLE)
+    let searched = task::run_blocking(move || chunk.offset_for_timestamp(timestamp, lowest)).await;
+    searched.map_err(|_| errors::REMOTE_UNREADABLE)
 }

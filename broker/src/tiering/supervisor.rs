@@ -7,7 +7,7 @@ use ids::{LeaderEpoch, PartitionId};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
 use remote_log::LeaderTask;
-use tokio::task::JoinHandle;
+use task::OwnedTask;
 
 use super::commits::Committer;
 use super::packs::Packer;
@@ -15,25 +15,16 @@ use super::{collector, leader, wal};
 use crate::node::Node;
 use crate::remote::RemoteStorage;
 
-/// A task that ends when this is dropped.
-struct OwnedTask(JoinHandle<()>);
-
-impl Drop for OwnedTask {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
-
 /// Runs until it is cancelled. Returns at once if the broker has no object store.
 pub async fn run(node: Arc<Node>) {
     let Some(remote) = &node.remote else { return };
     let committer = Arc::new(Committer::default());
-    let _collector = OwnedTask(remote.spawn(collector::run(
+    let _collector = OwnedTask(remote.start_task(collector::run(
         Arc::clone(&node),
         Arc::clone(remote),
         Arc::clone(&committer),
     )));
-    let _wal = OwnedTask(remote.spawn(wal::run(
+    let _wal = OwnedTask(remote.start_task(wal::run(
         Arc::clone(&node),
         Arc::clone(remote),
         Arc::clone(&committer),
@@ -72,7 +63,7 @@ async fn follow_metadata(
             let mut previous = std::mem::take(&mut leaders);
             for leadership in leaderships(node, &image) {
                 let start = || {
-                    OwnedTask(remote.spawn(leader::run(
+                    OwnedTask(remote.start_task(leader::run(
                         Arc::clone(node),
                         Arc::clone(remote),
                         Arc::clone(committer),

@@ -63,7 +63,7 @@ pub(super) async fn run(node: Arc<Node>, remote: Arc<RemoteStorage>, committer: 
                 ),
                 completions.clone(),
             );
-            remote.spawn(async move { drop(completions.send((ticket, outcome.await))) });
+            remote.start_task(async move { drop(completions.send((ticket, outcome.await))) });
         }
         publish_status(&node, manager.status());
         let timers = [
@@ -126,7 +126,7 @@ pub(super) fn send_command(
 }
 
 fn encode(node: &Node, job: EncodeJob) -> Outcome {
-    let object = tokio::task::block_in_place(|| job.run());
+    let object = task::block_in_place(|| job.run());
     for (id, _, why) in &object.unreadable {
         // The files of a partition that has moved away are gone.
         if let Some(handle) = node.partitions.get(*id).filter(|it| it.is_leader()) {

@@ -27,7 +27,6 @@ use crate::node::Node;
 use crate::replication::broker_client::BrokerAddress;
 use crate::storage::delayed_produce::{AppendState, DelayedProduce};
 use crate::storage::event::{AppendOptions, Event};
-use crate::task;
 
 /// The maximum wait for a marker to replicate. The sender then retries.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);

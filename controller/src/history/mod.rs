@@ -50,7 +50,7 @@ impl History {
             drop(image);
             receiver.into_iter().for_each(|job| job(&mut writer));
         };
-        let spawned = std::thread::Builder::new().name("history".to_owned()).spawn(run);
+        let spawned = task::spawn_thread("history", run);
         History(
             spawned
                 .inspect_err(|fault| tracing::warn!(%fault, "cannot start the history writer; metadata history is not recorded"))

@@ -151,10 +151,7 @@ impl Restore for RestoreService {
         request: Request<Streaming<v1::SeedChunk>>,
     ) -> Result<Response<v1::SeedReply>, Status> {
         let (target, request) = (self.0.clone(), receive(request.into_inner()).await?);
-        let accepted = tokio::task::spawn_blocking(move || target.accept(request)).await;
-        let rejection = accepted
-            .map_err(|error| Status::internal(error.to_string()))?
-            .err();
+        let rejection = task::run_blocking(move || target.accept(request)).await.err();
         Ok(Response::new(v1::SeedReply { rejection }))
     }
 }

@@ -8,12 +8,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use host::FdHeadroom;
 use net::{InboundConnection, Listener, NodeAuthError, NodeAuthenticator, NodeSecurity, Protocol};
 use observe::Acceptor;
+use task::OwnedTask;
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, mpsc, watch};
-use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::context::ServiceContext;
@@ -64,28 +66,28 @@ pub fn accept_connections(
         rejected_connections,
         accepted: sender,
     });
-    tokio::spawn(async move {
+    task::spawn(async move {
         let mut acceptor = Acceptor::new("controller", listener);
         // Unfinished handshakes and Kafka connections are aborted when this task exits.
-        let mut handshakes = JoinSet::new();
+        let mut handshakes = FuturesUnordered::new();
         loop {
             let (stream, address, headroom) = tokio::select! {
                 next = acceptor.accept() => next,
+                Some(_) = handshakes.next() => continue,
                 _ = stop.wait_for(|stop| *stop) => return,
                 () = handshaker.accepted.closed() => return,
             };
-            while handshakes.try_join_next().is_some() {}
             let handshake = handshaker.clone().handshake(stream, address);
             match headroom {
                 FdHeadroom::Available => {
-                    handshakes.spawn(handshake);
+                    handshakes.push(OwnedTask(task::spawn_isolated(handshake)));
                 }
                 FdHeadroom::Reserved => {
                     acceptor.warn_out_of_fds();
-                    handshakes.spawn(async move {
+                    handshakes.push(OwnedTask(task::spawn_isolated(async move {
                         // On timeout, the connection is closed.
                         let _ = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await;
-                    });
+                    })));
                 }
                 FdHeadroom::Exhausted => acceptor.warn_out_of_fds(),
             }

@@ -41,7 +41,7 @@ impl v1::metadata_server::Metadata for MetadataService {
         }
         let (events, outbound) = mpsc::channel(EVENT_QUEUE_CAPACITY);
         let context = self.0.clone();
-        tokio::spawn(async move {
+        task::spawn_isolated(async move {
             let closed = events.clone();
             tokio::select! {
                 () = MetadataStream { context, events }.run(request) => {}
@@ -278,7 +278,7 @@ impl MetadataStream {
     async fn send_history(&self) -> Option<SnapshotHeader> {
         let (files, end) = self.context.history.read().await?;
         let events = self.events.clone();
-        let sending = tokio::task::spawn_blocking(move || {
+        let sending = task::run_blocking(move || {
             let mut kept = files
                 .into_iter()
                 .flatten()
@@ -289,7 +289,7 @@ impl MetadataStream {
                     .ok()
             })
         });
-        sending.await.ok()?.map(|()| end)
+        sending.await.map(|()| end)
     }
 }
 

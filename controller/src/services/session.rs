@@ -60,7 +60,7 @@ impl v1::session_server::Session for SessionService {
             context: self.0.clone(),
             responses: responses_tx,
         };
-        tokio::spawn(session.run(request.into_inner()));
+        task::spawn(session.run(request.into_inner()));
         Ok(Response::new(ReceiverStream::new(outbound)))
     }
 }

@@ -14,5 +14,6 @@ use std::process::ExitCode;
 use args::Cli;
 
 fn main() -> ExitCode {
+    observe::abort_on_task_panic();
     run::run(&Cli::parse_from_env())
 }

@@ -18,6 +18,7 @@ mod file_stamp;
 mod lock_file;
 mod memory;
 mod named_file;
+mod no_wait;
 mod os_disk;
 mod private_file;
 mod process;
@@ -39,6 +40,7 @@ pub use file_stamp::{FileStamp, read_with_stamp};
 pub use lock_file::is_same_file;
 pub use memory::memory_limit;
 pub use named_file::{PathKind, open_sequential, path_kind, publish_private_file};
+pub use no_wait::{check_may_wait, without_waiting};
 pub use os_disk::OsDisk;
 pub use private_file::{create_files_as_private, replace_private_file, set_owner};
 pub use process::{

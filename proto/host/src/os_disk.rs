@@ -12,7 +12,9 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::fs::FallocateFlags;
 
-use crate::{DirEntry, Disk, EntryKind, File, LockGuard, OpenMode, WallMs, lock_file, symlinked_dir};
+use crate::{
+    DirEntry, Disk, EntryKind, File, LockGuard, OpenMode, WallMs, lock_file, no_wait, symlinked_dir,
+};
 
 /// The file system of the operating system.
 #[derive(Clone, Copy, Debug, Default)]
@@ -21,8 +23,23 @@ pub struct OsDisk;
 #[derive(Debug)]
 struct OsFile(fs::File);
 
+impl OsFile {
+    /// Any failure is left to a read that may wait. That covers file systems without `RWF_NOWAIT`, and Linux 5.9 and 5.10,
+    /// which return 0 before the end of the file.
+    fn read_cached(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
+        let into = &mut [io::IoSliceMut::new(buf)];
+        match rustix::io::preadv2(&self.0, into, at, rustix::io::ReadWriteFlags::NOWAIT) {
+            Ok(0) | Err(_) => Err(no_wait::refuse()),
+            Ok(read) => Ok(read),
+        }
+    }
+}
+
 impl File for OsFile {
     fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
+        if !no_wait::may_wait() {
+            return self.read_cached(buf, at);
+        }
         loop {
             match self.0.read_at(buf, at) {
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
@@ -129,6 +146,7 @@ fn directory_entry(name: String) -> DirEntry {
 
 impl Disk for OsDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
+        no_wait::check_may_wait()?;
         let mut options = fs::OpenOptions::new();
         options.read(true).write(mode != OpenMode::Read);
         options

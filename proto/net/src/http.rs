@@ -45,7 +45,7 @@ pub async fn send_request(
             .await
             .map_err(|error| describe_error(&error))?;
         // The task ends with the response, or when the request is dropped.
-        tokio::spawn(connection);
+        task::spawn_isolated(connection);
         let response = sender.send_request(request.map(Full::new)).await;
         let (head, body) = response.map_err(|error| describe_error(&error))?.into_parts();
         let body = Limited::new(body, max_bytes).collect().await;

@@ -2,7 +2,6 @@
 //!
 //! This module must not retry, or interpret the fetched data.
 
-use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +14,6 @@ use metadata::config::TlsSettings;
 use percent_encoding::percent_decode_str;
 use sasl::{FetchFn, FetchResult, FetchTarget};
 use tls::Tls;
-use tokio::task::spawn_blocking;
 
 use crate::http::{self, with_timeout};
 
@@ -47,8 +45,7 @@ async fn fetch_file(path: &str) -> FetchResult {
     }
     let path = percent_decode_str(path).decode_utf8();
     let path = PathBuf::from(&*path.map_err(|_| "the file name is not valid UTF-8")?);
-    let read = spawn_blocking(move || host::read_with_stamp(&path, MAX_BODY_BYTES as u64)).await;
-    let read = read.map_err(io::Error::from).flatten();
+    let read = task::run_blocking(move || host::read_with_stamp(&path, MAX_BODY_BYTES as u64)).await;
     read.and_then(|(body, _)| host::decode_text(&body))
         .map(Into::into)
         .map_err(|error| error.to_string())
@@ -82,8 +79,7 @@ async fn fetch_http(target: &FetchTarget, timeout: Duration) -> FetchResult {
 async fn load_tls(settings: Option<TlsSettings>) -> Result<Arc<Tls>, String> {
     let settings = settings.ok_or("no TLS settings are configured for this https: URL")?;
     // Opening the stores reads files, which blocks.
-    let loaded = spawn_blocking(move || Tls::open(&settings)).await;
-    let loaded = loaded.map_err(|error| error.to_string())?;
+    let loaded = task::run_blocking(move || Tls::open(&settings)).await;
     loaded.map_err(|error| error.to_string())
 }
 

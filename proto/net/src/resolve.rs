@@ -59,8 +59,7 @@ fn start_lookup(
         .entry(name.clone())
         .or_insert_with(|| (0, broadcast::Sender::new(1)));
     if *count < MAX_IN_FLIGHT {
-        let thread = std::thread::Builder::new().name("resolve".into());
-        thread.spawn(move || finish_lookup(&name, resolver(&name)))?;
+        task::spawn_thread("resolve", move || finish_lookup(&name, resolver(&name)))?;
         *count += 1;
     }
     Ok(results.subscribe())

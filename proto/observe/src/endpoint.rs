@@ -109,7 +109,7 @@ impl MetricsEndpoint {
                 health: Arc::clone(&health),
                 scrapes: Arc::clone(&scrapes),
             };
-            connections.push_back(tokio::spawn(serve_connection(stream, context)).abort_handle());
+            connections.push_back(task::spawn_isolated(serve_connection(stream, context)).abort_handle());
         }
     }
 }
@@ -173,14 +173,12 @@ async fn scrape(context: HandlerContext) -> Result<String, String> {
     let permit = context.scrapes.acquire_owned().await;
     let permit = permit.map_err(|error| error.to_string())?;
     let health = context.health;
-    let task = move || {
+    let scrape = move || {
         // Hold the permit until the scrape ends, even if the client has disconnected.
         let _permit = permit;
         health.metrics()
     };
-    tokio::task::spawn_blocking(task)
-        .await
-        .unwrap_or_else(|error| Err(error.to_string()))
+    task::run_blocking(scrape).await
 }
 
 fn text_response(status: StatusCode, body: String) -> Response<Full<Bytes>> {

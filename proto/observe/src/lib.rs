@@ -33,6 +33,6 @@ pub use histogram::{LatencyHistogram, LatencyHistogramVec, quantile_ms};
 pub use log_writer::{LogWriter, stderr, stdout};
 pub use logging::log_filter;
 pub use metrics::{Counter, Gauge, Metrics};
-pub use panics::install_panic_hook;
+pub use panics::{abort_on_task_panic, install_panic_hook};
 pub use rejected_connections::RejectedConnections;
 pub use signals::Signals;

@@ -120,8 +120,7 @@ impl LogWriter {
             }),
         });
         let worker = Arc::clone(&shared);
-        let thread = std::thread::Builder::new().name("log".to_owned());
-        let spawned = thread.spawn(move || {
+        let spawned = task::spawn_thread("log", move || {
             loop {
                 worker.write_next();
             }

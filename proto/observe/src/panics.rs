@@ -1,10 +1,13 @@
-//! Panic logging.
-//!
-//! This module must not decide what happens to the process.
+//! Logs panics, also those after which the process aborts.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 
 use crate::log_writer;
+
+/// Makes the panic of a task abort the process once the log is written. Every program calls this first.
+pub fn abort_on_task_panic() {
+    task::abort_on_panic(|| log_writer::stderr().drain());
+}
 
 /// Sends panic messages through the log writer. The default hook blocks on standard error while it holds a lock that
 /// every other panic needs.

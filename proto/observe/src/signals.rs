@@ -97,7 +97,7 @@ impl Signals {
 
 fn listen(kind: Signal, mut on_signal: impl FnMut() + Send + 'static) -> io::Result<()> {
     let mut signals = signal(SignalKind::from_raw(kind.as_raw()))?;
-    tokio::spawn(async move {
+    task::spawn(async move {
         while signals.recv().await.is_some() {
             on_signal();
         }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::config::JwtSettings;
+use task::OwnedTask;
 use tokio::sync::{Notify, watch};
-use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
@@ -28,7 +28,7 @@ type JwksState = Result<Arc<Jwks>, String>;
 pub(crate) struct JwksRefresher {
     state: watch::Receiver<JwksState>,
     request_refresh: Arc<Notify>,
-    _task: JoinSet<()>,
+    _task: OwnedTask,
 }
 
 impl JwksRefresher {
@@ -36,8 +36,7 @@ impl JwksRefresher {
     pub(crate) fn new(settings: &JwtSettings, fetch: &FetchFn) -> JwksRefresher {
         let (sender, state) = watch::channel(Err("the JWKS has not been fetched yet".to_owned()));
         let refresh_requested = Arc::new(Notify::new());
-        let mut task = JoinSet::new();
-        task.spawn(refresh_loop(
+        let refreshing = task::spawn(refresh_loop(
             sender,
             Arc::clone(&refresh_requested),
             settings.clone(),
@@ -46,7 +45,7 @@ impl JwksRefresher {
         JwksRefresher {
             state,
             request_refresh: refresh_requested,
-            _task: task,
+            _task: OwnedTask(refreshing),
         }
     }
 

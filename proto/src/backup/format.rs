@@ -9,8 +9,13 @@
 //! A string or a record is a u32 length and that many bytes. The preamble must stay the same in every version, so that
 //! a reader can distinguish a newer file from a damaged one.
 #![cfg_attr(
- not(test),
- deny(clippy::arithmetic_side_effects, clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)
+    not(test),
+    deny(
+        clippy::arithmetic_side_effects,
+        clippy::cast_possible_truncation,
+        clippy::cast_possible_wrap,
+        clippy::cast_sign_loss
+    )
 )]
 
 use bytes::{Buf, BufMut, Bytes};

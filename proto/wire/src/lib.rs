@@ -25,8 +25,13 @@
 //! handlers, and sentinels such as −1 exist only in this crate.
 #![deny(clippy::unwrap_used)]
 #![cfg_attr(
- not(test),
- deny(clippy::arithmetic_side_effects, clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)
+    not(test),
+    deny(
+        clippy::arithmetic_side_effects,
+        clippy::cast_possible_truncation,
+        clippy::cast_possible_wrap,
+        clippy::cast_sign_loss
+    )
 )]
 
 mod api;

@@ -348,9 +348,7 @@ impl Writer {
 /// Truncates an oversized message for humans. One that echoes long client input must not fail to encode, which would
 /// lose the response and close the connection.
 fn truncate_message<'a>(field: &str, text: &'a str) -> &'a str {
-    let is_message = || {
-        field.ends_with("rrorMessage") || matches!(field, "statusDetail" | "notReadyReason")
-    };
+    let is_message = || field.ends_with("rrorMessage") || matches!(field, "statusDetail" | "notReadyReason");
     if STRING_SIZE_MAX < text.len() && is_message() {
         &text[..text.floor_char_boundary(STRING_SIZE_MAX)]
     } else {

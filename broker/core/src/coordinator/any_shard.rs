@@ -92,6 +92,20 @@ pub enum Request {
     Share(share::Request),
 }
 
+impl Request {
+    /// Returns the group ID or transactional ID that the request is about, if it is about one.
+    #[must_use]
+    pub fn owner(&self) -> Option<&str> {
+        use transaction::Request::{Add, Describe, End, Init, List};
+        match self {
+            Self::Group(request) => request.group().map(group::GroupId::as_str),
+            Self::Transaction(Init(id, _) | Add(id, _) | End(id, _) | Describe(id)) => Some(id.as_str()),
+            Self::Transaction(List) => None,
+            Self::Share(request) => Some(request.key.group.as_str()),
+        }
+    }
+}
+
 /// The reply to a [`Request`] of the same variant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {

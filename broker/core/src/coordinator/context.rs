@@ -44,6 +44,8 @@ pub enum CoordinatorUnavailable {
 pub struct CoordinatorContext {
     leader_epoch: LeaderEpoch,
     state: ContextState,
+    /// The groups or transactional IDs that were left out of the shard, because they have a damaged record.
+    quarantined: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -69,7 +71,14 @@ impl CoordinatorContext {
                 image,
                 deleted_topics: deleted,
             },
+            quarantined: BTreeSet::new(),
         }
+    }
+
+    /// Rejects the requests of groups or transactional IDs whose records were not loaded. They would otherwise look new, and
+    /// overwrite what a repair can still save.
+    pub fn quarantine(&mut self, owners: BTreeSet<String>) {
+        self.quarantined = owners;
     }
 
     /// Returns the leader epoch of this coordinator.
@@ -179,6 +188,12 @@ impl CoordinatorContext {
         request: Request,
         at: Now,
     ) -> Result<Vec<Effect>, CoordinatorUnavailable> {
+        if request
+            .owner()
+            .is_some_and(|owner| self.quarantined.contains(owner))
+        {
+            return Err(CoordinatorUnavailable::LoadFailed);
+        }
         match (&mut self.state, request) {
             (ContextState::Active(Shard::Groups(shard)), Request::Group(request)) => Ok(convert_effects(
                 shard.step(group::Event::Request(to, request), at),
@@ -244,12 +259,17 @@ impl CoordinatorContext {
     #[must_use]
     pub fn tick(&mut self, at: Now) -> Vec<Effect> {
         let is_due = self.is_due(at.now);
-        match self.shard().filter(|_| is_due) {
+        let mut effects = match self.shard().filter(|_| is_due) {
             Some(Shard::Groups(shard)) => convert_effects(shard.step(group::Event::Tick, at)),
             Some(Shard::Transactions(shard)) => convert_effects(shard.step(transaction::Event::Tick, at)),
             Some(Shard::Share(shard)) => convert_effects(shard.tick(at)),
             None => Vec::new(),
+        };
+        if !self.quarantined.is_empty() {
+            // No snapshot replaces the records that were not loaded.
+            effects.retain(|effect| !matches!(effect, Effect::Prune(_)));
         }
+        effects
     }
 
     /// Returns when [`Self::tick`] is due.

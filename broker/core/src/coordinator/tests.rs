@@ -16,6 +16,7 @@ use crate::group::tests::fixture::{Fixture, commit, fetch, settings};
 use crate::group::{self, OffsetStability};
 use crate::replica::{ReplicaView, ServingState};
 use crate::shard::{Now, ReplyId};
+use crate::share;
 use crate::testing::{TOPIC, cluster, log, partition_state, replay, with_orders};
 
 const PARTITION: PartitionId = PartitionId {
@@ -165,4 +166,41 @@ fn a_coordinator_is_elected_once_storage_is_the_leader() {
     assert!(follow(&led(1, 4), true).is_empty());
     assert_eq!(follow(&led(1, 5), true), [leave, lead(5)]);
     assert_eq!(follow(&led(2, 6), true), [leave]);
+}
+
+#[test]
+fn only_a_quarantined_group_is_unavailable() {
+    let mut context = CoordinatorContext::new(LeaderEpoch(3), Arc::default());
+    let _ = context.on_loaded(Some(shard_with(TOPIC)), Now::default());
+
+    context.quarantine(["other".to_owned()].into());
+    assert!(fetch_offsets(&mut context).is_ok());
+    context.quarantine([group::tests::fixture::GROUP.to_owned()].into());
+    assert_eq!(
+        fetch_offsets(&mut context),
+        Err(CoordinatorUnavailable::LoadFailed)
+    );
+}
+
+#[test]
+fn the_share_state_topic_is_not_pruned_during_a_quarantine() {
+    for (owners, is_pruned) in [(vec![], true), (vec!["g".to_owned()], false)] {
+        let mut shard = share::Shard::new(share::Settings::DEFAULT);
+        let key = share::SharePartitionKey {
+            group: "other".into(),
+            partition: PARTITION,
+        };
+        shard.replay(share::Record::Snapshot(key, None));
+        let mut context = CoordinatorContext::new(LeaderEpoch(3), Arc::default());
+        context.quarantine(owners.into_iter().collect());
+        let _ = context.on_loaded(Some(Shard::Share(Box::new(shard))), Now::default());
+
+        let now = context.next_tick().unwrap();
+        let effects = context.tick(Now { now, wall_ms: 0 });
+
+        assert_eq!(
+            effects.iter().any(|effect| matches!(effect, Effect::Prune(_))),
+            is_pruned
+        );
+    }
 }

@@ -147,9 +147,10 @@ impl Shard {
             self.update_streams_group(out, at, group, StreamsGroup::discard_topology);
             return self.continue_queue(out, at, group);
         }
+        let size_bytes = queue.records.front().map_or(0, Record::size_bytes);
         let member = queue.discard_first_record();
         if let Some(member) = &member {
-            let reason = Refusal::WriteFailed(WriteError::Invalid);
+            let reason = Refusal::MemberTooLarge(size_bytes.try_into().unwrap_or(u32::MAX));
             let replies = queue.take_replies_to(member);
             out.extend(replies.map(|(to, reply)| Effect::Reply {
                 to,

@@ -1,5 +1,6 @@
 //! The errors of the group coordinator.
 
+use super::types::InstanceId;
 use crate::shard::WriteError;
 
 /// The reason why a group shard rejects a request.
@@ -65,6 +66,10 @@ pub enum Refusal {
     /// G-32.
     #[error("another member with this group.instance.id has not left the group")]
     UnreleasedInstance,
+    #[error(
+        "the member's subscription or assignment takes about {0} bytes, which exceeds max.message.bytes of __consumer_offsets"
+    )]
+    MemberTooLarge(u32),
     /// G-46.
     #[error("a member with a member epoch must use OffsetCommit version 9 or later")]
     MemberEpochUnsupported,
@@ -89,4 +94,18 @@ pub enum Refusal {
     /// The request's records were not written (G-2).
     #[error(transparent)]
     WriteFailed(WriteError),
+}
+
+/// Checks that a known member joins with the instance ID that it has, if any. It would otherwise keep its assignment, and
+/// free that ID for anybody.
+pub(super) fn check_same_instance(
+    known: Option<&InstanceId>,
+    given: Option<&InstanceId>,
+) -> Result<(), Refusal> {
+    if given.is_some() && known != given {
+        return Err(Refusal::InvalidRequest(
+            "a member cannot change its group.instance.id; join with a new member ID",
+        ));
+    }
+    Ok(())
 }

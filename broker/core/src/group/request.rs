@@ -46,6 +46,36 @@ pub enum Request {
     DeleteOffsets(GroupId, Vec<(TopicName, i32)>),
 }
 
+impl Request {
+    /// Returns the group that the request is about, if it is about one.
+    #[must_use]
+    pub fn group(&self) -> Option<&GroupId> {
+        match self {
+            Self::Join(JoinGroup { group, .. })
+            | Self::Sync(SyncGroup { group, .. })
+            | Self::Heartbeat(GroupHeartbeat { group, .. })
+            | Self::Leave(LeaveGroup { group, .. })
+            | Self::Commit(OffsetCommit { group, .. })
+            | Self::TxnCommit(_, OffsetCommit { group, .. })
+            | Self::Fetch(OffsetFetch { group, .. })
+            | Self::RegexesResolved(RegexMatches { group, .. })
+            | Self::UpdateTopologyDescription(TopologyDescriptionUpdate { group, .. })
+            | Self::Describe(group)
+            | Self::ConsumerDescribe(group)
+            | Self::ShareDescribe(group)
+            | Self::StreamsDescribe(group)
+            | Self::AlterShareOffsets(group, _)
+            | Self::DeleteShareOffsets(group, _)
+            | Self::Delete(group)
+            | Self::DeleteOffsets(group, _) => Some(group),
+            Self::ConsumerHeartbeat(heartbeat) => Some(&heartbeat.group),
+            Self::ShareHeartbeat(heartbeat) => Some(&heartbeat.group),
+            Self::StreamsHeartbeat(heartbeat) => Some(&heartbeat.group),
+            Self::CompleteTxn(_) | Self::List => None,
+        }
+    }
+}
+
 /// A protocol that a member supports, with the member's metadata for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Protocol {

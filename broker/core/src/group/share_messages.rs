@@ -40,6 +40,8 @@ pub struct ShareStateJob {
 pub enum ShareStateChange {
     /// Without an offset, the partition leader chooses one.
     Initialize(Option<Offset>),
+    /// An administrator sets the start offset.
+    Reset(Offset),
     Delete,
 }
 

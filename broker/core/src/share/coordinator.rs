@@ -10,6 +10,7 @@ use std::time::Duration;
 use ids::{LeaderEpoch, Moment, Offset, TopicId};
 use metadata::image::Image;
 
+use super::epoch_starts::EpochStarts;
 use super::progress::Progress;
 use super::record::{Record, SharePartitionKey, Snapshot, StateEpoch, StoredState, Update};
 use super::request::{Operation, Refusal, Reply, Request, StateUpdate};
@@ -145,7 +146,10 @@ impl Shard {
             Operation::Initialize(epoch, start) => {
                 self.initialize(key, epoch, start, at).map(|it| (it, None))
             }
-            Operation::Read(leader_epoch) => self.read(key, leader_epoch, at),
+            Operation::Reset(epoch, start) => {
+                self.initialize(key, epoch, Some(start), at).map(|it| (it, None))
+            }
+            Operation::Read(leader_epoch, epoch_starts) => self.read(key, leader_epoch, &epoch_starts, at),
             Operation::Write(update) => self.write(key, update, at).map(|record| (record, None)),
         };
         match decided {
@@ -272,10 +276,16 @@ impl Shard {
         &mut self,
         key: SharePartitionKey,
         leader_epoch: LeaderEpoch,
+        epoch_starts: &EpochStarts,
         at: Now,
     ) -> Result<(Record, Option<StoredState>), Refusal> {
         let entry = self.entry_for_leader(&key, leader_epoch)?;
-        entry.current.state.leader_epoch = Some(leader_epoch);
+        let state = &mut entry.current.state;
+        let previous_epoch = state.leader_epoch.replace(leader_epoch);
+        let replaced = previous_epoch.filter(|previous| *previous < leader_epoch);
+        if let Some(end) = replaced.and_then(|previous| epoch_starts.end_of(previous)) {
+            state.progress.truncate(end);
+        }
         Ok((entry.snapshot(key, at), Some(entry.current.state.clone())))
     }
 

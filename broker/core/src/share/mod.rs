@@ -6,12 +6,14 @@
 //!                                             (partition leader)                (share coordinator)
 //! ```
 //! The state of a record only moves forward, so the coordinator merges updates in any order and any number of times.
-//! The leader therefore retries an update until it succeeds, and never rolls one back.
+//! The leader therefore retries an update until it succeeds, and never rolls one back. Only the read of a new leader
+//! discards states: those of records that an unclean election has removed from the log.
 //!
 //! This module must not know Kafka's requests, error codes or versions, or read a log.
 
 mod config;
 mod coordinator;
+mod epoch_starts;
 mod partition;
 mod progress;
 mod record;
@@ -22,6 +24,7 @@ mod tests;
 
 pub use config::{DeadLetterConfig, DeliverySettings, OffsetReset, ShareConfig};
 pub use coordinator::{Effect, PruneStep, Settings, Shard};
+pub use epoch_starts::EpochStarts;
 pub use partition::{
     AcknowledgeRefusal, AcknowledgeType, Acknowledgement, AcquireBudget, AcquireMode, AcquiredRecords,
     Availability, ChangeId, DeadLetterCause, DeadLetters, DeliveryCounts, FetchBounds, InFlightSummary,

@@ -98,6 +98,23 @@ impl Progress {
         }
     }
 
+    /// Forgets the records from this offset on, because the log has other ones there now.
+    pub fn truncate(&mut self, end: Offset) {
+        self.start = self.start.map(|start| start.min(end));
+        if end.0 < i64::MAX {
+            self.batches.remove(end..Offset(i64::MAX));
+        }
+    }
+
+    /// Returns the number of records in `log` that are not complete.
+    #[must_use]
+    pub fn lag(&self, log: Range<Offset>) -> i64 {
+        let ahead = self.start.map_or(log.start, |start| start.max(log.start))..log.end;
+        let complete = self.batches().filter(|batch| batch.state.is_complete());
+        let complete = complete.map(|batch| length(&intersect(&batch.offsets, &ahead)));
+        length(&ahead) - complete.sum::<i64>()
+    }
+
     /// Sets the state of records, except for those that already have a later one.
     pub fn add(&mut self, batch: StateBatch) {
         let offsets = batch.offsets.start.max(self.start.unwrap_or(Offset::ZERO))..batch.offsets.end;

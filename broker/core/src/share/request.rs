@@ -2,6 +2,7 @@
 
 use ids::{LeaderEpoch, Offset};
 
+use super::epoch_starts::EpochStarts;
 use super::progress::Progress;
 use super::record::{SharePartitionKey, StateEpoch, StoredState};
 use crate::group::{ShareStateChange, ShareStateJob};
@@ -17,10 +18,12 @@ pub struct Request {
 /// What a request does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// Creates or resets the state. Without an offset, the leader chooses one by `share.auto.offset.reset`.
+    /// Creates the state. Without an offset, the leader chooses one by `share.auto.offset.reset`.
     Initialize(StateEpoch, Option<Offset>),
-    /// Returns the state, and fences the leaders of earlier epochs.
-    Read(LeaderEpoch),
+    /// Like `Initialize`, for an administrator, who must not get a newer state instead.
+    Reset(StateEpoch, Offset),
+    /// Returns the state as far as it is about records in this leader's log, and fences the leaders of earlier epochs.
+    Read(LeaderEpoch, EpochStarts),
     Write(StateUpdate),
     Delete,
     /// Returns the state, and changes nothing.
@@ -65,6 +68,7 @@ impl Request {
             },
             operation: match *change {
                 ShareStateChange::Initialize(start) => Operation::Initialize(StateEpoch(job.epoch.0), start),
+                ShareStateChange::Reset(start) => Operation::Reset(StateEpoch(job.epoch.0), start),
                 ShareStateChange::Delete => Operation::Delete,
             },
         })
@@ -74,6 +78,6 @@ impl Request {
     /// than it wanted to create continues from that state.
     #[must_use]
     pub fn is_settled_by(&self, refusal: Refusal) -> bool {
-        refusal == Refusal::FencedStateEpoch && matches!(self.operation, Operation::Initialize(_, None))
+        refusal == Refusal::FencedStateEpoch && matches!(self.operation, Operation::Initialize(..))
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use host::{File, WallMs};
 use ids::Offset;
-use wire::batch::{Attributes, BatchError, BatchHeader, Batches, FilteredBatch};
+use wire::batch::{BatchBuilder, BatchError, BatchHeader, Batches};
 
 use super::batch_list::{BatchList, ListLimits, ListedBatch};
 use super::file_slice::FileSlice;

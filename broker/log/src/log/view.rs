@@ -1,7 +1,8 @@
 //! Reads a log without involving its owner.
 //!
 //! A [`ReadView`] shows an immutable snapshot that the owner replaces after each change. Readers on any thread never
-//! wait for the owner, and never see a partial change. This module must not change anything.
+//! see a partial change, and inside [`host::without_waiting`] wait neither for the disk nor for the owner. This module must
+//! not change anything.
 
 use std::sync::{Arc, Mutex};
 
@@ -225,6 +226,7 @@ impl ReadView {
 
     /// Returns the current snapshot if its segments differ from those of `previous`.
     pub(super) fn newer_than(&self, previous: &LogSnapshot) -> Option<Arc<LogSnapshot>> {
+        host::check_may_wait().ok()?;
         drop(self.rename_lock.lock());
         Some(self.current.load_full()).filter(|snapshot| !Arc::ptr_eq(&previous.segments, &snapshot.segments))
     }
@@ -315,10 +317,10 @@ impl LogSnapshot {
                 continue;
             }
             // Every batch up to the entry's offset is older than the target, so the search can start there.
-            let entry = segment
-                .indexes()
-                .times
-                .last_where(|entry| entry.timestamp < timestamp);
+            let entry = segment.search_index(
+                |all| &all.times,
+                |index| index.last_where(|entry| entry.timestamp < timestamp),
+            );
             let relative = entry.map_err(ScanError::Fault)?.map_or(0, |entry| entry.relative);
             let start_offset = Offset(segment.base.0 + i64::from(relative)).max(self.bounds.log_start);
             let found = self.search(index, start_offset, self.bounds.log_start, |time| {
@@ -392,10 +394,10 @@ impl LogSnapshot {
         if !segment.log.get().is_ok_and(is_same) {
             return Ok(self.bounds.log_end);
         }
-        let indexes = segment.indexes();
-        let entry_after = indexes
-            .offsets
-            .first_where(|entry| end <= u64::from(entry.position));
+        let entry_after = segment.search_index(
+            |all| &all.offsets,
+            |index| index.first_where(|entry| end <= u64::from(entry.position)),
+        );
         Ok(entry_after
             .map_err(ScanError::Fault)?
             .map_or(next, |entry| Offset(segment.base.0 + i64::from(entry.relative))))

@@ -85,7 +85,7 @@ fn be_u32(bytes: &[u8]) -> u32 {
 #[doc(alias = "OffsetIndex")]
 #[doc(alias = "TimeIndex")]
 pub(crate) struct SparseIndex<E> {
-    file: LazyFile,
+    file: Arc<LazyFile>,
     state: IndexState<E>,
     /// The file holds exactly the entries that count as written.
     file_is_exact: bool,
@@ -106,7 +106,7 @@ impl<E: IndexEntry> SparseIndex<E> {
     pub(crate) fn on_disk(file: LazyFile, size_bytes: u64) -> SparseIndex<E> {
         let count = usize::try_from(size_bytes).unwrap_or(0) / E::SIZE;
         SparseIndex {
-            file,
+            file: Arc::new(file),
             state: IndexState::OnDisk { count },
             file_is_exact: true,
             unsynced: false,
@@ -116,7 +116,7 @@ impl<E: IndexEntry> SparseIndex<E> {
     /// Returns an empty index, ignoring the file's contents.
     pub(crate) fn empty(file: LazyFile) -> SparseIndex<E> {
         SparseIndex {
-            file,
+            file: Arc::new(file),
             state: IndexState::Loaded {
                 entries: Vec::new(),
                 written: 0,
@@ -124,6 +124,19 @@ impl<E: IndexEntry> SparseIndex<E> {
             file_is_exact: false,
             unsynced: false,
         }
+    }
+
+    /// Returns an index that reads the same file, unless the entries are in memory. It needs no lock on this one.
+    pub(super) fn detached(&self) -> Option<SparseIndex<E>> {
+        let IndexState::OnDisk { count } = self.state else {
+            return None;
+        };
+        Some(SparseIndex {
+            file: Arc::clone(&self.file),
+            state: IndexState::OnDisk { count },
+            file_is_exact: true,
+            unsynced: false,
+        })
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -233,7 +246,7 @@ impl<E: IndexEntry> SparseIndex<E> {
             IndexState::OnDisk { .. } => count,
         };
         Ok(SparseIndex {
-            file: self.file.duplicate(),
+            file: Arc::new(self.file.duplicate()),
             state: IndexState::Loaded { entries, written },
             file_is_exact: false,
             unsynced: false,

@@ -15,12 +15,12 @@ pub(crate) mod txn_index_checkpoint;
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use host::{Disk, File};
 use wire::batch::BatchHeader;
 
-use self::index::{OffsetEntry, SparseIndex, TimeEntry};
+use self::index::{IndexEntry, OffsetEntry, SparseIndex, TimeEntry};
 use self::scan::LocatedHeader;
 use self::txn_index::TxnIndex;
 use crate::errors::LogFault;
@@ -33,6 +33,8 @@ pub use self::txn_index::AbortedTxn;
 
 /// The number of newest batches whose exact location is cached, so that readers at the tail need no disk lookup.
 const TAIL_BATCHES: usize = 64;
+/// How often a reader tries to lock the indexes before it waits. That outlasts an append.
+const LOCK_ATTEMPTS: usize = 200;
 
 /// The max timestamp of a segment, and the last offset of the first batch that has it. −1 means that no record has a
 /// timestamp.
@@ -211,6 +213,34 @@ impl Segment {
             .expect("a thread must not panic while it holds an index")
     }
 
+    /// Like [`Segment::indexes`], for a thread that may be forbidden to wait. The owner holds the lock briefly for each
+    /// append, and for longer while it writes an index file.
+    fn indexes_for_reader(&self) -> Result<RwLockReadGuard<'_, SegmentIndexes>, LogFault> {
+        for _ in 0..LOCK_ATTEMPTS {
+            if let Ok(indexes) = self.indexes.try_read() {
+                return Ok(indexes);
+            }
+            std::hint::spin_loop();
+        }
+        host::check_may_wait().map_err(LogFault::io("read", self.log.path()))?;
+        Ok(self.indexes())
+    }
+
+    /// Searches one of the indexes. Its file is read without the lock, so that a slow disk does not delay appends.
+    pub(crate) fn search_index<E: IndexEntry, T>(
+        &self,
+        choose: impl FnOnce(&SegmentIndexes) -> &SparseIndex<E>,
+        search: impl FnOnce(&SparseIndex<E>) -> Result<T, LogFault>,
+    ) -> Result<T, LogFault> {
+        let indexes = self.indexes_for_reader()?;
+        let index = choose(&indexes);
+        let Some(on_disk) = index.detached() else {
+            return search(index);
+        };
+        drop(indexes);
+        search(&on_disk)
+    }
+
     pub(crate) fn indexes_mut(&self) -> RwLockWriteGuard<'_, SegmentIndexes> {
         self.indexes
             .write()
@@ -241,14 +271,18 @@ impl Segment {
     /// Finds the first batch in the first `size` bytes that ends at or after `offset`. Returns `None` if there is none.
     pub(crate) fn find(&self, offset: Offset, size: u32) -> Result<Option<BatchLocation>, ScanError> {
         let relative = self.relative(offset);
-        let start = {
-            let indexes = self.indexes();
-            if let Some(location) = indexes.find_in_tail(offset) {
-                return Ok(location.filter(|location| location.position < size));
-            }
-            let entry = indexes.offsets.last_where(|entry| entry.relative <= relative);
-            entry.map_err(ScanError::Fault)?.map_or(0, |entry| entry.position)
-        };
+        let in_tail = self
+            .indexes_for_reader()
+            .map_err(ScanError::Fault)?
+            .find_in_tail(offset);
+        if let Some(location) = in_tail {
+            return Ok(location.filter(|location| location.position < size));
+        }
+        let entry = self.search_index(
+            |all| &all.offsets,
+            |index| index.last_where(|entry| entry.relative <= relative),
+        );
+        let start = entry.map_err(ScanError::Fault)?.map_or(0, |entry| entry.position);
         let mut scanner = self
             .scan(start.min(size), size, ReadAhead::Small)
             .map_err(ScanError::Fault)?;
@@ -262,14 +296,10 @@ impl Segment {
 
     /// Returns the segment's max timestamp.
     pub(crate) fn max_timestamp(&self) -> Result<MaxTimestamp, LogFault> {
-        let mut max_time = self
-            .max_timestamp
-            .lock()
-            .expect("a thread must not panic while it holds the max timestamp");
-        if let Some(max_time) = *max_time {
+        if let Some(max_time) = *self.cached_max_timestamp() {
             return Ok(max_time);
         }
-        let last = self.indexes().times.last()?;
+        let last = self.search_index(|all| &all.times, SparseIndex::last)?;
         let found = match last {
             None => MaxTimestamp {
                 timestamp: -1,
@@ -280,15 +310,17 @@ impl Segment {
                 offset: Offset(self.base.0 + i64::from(last.relative)),
             },
         };
-        *max_time = Some(found);
-        Ok(found)
+        Ok(*self.cached_max_timestamp().get_or_insert(found))
     }
 
     pub(crate) fn set_max_timestamp(&self, found: MaxTimestamp) {
-        *self
-            .max_timestamp
+        *self.cached_max_timestamp() = Some(found);
+    }
+
+    fn cached_max_timestamp(&self) -> MutexGuard<'_, Option<MaxTimestamp>> {
+        self.max_timestamp
             .lock()
-            .expect("a thread must not panic while it holds the max timestamp") = Some(found);
+            .expect("a thread must not panic while it holds the max timestamp")
     }
 
     /// Loads everything that [`Segment::index_batch`] needs, so that it cannot fail with an I/O error.
@@ -385,10 +417,7 @@ impl Segment {
     /// Flushes both indexes and frees their memory. The last time index entry is then the max timestamp (L-7).
     pub(crate) fn unload(&self) -> Result<(), LogFault> {
         // If the max timestamp was never loaded, the last entry already has it.
-        let max_time = *self
-            .max_timestamp
-            .lock()
-            .expect("a thread must not panic while it holds the max timestamp");
+        let max_time = *self.cached_max_timestamp();
         let mut indexes = self.indexes_mut();
         if let Some(max_time) = max_time {
             self.maybe_append_time_entry(&mut indexes, max_time)?;

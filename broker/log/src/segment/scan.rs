@@ -110,6 +110,11 @@ impl BatchScanner {
         self.position
     }
 
+    /// Continues at the batch at this position.
+    pub(crate) fn seek(&mut self, position: u64) {
+        self.position = position;
+    }
+
     /// Returns the next header, after checking that the whole batch is within the file.
     pub(crate) fn next_header(&mut self) -> Result<Option<LocatedHeader>, ScanError> {
         let found = self.peek()?;

@@ -79,15 +79,18 @@ impl TxnIndex {
 
     /// Writes all buffered entries to the file.
     pub(super) fn flush(&self) -> Result<(), LogFault> {
-        let mut state = self.state();
-        if state.unwritten.is_empty() {
+        // Only the owner changes the index. It writes without the lock, so that readers do not wait for the disk.
+        let unwritten = self.state().unwritten.clone();
+        if unwritten.is_empty() {
             return Ok(());
         }
+        let position = self.state().written_bytes;
         let file = self.file.get_or_create()?;
         // The file is not truncated first. Recovery rebuilds an index over the old file, and the next start would take an
         // emptied file for a segment without aborted transactions.
-        file.write_at(&state.unwritten, state.written_bytes)
+        file.write_at(&unwritten, position)
             .map_err(LogFault::io("write to", self.file.path()))?;
+        let mut state = self.state();
         state.written_bytes += std::mem::take(&mut state.unwritten).len() as u64;
         Ok(())
     }
@@ -98,9 +101,12 @@ impl TxnIndex {
 
     /// Returns the index contents, including buffered entries, without keeping the file open.
     pub(super) fn bytes(&self) -> Result<Vec<u8>, LogFault> {
-        let state = self.state();
-        let mut bytes = self.file.read_prefix(state.written_bytes as usize)?;
-        bytes.extend(&state.unwritten);
+        let (written_bytes, unwritten) = {
+            let state = self.state();
+            (state.written_bytes, state.unwritten.clone())
+        };
+        let mut bytes = self.file.read_prefix(written_bytes as usize)?;
+        bytes.extend(unwritten);
         Ok(bytes)
     }
 

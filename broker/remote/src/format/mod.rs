@@ -1,7 +1,12 @@
 //! The byte formats of the objects. A released format version never changes; a new one needs a feature level.
 #![cfg_attr(
- not(test),
- deny(clippy::arithmetic_side_effects, clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)
+    not(test),
+    deny(
+        clippy::arithmetic_side_effects,
+        clippy::cast_possible_truncation,
+        clippy::cast_possible_wrap,
+        clippy::cast_sign_loss
+    )
 )]
 
 mod copy_job;

@@ -118,7 +118,7 @@ impl SegmentIndex {
     pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
         frame::decode(INDEX_MAGIC, bytes, |body| {
             let mut chunks = get_list(body, Chunk::get)?;
-let mut position: u64 = 0;
+            let mut position: u64 = 0;
             for chunk in &mut chunks {
                 chunk.positions = position..position.saturating_add(chunk.size_bytes());
                 position = chunk.positions.end;

@@ -100,7 +100,8 @@ impl SegmentParts {
         self.index
             .chunks
             .extend(next.index.chunks.into_iter().map(|chunk| Chunk {
-                positions: chunk.positions.start.saturating_add(shift)..chunk.positions.end.saturating_add(shift),
+                positions: chunk.positions.start.saturating_add(shift)
+                    ..chunk.positions.end.saturating_add(shift),
                 ..chunk
             }));
         // A transaction that ends after the boundary overlaps the next segment, whose index is the one to list it.

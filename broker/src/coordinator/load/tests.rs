@@ -1,18 +1,22 @@
 //! Loading logs that are compacted or corrupt.
 
 use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
 
+use broker_core::coordinator::{self, CoordinatorType, Settings, Shard};
 use broker_core::group::{
     self, Effect, GroupValue, OffsetFetch, OffsetStability, OffsetValue, Record, Reply, Request,
 };
 use broker_core::shard::{Now, ReplyId};
 use broker_core::transaction;
 use host::{Disk as _, SeededEntropy, SimDisk, WallMs};
+use ids::Offset;
 use partition_log::{Log, LogConfig, LogHost, OpenOptions};
 use wire::batch::{BatchBuilder, BatchHeader, HEADER_SIZE, update_checksum};
 use wire::codec::Codec;
 
-use super::*;
+use super::replay::{LoadError, LoadOptions, LoadedLog, read};
 
 const SETTINGS: Settings = Settings {
     groups: GROUPS,
@@ -108,6 +112,22 @@ fn log_of(disk: &SimDisk, segments: &[(i64, Vec<u8>)]) -> Log {
         .0
 }
 
+fn options(skipped: &[i64]) -> LoadOptions {
+    LoadOptions {
+        kind: CoordinatorType::Groups,
+        settings: SETTINGS,
+        read_bytes: 100,
+        skipped: skipped
+            .iter()
+            .map(|offset| Offset(*offset)..=Offset(*offset))
+            .collect(),
+    }
+}
+
+fn load(log: &Log, options: &LoadOptions) -> Result<LoadedLog, LoadError> {
+    read(&log.view(), options, |_| Box::new(std::iter::empty()))
+}
+
 /// Returns the committed offsets of group `g` by partition.
 fn committed(shard: &mut Shard) -> Vec<(i32, i64)> {
     let Shard::Groups(shard) = shard else {
@@ -167,12 +187,11 @@ fn compacted_log_loads_completely_with_any_read_size() {
     );
 
     for read_bytes in [1, 100, 200, u32::MAX] {
-        let plan = LoadOptions {
-            kind: CoordinatorType::Groups,
-            settings: SETTINGS,
+        let options = LoadOptions {
             read_bytes,
+            ..options(&[])
         };
-        let (mut shard, end) = read(&log.view(), plan, |_| Box::new(std::iter::empty())).unwrap();
+        let LoadedLog { mut shard, end, .. } = load(&log, &options).unwrap();
 
         assert_eq!((end, shard.count()), (Offset(200), 1));
         assert_eq!(committed(&mut shard), [(0, 5), (2, 7)]);
@@ -183,54 +202,99 @@ fn compacted_log_loads_completely_with_any_read_size() {
 fn a_load_is_retried_after_an_io_error() {
     let disk = SimDisk::new();
     let log = log_of(&disk, &[(0, cleaned(0, Codec::None, &[(0, offset(0, Some(5)))]))]);
-    let options = LoadOptions {
-        kind: CoordinatorType::Groups,
-        settings: SETTINGS,
-        read_bytes: 100,
-    };
-    let load = || read(&log.view(), options.clone(), |_| Box::new(std::iter::empty()));
 
     disk.set_broken(true);
-    assert!(load().is_err_and(|error| error.is_retriable()));
+    assert!(matches!(load(&log, &options(&[])), Err(LoadError::Disk(_))));
     disk.set_broken(false);
-    assert_eq!(committed(&mut load().unwrap().0), [(0, 5)]);
+    assert_eq!(committed(&mut load(&log, &options(&[])).unwrap().shard), [(0, 5)]);
+}
+
+/// Returns a batch with one offset of group `g` that has a version from the future.
+fn undecodable(base: i64, partition: i32) -> Vec<u8> {
+    let (key, _) = coordinator_records::encode(&coordinator::Record::Group(offset(partition, None))).unwrap();
+    let mut builder = BatchBuilder::new(Codec::None).base_offset(base).leader_epoch(0);
+    builder.append(0, Some(&key), Some(&[0, 99]), &[]);
+    builder.build().to_vec()
+}
+
+fn log_with_undecodable_offset(later: &[(i32, Record)]) -> Log {
+    let before = [
+        (0, offset(0, Some(5))),
+        (1, offset(1, Some(6))),
+        (2, group("other", Some(GroupValue::default()))),
+    ];
+    let batches = [
+        cleaned(0, Codec::None, &before),
+        undecodable(10, 1),
+        cleaned(20, Codec::None, later),
+    ];
+    log_of(&SimDisk::new(), &[(0, batches.concat())])
+}
+
+#[test]
+fn an_undecodable_record_keeps_only_its_group_out() {
+    let log = log_with_undecodable_offset(&[(0, offset(0, Some(7)))]);
+
+    let mut loaded = load(&log, &options(&[])).unwrap();
+
+    let damaged: Vec<_> = loaded
+        .damaged
+        .iter()
+        .map(|record| (record.offset.0, record.owner.as_deref()))
+        .collect();
+    assert_eq!(damaged, [(10, Some("g"))]);
+    assert_eq!(
+        (loaded.shard.count(), committed(&mut loaded.shard)),
+        (1, Vec::new())
+    );
+}
+
+#[test]
+fn an_undecodable_record_is_harmless_once_it_is_replaced_or_skipped() {
+    let replaced = load(
+        &log_with_undecodable_offset(&[(0, offset(1, Some(8)))]),
+        &options(&[]),
+    );
+    let skipped = load(&log_with_undecodable_offset(&[]), &options(&[10]));
+
+    for (loaded, expected) in [(replaced, 8), (skipped, 6)] {
+        let mut loaded = loaded.unwrap();
+        assert_eq!(loaded.damaged, []);
+        assert_eq!(committed(&mut loaded.shard), [(0, 5), (1, expected)]);
+    }
 }
 
 /// A corrupt record could otherwise be loaded with a wrong offset or for the wrong group.
 #[test]
-fn corrupt_batch_fails_the_load() {
-    let record = Record::Offset {
-        group: "g".into(),
-        topic: "t".into(),
-        partition: 0,
-        value: Some(OffsetValue::default()),
+fn a_corrupt_batch_fails_the_load_until_it_is_skipped() {
+    const MAGIC_AT: u64 = 16;
+    let batch = |partition: i32| {
+        cleaned(
+            10 * i64::from(partition),
+            Codec::None,
+            &[(0, offset(partition, Some(5)))],
+        )
     };
-    let (key, value) = coordinator_records::encode(&coordinator::Record::Group(record)).unwrap();
-    let mut builder = BatchBuilder::new(Codec::None);
-    builder.append(0, Some(&key), value.as_deref(), &[]);
-    let bytes = builder.build();
+    for (damaged_at, expected) in [
+        (HEADER_SIZE as u64 + 10, vec![(0, 5), (2, 5), (3, 5)]),
+        (MAGIC_AT, vec![(0, 5), (3, 5)]),
+    ] {
+        let disk = SimDisk::new();
+        let log = log_of(&disk, &[(0, [0, 1, 2].map(batch).concat()), (30, batch(3))]);
+        let path = Path::new("/logs/__consumer_offsets-0/00000000000000000000.log");
+        let segment = disk.open(path, host::OpenMode::Write).unwrap();
+        segment
+            .write_at(&[0x55], batch(0).len() as u64 + damaged_at)
+            .unwrap();
 
-    let mut groups = Shard::new(CoordinatorType::Groups, SETTINGS);
-    replay(
-        &mut groups,
-        CoordinatorType::Groups,
-        &Batch::parse(&bytes).unwrap(),
-        Offset(0),
-    )
-    .unwrap();
-    assert_eq!(groups.count(), 1);
+        let Err(LoadError::Damaged(record)) = load(&log, &options(&[9, 11])) else {
+            panic!("the damage at byte {damaged_at} was not reported");
+        };
 
-    let mut damaged = bytes.to_vec();
-    let last = damaged.len() - 1;
-    damaged[last - 10] ^= 4;
-    let batch = Batch::parse(&Bytes::from(damaged)).unwrap();
-    assert!(matches!(
-        replay(
-            &mut Shard::new(CoordinatorType::Groups, SETTINGS),
-            CoordinatorType::Groups,
-            &batch,
-            Offset(0)
-        ),
-        Err(error @ LoadError::Record { at: 0, .. }) if !error.is_retriable()
-    ));
+        assert_eq!((record.offset, record.owner), (Offset(10), None));
+        assert_eq!(
+            committed(&mut load(&log, &options(&[10])).unwrap().shard),
+            expected
+        );
+    }
 }

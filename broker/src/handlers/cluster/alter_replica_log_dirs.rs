@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::Arc;
 
 use ids::{PartitionId, PartitionIndex};
 use metadata::image::Image;
@@ -27,14 +26,13 @@ pub async fn handle(ctx: RequestContext, request: AlterReplicaLogDirsRequest) ->
     if !ctx.authorize_cluster(Operation::Alter) {
         return build_response(&request, |_, _, _| ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
-    let (node, image, requested) = (Arc::clone(&ctx.node), Arc::clone(&ctx.image), request.clone());
-    let task = tokio::task::spawn_blocking(move || {
-        build_response(&requested, |topic, partition, path| {
-            let accepted = start_move(&node, &image, topic, partition, Path::new(path));
+    let start_moves = move || {
+        build_response(&request, |topic, partition, path| {
+            let accepted = start_move(&ctx.node, &ctx.image, topic, partition, Path::new(path));
             accepted.err().unwrap_or(ErrorCode::NONE)
         })
-    });
-    (task.await).unwrap_or_else(|_| build_response(&request, |_, _, _| errors::HANDLER_PANICKED))
+    };
+    task::run_blocking(start_moves).await
 }
 
 fn start_move(node: &Node, image: &Image, topic: &str, partition: i32, path: &Path) -> Result<(), ErrorCode> {

@@ -37,6 +37,7 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
         security_problem: ctx.node.health.security_problem(),
         tiering_problems: tiering_problems(ctx),
         paused_retention: paused_retention(ctx),
+        coordinator_problems: ctx.node.health.damaged_records.problems(),
         mirrors: mirrors(ctx, request).await,
         clients: request.include_clients.then(|| client_report::connections(ctx)),
         position_lags: match request.include_position_lags {

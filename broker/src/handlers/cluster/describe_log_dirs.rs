@@ -17,7 +17,6 @@ use wire::messages::describe_log_dirs::{
     DescribeLogDirsTopic,
 };
 
-use crate::errors;
 use crate::handlers::context::RequestContext;
 use crate::storage::cleaning::UncleanableLogs;
 use crate::storage::dirs::{DirIndex, LogDirStatus};
@@ -36,8 +35,7 @@ pub async fn handle(ctx: RequestContext, request: DescribeLogDirsRequest) -> Des
     if !ctx.authorize_cluster(Operation::Describe) {
         return error_response(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
-    let joined = tokio::task::spawn_blocking(move || describe(&ctx, &request)).await;
-    joined.unwrap_or_else(|_| error_response(errors::HANDLER_PANICKED))
+    task::run_blocking(move || describe(&ctx, &request)).await
 }
 
 fn describe(ctx: &RequestContext, request: &DescribeLogDirsRequest) -> DescribeLogDirsResponse {

@@ -14,7 +14,6 @@ use wire::messages::consumer_group_heartbeat::{
 use super::rebalance_protocol::CONSUMER;
 use super::{group, topic_regex};
 use crate::handlers::context::RequestContext;
-use crate::task;
 use crate::{errors, full_match};
 
 /// First version in which the client generates its member ID (KIP-1082).
@@ -41,7 +40,7 @@ pub async fn handle(
         Ok(Reply::ConsumerHeartbeat(Ok(mut result))) => {
             let regexes = std::mem::take(&mut result.regexes_to_resolve);
             if !regexes.is_empty() {
-                task::spawn(topic_regex::resolve(ctx, group, regexes));
+                task::spawn_isolated(topic_regex::resolve(ctx, group, regexes));
             }
             success_response(result)
         }

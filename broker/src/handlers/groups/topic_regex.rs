@@ -24,15 +24,13 @@ pub async fn resolve(ctx: RequestContext, group: String, patterns: Vec<String>) 
                 .collect()
         }
     };
+    let result = RegexMatches {
+        group: group.as_str().into(),
+        version: ctx.image.next_offset.0,
+        matches: task::run_blocking(lookup).await,
+    };
     // The coordinator asks again if it gets no result.
-    if let Ok(matches) = tokio::task::spawn_blocking(lookup).await {
-        let result = RegexMatches {
-            group: group.as_str().into(),
-            version: ctx.image.next_offset.0,
-            matches,
-        };
-        let _ = group::call_coordinator(&ctx, &group, Request::RegexesResolved(result)).await;
-    }
+    let _ = group::call_coordinator(&ctx, &group, Request::RegexesResolved(result)).await;
 }
 
 fn matching_topics(ctx: &RequestContext, pattern: &str) -> BTreeSet<TopicName> {

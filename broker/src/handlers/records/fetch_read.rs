@@ -1,6 +1,6 @@
 //! Reads one partition of a fetch: runs the checks in Kafka's order, then takes a slice of the log (F-2 to F-9, F-22).
 //!
-//! This module must not wait, or touch the records.
+//! This module must not wait for anything but the disk, or touch the records.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -21,12 +21,12 @@ use wire::ErrorCode;
 
 use super::fetch_from_follower::RackRole;
 use super::fetch_slice::{self, SliceRead};
-use crate::errors;
 use crate::handlers::context::RequestContext;
 use crate::storage::delayed_fetch::FetchWatcher;
 use crate::storage::event::Event;
 use crate::storage::partition_handle::{PartitionHandle, PartitionUnavailable};
 use crate::tiering::reads::TieredLog;
+use crate::{disk_read, errors};
 
 /// The parameters that apply to all partitions of a fetch.
 pub(super) struct FetchParams {
@@ -209,7 +209,7 @@ fn recreated_topic<'a>(
 ///
 /// # Errors
 /// The error of the first check that fails.
-pub fn read(
+pub async fn read(
     ctx: &RequestContext,
     params: &FetchParams,
     key: &PartitionKey,
@@ -257,7 +257,7 @@ pub fn read(
         FetchIsolation::HighWatermark => read.high_watermark.0,
         FetchIsolation::LastStable => read.last_stable,
     };
-    let records = read_records(ctx, &handle, params.reader, requested.offset..upto, size_max)?;
+    let records = read_records(ctx, &handle, params.reader, requested.offset..upto, size_max).await?;
     (read.slice, read.is_remote) = (records.slice, records.is_remote);
     read.aborted = (bound == FetchIsolation::LastStable).then_some(records.aborted);
     read.is_caught_up = upto <= requested.offset && !is_outside_isr(&handle, params.reader);
@@ -282,7 +282,7 @@ pub(super) fn unsubscribe(ctx: &RequestContext, watcher: &FetchWatcher, forgotte
     }
 }
 
-fn read_records(
+async fn read_records(
     ctx: &RequestContext,
     handle: &Arc<PartitionHandle>,
     reader: FetchClient,
@@ -294,15 +294,13 @@ fn read_records(
             Err(ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE)
         }
         _ if offsets.is_empty() => Ok(SliceRead::default()),
-        _ => fetch_slice::read(
-            TieredLog {
+        _ => {
+            let log = TieredLog {
                 node: &ctx.node,
                 handle,
-            },
-            reader,
-            offsets,
-            size_max,
-        ),
+            };
+            disk_read::run(|| fetch_slice::read(log, reader, offsets.clone(), size_max)).await
+        }
     };
     read.map_err(|code| match code {
         ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE => PartitionFetchError {

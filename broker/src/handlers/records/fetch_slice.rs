@@ -1,6 +1,6 @@
 //! Takes the records for one partition of a fetch from the local log or from the object store's cache.
 //!
-//! This module must not wait.
+//! This module must not wait for a download.
 
 use std::ops::Range;
 

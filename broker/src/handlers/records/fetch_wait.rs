@@ -96,7 +96,7 @@ enum ReadPass {
 }
 
 /// Reads all partitions in order. Also returns true if the response should be sent now (F-11, F-12).
-fn read_all(
+async fn read_all(
     ctx: &RequestContext,
     fetch_ctx: &FetchContext,
     params: &FetchParams,
@@ -113,7 +113,7 @@ fn read_all(
     for (key, requested) in partitions {
         let mut read = match params.param_error {
             Some(code) => Err(PartitionFetchError::new(code)),
-            None => fetch_read::read(ctx, params, key, requested, &budget, authorized),
+            None => fetch_read::read(ctx, params, key, requested, &budget, authorized).await,
         };
         match &mut read {
             Ok(read) => {
@@ -181,7 +181,7 @@ async fn read_or_wait(
     max_wait: Duration,
 ) -> Reads {
     let authorized = &mut AuthorizedTopics::default();
-    let (reads, is_complete) = read_all(ctx, fetch_ctx, params, authorized, max_wait, ReadPass::First);
+    let (reads, is_complete) = read_all(ctx, fetch_ctx, params, authorized, max_wait, ReadPass::First).await;
     if is_complete {
         return reads;
     }
@@ -196,7 +196,8 @@ async fn read_or_wait(
             () = &mut deadline => Duration::ZERO,
         };
         ctx.node.fetch_sessions.add_changed(fetch_ctx, &params.watcher);
-        let (reads, is_complete) = read_all(ctx, fetch_ctx, params, authorized, remaining, ReadPass::Retry);
+        let (reads, is_complete) =
+            read_all(ctx, fetch_ctx, params, authorized, remaining, ReadPass::Retry).await;
         if is_complete {
             return reads;
         }

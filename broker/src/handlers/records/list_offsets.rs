@@ -63,9 +63,7 @@ pub async fn handle(ctx: RequestContext, request: ListOffsetsRequest) -> ListOff
     }
     let saved = ctx.clone();
     let request_copy = request.clone();
-    let found = tokio::task::spawn_blocking(move || list_offsets(&ctx, &request)).await;
-    let mut response =
-        found.unwrap_or_else(|_| error_response(&saved, &request_copy, errors::HANDLER_PANICKED));
+    let mut response = task::run_blocking(move || list_offsets(&ctx, &request)).await;
     list_remote_offsets::search(&saved, &request_copy, &mut response).await;
     response
 }

@@ -1,7 +1,8 @@
-//! DescribeShareGroupOffsets (H-15). The lag is the number of records from the start offset to the high watermark that
-//! are neither acknowledged nor archived.
+//! DescribeShareGroupOffsets (H-15). The lag is the number of records below the high watermark that are neither
+//! acknowledged, archived nor deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use broker_core::group::Partitions;
 use broker_core::share::{self, SharePartitionKey, StoredState};
@@ -24,7 +25,7 @@ use wire::messages::describe_share_group_offsets::{
 use super::access::{self, ApiError};
 use super::in_flight;
 use crate::handlers::context::RequestContext;
-use crate::high_watermarks;
+use crate::leader_offsets;
 use crate::share::state_client;
 
 /// First version with the lag.
@@ -71,16 +72,19 @@ async fn describe(ctx: &RequestContext, requested: &RequestGroup) -> Result<Vec<
             .map(|it| id(topic.topic_id, it.partition_index))
     });
     let wanted = wanted.filter(|id| initialized.contains(id)).collect();
-    let states = read_states(ctx, &requested.group_id, &wanted).await?;
-    let ends = match LAG_MIN_VERSION <= ctx.version.0 {
-        true => high_watermarks::query(&ctx.node, &ctx.image, wanted).await,
-        false => BTreeMap::new(),
+    let mut states = read_states(ctx, &requested.group_id, &wanted).await?;
+    let logs = async {
+        if ctx.version.0 < LAG_MIN_VERSION {
+            return BTreeMap::new();
+        }
+        readable_offsets(ctx, wanted).await
     };
+    let (logs, ()) = tokio::join!(logs, forget_lost_records(ctx, &mut states));
     for topic in &mut topics {
         for partition in &mut topic.partitions {
             let id = id(topic.topic_id, partition.partition_index);
             if let Some(state) = states.get(&id) {
-                add_offsets(partition, state, ends.get(&id).copied());
+                add_offsets(partition, state, logs.get(&id).cloned());
             }
         }
     }
@@ -152,17 +156,37 @@ async fn read_states(
     Ok(states.map_err(unavailable)?.into_iter().flatten().collect())
 }
 
-fn add_offsets(partition: &mut ResponsePartition, state: &StoredState, high_watermark: Option<Offset>) {
+async fn readable_offsets(
+    ctx: &RequestContext,
+    partitions: BTreeSet<PartitionId>,
+) -> BTreeMap<PartitionId, Range<Offset>> {
+    let (starts, ends) = tokio::join!(
+        leader_offsets::log_starts(&ctx.node, &ctx.image, partitions.clone()),
+        leader_offsets::high_watermarks(&ctx.node, &ctx.image, partitions),
+    );
+    let range = |(id, end)| Some((id, *starts.get(&id)?..end));
+    ends.into_iter().filter_map(range).collect()
+}
+
+/// Does what the next fetch will do after an unclean election, so that a group without members shows its new jobs.
+async fn forget_lost_records(ctx: &RequestContext, states: &mut BTreeMap<PartitionId, StoredState>) {
+    let past_epoch = |(id, state): (&PartitionId, &StoredState)| {
+        let epoch = state.leader_epoch?;
+        (epoch < ctx.image.partition(*id)?.leader_epoch).then_some((*id, epoch))
+    };
+    let epochs = states.iter().filter_map(past_epoch).collect();
+    for (id, end) in leader_offsets::epoch_ends(&ctx.node, &ctx.image, &epochs).await {
+        states.entry(id).and_modify(|state| state.progress.truncate(end));
+    }
+}
+
+fn add_offsets(partition: &mut ResponsePartition, state: &StoredState, log: Option<Range<Offset>>) {
     let Some(start) = state.progress.start() else {
         return;
     };
     partition.start_offset = start.0;
     partition.leader_epoch = state.leader_epoch.map_or(0, |epoch| epoch.0);
-    partition.lag = high_watermark.map_or(-1, |end| {
-        (end.0 - start.0)
-            .saturating_sub(state.progress.complete_count())
-            .max(0)
-    });
+    partition.lag = log.map_or(-1, |log| state.progress.lag(log));
 }
 
 fn group_result(group: &str, topics: Result<Vec<ResponseTopic>, ApiError>) -> ResponseGroup {

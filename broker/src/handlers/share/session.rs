@@ -10,7 +10,6 @@ use super::access::{self, ApiError};
 use crate::errors;
 use crate::handlers::context::RequestContext;
 use crate::share::handle::Session;
-use crate::task;
 
 /// The length of a UUID with hyphens.
 const MEMBER_ID_LENGTH_MAX: usize = 36;

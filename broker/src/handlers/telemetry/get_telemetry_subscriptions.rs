@@ -32,7 +32,7 @@ pub fn handle(
     }
     GetTelemetrySubscriptionsResponse {
         client_instance_id: instance,
-        subscription_id: subscription.id(),
+        subscription_id: subscription.id(instance),
         accepted_compression_types: CODECS.map(|codec| codec.id().cast_signed()).into(),
         push_interval_ms: i32::try_from(subscription.interval.as_millis()).unwrap_or(i32::MAX),
         telemetry_max_bytes: i32::try_from(ctx.node.config.integer("telemetry.max.bytes"))

@@ -31,7 +31,9 @@ fn push(ctx: &RequestContext, request: &PushTelemetryRequest) -> Result<(), Tele
         .lock()
         .admit_push(&client, &subscription, request.terminating, now)?;
     let codec = match Codec::from_id(request.compression_type.cast_unsigned()) {
-        _ if request.subscription_id != subscription.id() => Err(TelemetryError::UnknownSubscription),
+        _ if request.subscription_id != subscription.id(client.instance) => {
+            Err(TelemetryError::UnknownSubscription)
+        }
         codec => codec.ok_or(TelemetryError::UnsupportedCompression),
     };
     let codec = codec.inspect_err(|_| store.lock().allow_get(&client))?;

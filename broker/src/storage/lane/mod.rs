@@ -25,7 +25,6 @@ use super::event::{Event, InlineLane, LaneHandle};
 use super::partition::AppendCost;
 use super::shared::LaneContext;
 use super::stall_watchdog::Watch;
-use crate::critical_task;
 
 /// The maximum number of events handled before their syncs and responses are done together.
 const BATCH_MAX: usize = 256;
@@ -48,11 +47,7 @@ pub fn start(count: usize, shared: &Arc<LaneContext>) -> std::io::Result<Vec<Lan
             let (handle, inline): (_, Arc<dyn InlineLane>) = (lane.handle.clone(), lane.clone());
             handle.attach(Arc::downgrade(&inline));
             shared.metrics.lanes.add_thread();
-            critical_task::spawn_thread(
-                format!("lane-{index}"),
-                "lane",
-                move || while lane.process_batch() {},
-            )?;
+            task::spawn_thread(format!("lane-{index}"), move || while lane.process_batch() {})?;
             Ok(handle)
         })
         .collect()
@@ -107,14 +102,10 @@ impl Lane {
         };
         let start = self.shared.clock.now();
         match local.cost(&event) {
-            AppendCost::InMemory => {
-                critical_task::call("lane", || state.partitions.handle_in_place(partition, event))
-            }
+            AppendCost::InMemory => task::call(|| state.partitions.handle_in_place(partition, event)),
             AppendCost::SingleWrite if !state.is_writing_inline && state.inline_allowed_at <= start => {
                 state.is_writing_inline = true;
-                critical_task::call("lane", || {
-                    self.handle_unlocked(&mut state, partition, event, &self.inline_watch)
-                });
+                task::call(|| self.handle_unlocked(&mut state, partition, event, &self.inline_watch));
                 state.is_writing_inline = false;
                 if !state.schedule.is_idle() {
                     self.handle.send(Event::Resume);
@@ -157,7 +148,7 @@ impl Lane {
         }
         self.temporary_workers.fetch_add(1, Ordering::Relaxed);
         let lane = Arc::clone(&self);
-        let spawned = critical_task::spawn_thread(format!("lane-{}-extra", self.index), "lane", move || {
+        let spawned = task::spawn_thread(format!("lane-{}-extra", self.index), move || {
             while lane.process_batch() && lane.worker_watch.is_running() {}
             lane.temporary_workers.fetch_sub(1, Ordering::Relaxed);
         });

@@ -103,7 +103,7 @@ impl Directory {
                 .acquire_owned()
                 .await
                 .expect("the semaphore is never closed");
-            let task = tokio::task::spawn_blocking(move || {
+            let running = task::run_blocking(move || {
                 let _permit = permit;
                 // Without its root, the store would look empty. The root may vanish or return during the operation.
                 check_root(&root)?;
@@ -111,8 +111,7 @@ impl Directory {
                 check_root(&root)?;
                 result.map_err(|error| classify(&root.join(key), &error))
             });
-            task.await
-                .map_err(|error| StoreError::new(StoreErrorKind::Unavailable, error.to_string()))?
+            running.await
         })
         .await
     }

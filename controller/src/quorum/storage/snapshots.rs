@@ -89,16 +89,14 @@ impl SnapshotStore {
     /// Runs blocking disk I/O.
     ///
     /// # Errors
-    /// The error from `work`, or its panic.
+    /// The error from `work`.
     pub async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         match self.mode {
             BlockingMode::Inline => work(),
-            BlockingMode::Threads => tokio::task::spawn_blocking(work)
-                .await
-                .unwrap_or_else(|error| Err(io::Error::other(error))),
+            BlockingMode::Threads => task::run_blocking(work).await,
         }
     }
 

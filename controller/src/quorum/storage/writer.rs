@@ -74,9 +74,7 @@ impl StoreWriter {
         let (jobs, queue) = unbounded_channel();
         let committer = GroupCommitter::new(backend, floor, contents);
         let shutting_down = committer.shutting_down.clone();
-        let thread = std::thread::Builder::new()
-            .name("metadata-log".into())
-            .spawn(move || committer.run(queue))?;
+        let thread = task::spawn_thread("metadata-log", move || committer.run(queue))?;
         Ok(StoreWriter {
             jobs: Some(jobs),
             thread: Some(thread),
@@ -95,7 +93,7 @@ impl StoreWriter {
         let (jobs, queue) = unbounded_channel();
         let committer = GroupCommitter::new(backend, floor, contents);
         let shutting_down = committer.shutting_down.clone();
-        tokio::spawn(committer.run_simulated(queue, latency));
+        task::spawn(committer.run_simulated(queue, latency));
         StoreWriter {
             jobs: Some(jobs),
             thread: None,

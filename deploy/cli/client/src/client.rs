@@ -8,11 +8,13 @@ use bytes::Bytes;
 use cli_io::address::Address;
 use cli_io::error::{ClientError, wait_hint};
 use cli_io::terminal::progress::WaitReporter;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use host::{Clock as _, OsClock};
 use ids::Moment;
 use net::Stream;
+use task::OwnedTask;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::task::JoinSet;
 use tokio::time::timeout;
 use wire::messages::ApiVersionsRequest;
 use wire::{ApiKey, ApiVersion, CorrelationId, Part, Request, frame};
@@ -84,29 +86,30 @@ impl Client {
     /// rejects the credentials.
     pub async fn connect(conn_config: &ConnectionConfig) -> Result<Self, ClientError> {
         let mut remaining = conn_config.brokers.iter();
-        let mut attempts = JoinSet::new();
+        let mut attempts = FuturesUnordered::new();
         let mut reasons = Vec::new();
-        let spawn_next = |attempts: &mut JoinSet<_>, remaining: &mut std::slice::Iter<'_, Address>| {
+        let spawn_next = |attempts: &mut FuturesUnordered<_>,
+                          remaining: &mut std::slice::Iter<'_, Address>| {
             if let Some(address) = remaining.next().cloned() {
                 let conn_config = conn_config.clone();
-                attempts.spawn(async move {
+                let attempt = task::spawn(async move {
                     let connected = Self::connect_to(&address, &conn_config).await;
                     connected.map_err(|cause| (address, cause))
                 });
+                attempts.push(OwnedTask(attempt));
             }
         };
         spawn_next(&mut attempts, &mut remaining);
         loop {
-            match timeout(HEDGE_DELAY, attempts.join_next()).await {
-                Ok(Some(Ok(Ok(client)))) => return Ok(client),
-                Ok(Some(Ok(Err((address, ConnectError::Unreachable(reason)))))) => {
+            match timeout(HEDGE_DELAY, attempts.next()).await {
+                Ok(Some(Ok(client))) => return Ok(client),
+                Ok(Some(Err((address, ConnectError::Unreachable(reason))))) => {
                     reasons.push(format!("{address}: {reason}"));
                 }
                 // The other brokers would reject the credentials too.
-                Ok(Some(Ok(Err((address, ConnectError::AuthFailed(reason)))))) => {
+                Ok(Some(Err((address, ConnectError::AuthFailed(reason))))) => {
                     return Err(ClientError::AuthFailed { address, reason });
                 }
-                Ok(Some(Err(join_error))) => reasons.push(join_error.to_string()),
                 Ok(None) => return Err(ClientError::Unreachable(reasons)),
                 Err(_) => {}
             }

@@ -58,6 +58,9 @@ pub struct BrokerView {
     /// What it reports about mirrors, if it was probed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub mirror_problems: Vec<MirrorProblem>,
+    /// The records of internal topics that it cannot load, if it was probed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub coordinator_problems: Vec<CoordinatorProblem>,
     /// The topics whose retention is paused, if it was probed and reports a pause.
     #[serde(skip)]
     pub paused_topics: Option<Vec<String>>,
@@ -85,6 +88,37 @@ impl MirrorProblem {
             self.mirror,
             partition.unwrap_or_default(),
             self.cause
+        )
+    }
+}
+
+/// A record of an internal topic that its coordinator cannot load.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct CoordinatorProblem {
+    /// As TOPIC-NUMBER.
+    pub partition: String,
+    pub offset: i64,
+    /// The group or transactional ID that is unavailable. `None` if the whole partition is.
+    pub owner: Option<String>,
+    pub cause: String,
+    pub next: String,
+}
+
+impl CoordinatorProblem {
+    /// Returns the cause, with the broker, the record and what is unavailable.
+    pub fn describe(&self, broker: i32) -> String {
+        let noun = if self.partition.starts_with("__transaction_state") {
+            "transactional ID"
+        } else {
+            "group"
+        };
+        let affected = match &self.owner {
+            Some(owner) => format!("the {noun} {owner:?}"),
+            None => format!("every {noun} of that partition"),
+        };
+        format!(
+            "broker {broker} cannot load {} at offset {}, so {affected} is unavailable: {}",
+            self.partition, self.offset, self.cause
         )
     }
 }

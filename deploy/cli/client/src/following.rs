@@ -10,7 +10,7 @@ use wire::messages::ApiVersionsRequest;
 use super::broker_report::{self, ReportScope};
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
-use super::describe::{self, BrokerView, TieringProblem};
+use super::describe::{self, BrokerView, CoordinatorProblem, TieringProblem};
 use super::mirrors;
 use super::retry::{RETRY_BACKOFF, Retry};
 
@@ -52,6 +52,16 @@ async fn probe(
         broker.security_problem = report.security_problem;
         broker.mirror_problems = report.mirrors.iter().flat_map(mirrors::problems_in).collect();
         broker.paused_topics = report.paused_retention.map(|paused| paused.topics);
+        let problems = report.coordinator_problems.into_iter();
+        broker.coordinator_problems = problems
+            .map(|problem| CoordinatorProblem {
+                partition: problem.partition,
+                offset: problem.offset,
+                owner: problem.owner,
+                cause: problem.reason,
+                next: problem.next_step,
+            })
+            .collect();
         let problems = report.tiering_problems.into_iter();
         broker.tiering_problems = problems
             .map(|it| TieringProblem {

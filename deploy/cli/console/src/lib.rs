@@ -93,6 +93,6 @@ pub fn start(settings: ConsoleSettings, sockets: BoundSockets) -> Result<String,
     let thread = std::thread::Builder::new()
         .name("console".to_owned())
         .stack_size(16 << 20);
-    thread.spawn(serve).map_err(failed)?;
+    task::spawn_thread_with(thread, serve).map_err(failed)?;
     Ok(url)
 }

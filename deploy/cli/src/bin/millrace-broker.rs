@@ -20,6 +20,7 @@ struct Arguments {
 }
 
 fn main() -> ExitCode {
+    observe::abort_on_task_panic();
     observe::install_panic_hook();
     let arguments = Arguments::parse();
     // With huge pages, thousands of idle replicas would use several times as much memory.

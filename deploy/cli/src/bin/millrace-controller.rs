@@ -25,6 +25,7 @@ struct Arguments {
 }
 
 fn main() -> ExitCode {
+    observe::abort_on_task_panic();
     observe::install_panic_hook();
     let arguments = Arguments::parse();
     let lines = tracing_subscriber::fmt::layer()

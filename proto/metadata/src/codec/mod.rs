@@ -5,8 +5,13 @@
 //!
 //! This module must not interpret records. [`crate::replay`] interprets records.
 #![cfg_attr(
- not(test),
- deny(clippy::arithmetic_side_effects, clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)
+    not(test),
+    deny(
+        clippy::arithmetic_side_effects,
+        clippy::cast_possible_truncation,
+        clippy::cast_possible_wrap,
+        clippy::cast_sign_loss
+    )
 )]
 
 mod decode;

@@ -14,6 +14,7 @@ use super::node::{NodeConfig, Role};
 use super::object_store::{ObjectStoreSettings, enabled_store};
 use super::per_ip_limits::validate_per_ip_limits;
 use super::sasl::SaslClientSettings;
+use super::skip_offsets::SkipOffsets;
 use super::tls::TlsSettings;
 use super::unused_security::check_client_auth_listeners;
 use super::voters::{ControllerAddress, controllers};
@@ -247,6 +248,7 @@ fn check_internal_segment_sizes(config: &NodeConfig, errors: &mut Vec<ConfigErro
 impl ConnectionLimits {
     fn from_config(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Self {
         errors.extend(validate_per_ip_limits(config).err());
+        errors.extend(SkipOffsets::parse(&config.text(SkipOffsets::KEY).unwrap_or_default()).err());
         let idle = config.integer("connections.max.idle.ms");
         Self {
             request_bytes_max: non_negative(config, "socket.request.max.bytes"),

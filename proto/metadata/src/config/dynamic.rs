@@ -7,6 +7,7 @@ use super::listener_keys::{
     LISTENER_LIMITS, is_listener_scoped, split_listener_prefix, split_mechanism_prefix,
 };
 use super::per_ip_limits::{self, parse_per_ip_limits};
+use super::skip_offsets::SkipOffsets;
 use crate::record::ConfigResource;
 
 /// Keys that are dynamic in Kafka but that Millrace reads only at startup.
@@ -94,6 +95,7 @@ fn validate_value(key: &Key, text: &str) -> Result<(), ConfigError> {
         return Err(key.error(text, ConfigErrorKind::OutOfRange, allowed));
     }
     match key.name {
+        SkipOffsets::KEY => SkipOffsets::parse(text).map(|_| ()),
         per_ip_limits::KEY => parse_per_ip_limits(text).map(|_| ()),
         _ => Ok(()),
     }

@@ -41,6 +41,7 @@ mod reference_page;
 mod sasl;
 mod sasl_parser;
 mod sasl_scope;
+mod skip_offsets;
 mod store_url;
 mod tiering;
 mod tls;
@@ -90,6 +91,7 @@ pub use reference_page::render_reference_page;
 pub use sasl::{
     JwtSettings, SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, TokenEndpoint,
 };
+pub use skip_offsets::SkipOffsets;
 pub use tiering::{CopyLag, TieringSettings, validate_tiering_defaults};
 pub use tls::{ClientAuth, Store, StoreType, TlsSettings, TlsVersion};
 pub use topic::{TopicConfigRefusal, validate_topic};

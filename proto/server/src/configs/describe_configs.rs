@@ -20,7 +20,6 @@ use wire::messages::describe_configs::{
 
 use super::resources::{self, BROKER, GROUP, LOGGER, RESOURCE_TYPES, ResourceError, TOPIC};
 use crate::context::{AdminContext, ErrorResponse};
-use crate::errors;
 use crate::topic_names;
 
 /// The config source reported for a logger's level.
@@ -32,9 +31,7 @@ const REPEATED_MAX: usize = 16;
 
 /// Handles the request on a blocking thread, because describing all topics of a large cluster is slow.
 pub async fn handle(ctx: impl AdminContext, request: DescribeConfigsRequest) -> DescribeConfigsResponse {
-    let saved = request.clone();
-    let joined = tokio::task::spawn_blocking(move || describe(&ctx, &request)).await;
-    joined.unwrap_or_else(|_| error_response(&saved, errors::HANDLER_PANICKED))
+    task::run_blocking(move || describe(&ctx, &request)).await
 }
 
 fn describe(ctx: &impl AdminContext, request: &DescribeConfigsRequest) -> DescribeConfigsResponse {

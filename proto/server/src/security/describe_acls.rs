@@ -8,7 +8,6 @@ use wire::messages::describe_acls::{
 
 use super::{ApiError, UNKNOWN, check_cluster_access};
 use crate::context::{AdminContext, ErrorResponse};
-use crate::errors;
 
 /// Returns true if any enum field has the value UNKNOWN.
 pub fn has_unknown_enum(request: &DescribeAclsRequest) -> bool {
@@ -23,8 +22,7 @@ pub fn has_unknown_enum(request: &DescribeAclsRequest) -> bool {
 
 /// Handles the request on a blocking thread, because listing 100,000 ACLs is slow.
 pub async fn handle(ctx: impl AdminContext, request: DescribeAclsRequest) -> DescribeAclsResponse {
-    let joined = tokio::task::spawn_blocking(move || describe(&ctx, &request)).await;
-    joined.unwrap_or_else(|_| error_response((errors::HANDLER_PANICKED, None)))
+    task::run_blocking(move || describe(&ctx, &request)).await
 }
 
 fn describe(ctx: &impl AdminContext, request: &DescribeAclsRequest) -> DescribeAclsResponse {

@@ -123,10 +123,7 @@ impl Tls {
             interval.tick().await;
             let all = all.clone();
             // Use a blocking thread: a disk may hang, and decrypting a key can be slow.
-            let result = tokio::task::spawn_blocking(move || log_events(reload_all(&all, now_seconds())));
-            if result.await.is_err() {
-                warn!("the check for replaced certificates was aborted");
-            }
+            task::run_blocking(move || log_events(reload_all(&all, now_seconds()))).await;
         }
     }
 

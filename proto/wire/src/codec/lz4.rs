@@ -115,9 +115,9 @@ fn header(stored: &[u8]) -> Result<(Frame, &[u8]), CodecError> {
     }
     let block_size_max = match class {
         0x40 => 64 << 10,
-0x50 => 256 << 10,
-0x60 => 1 << 20,
-0x70 => 4 << 20,
+        0x50 => 256 << 10,
+        0x60 => 1 << 20,
+        0x70 => 4 << 20,
         _ => return Err(Codec::Lz4.corrupt(format!("invalid block size class {class:#04x}"))),
     };
     let size = if flags & CONTENT_SIZE == 0 { 2 } else { 10 };

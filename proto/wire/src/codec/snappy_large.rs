@@ -50,9 +50,12 @@ impl<'a> LargeBlock<'a> {
                 self.recent.extend_from_slice(bytes);
                 self.literal = self.literal.saturating_sub(size);
             }
-            self.left = self.left.checked_sub(self.recent[before..].len()).ok_or_else(|| {
-                Codec::Snappy.corrupt("a block decompresses to more than its declared size")
-            })?;
+            self.left = self
+                .left
+                .checked_sub(self.recent[before..].len())
+                .ok_or_else(|| {
+                    Codec::Snappy.corrupt("a block decompresses to more than its declared size")
+                })?;
         }
         if self.recent.len() == start && 0 < self.left {
             return Err(Codec::Snappy.corrupt("a block decompresses to less than its declared size"));

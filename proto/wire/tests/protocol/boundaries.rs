@@ -151,9 +151,20 @@ fn every_message_field_round_trips_at_its_limits() {
     let mut count = 0;
     macro_rules! check_api {
         ($name:ident, $request:path, $response:path) => {
-            let api = apis.iter().find(|api| api.name == stringify!($name)).unwrap();
-            count += check(<$request>::NAME, &api.request, message_round_trip::<$request>);
-            count += check(<$response>::NAME, &api.response, message_round_trip::<$response>);
+            let api = apis
+                .iter()
+                .find(|api| api.name == stringify!($name))
+                .unwrap();
+            count += check(
+                <$request>::NAME,
+                &api.request,
+                message_round_trip::<$request>,
+            );
+            count += check(
+                <$response>::NAME,
+                &api.response,
+                message_round_trip::<$response>,
+            );
         };
     }
     wire::for_each_api!(check_api);
@@ -209,7 +220,10 @@ fn a_stored_string_with_an_overflowed_length_is_read() {
         ..Default::default()
     };
     let stored = internal_topics::encode_value(&member, 0).unwrap();
-    let at = stored.windows(4).position(|bytes| bytes == hex("808002 63")).unwrap();
+    let at = stored
+        .windows(4)
+        .position(|bytes| bytes == hex("808002 63"))
+        .unwrap();
     let overflowed = [&stored[..at], &hex("8080feff0f"), &stored[at + 3..]].concat();
 
     assert_eq!(internal_topics::decode_value(overflowed.into()), Ok(member));

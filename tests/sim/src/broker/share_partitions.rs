@@ -7,7 +7,8 @@ use std::time::Duration;
 use broker_core::coordinator::{self, CoordinatorType, Effect};
 use broker_core::group::{ShareStateJob, ShareStateResult};
 use broker_core::share::{
-    ChangeId, DeadLetters, Operation, PruneStep, Refusal, Reply, Request, SharePartition, SharePartitionKey,
+    ChangeId, DeadLetters, EpochStarts, Operation, PruneStep, Refusal, Reply, Request, SharePartition,
+    SharePartitionKey,
 };
 use ids::{LeaderEpoch, Offset, PartitionId};
 
@@ -64,9 +65,11 @@ impl Broker {
             members: BTreeSet::new(),
             is_writing_letters: false,
         };
+        let epochs = self.partitions[&partition].log.view().epochs();
+        let starts = EpochStarts::new(epochs.entries().iter().map(|entry| (entry.epoch, entry.start)));
         self.tasks.schedule(
             at.elapsed,
-            call_task(partition, led.number, Operation::Read(epoch)),
+            call_task(partition, led.number, Operation::Read(epoch, starts)),
         );
         self.share.partitions.insert(partition, led);
     }

@@ -7,7 +7,7 @@ use super::group::{ConsumerGroup, Member};
 use crate::group::consumer_record::{CurrentAssignment, MemberMetadata, MemberState};
 use crate::group::consumer_reply::HeartbeatResult;
 use crate::group::context::GroupContext;
-use crate::group::refusal::Refusal;
+use crate::group::refusal::{Refusal, check_same_instance};
 use crate::group::request::ConsumerHeartbeat;
 use crate::group::settings::ConsumerSettings;
 use crate::group::types::{Epoch, InstanceId, MemberId};
@@ -125,6 +125,9 @@ impl ConsumerGroup {
                 Some(holder) if is_active(&self.members[holder]) => return Err(Refusal::UnreleasedInstance),
                 Some(_) => {}
                 None => self.check_capacity(ctx, &request.member)?,
+            }
+            if let Some(member) = self.members.get(&request.member) {
+                check_same_instance(member.metadata.instance.as_ref(), request.instance.as_ref())?;
             }
         } else {
             let member = self.validate_member(&request.member, request.instance.as_ref())?;

@@ -43,6 +43,8 @@ pub struct ShareGroup {
     pub(super) target: TargetEpoch,
     pub(super) members: BTreeMap<MemberId, Member>,
     pub(super) state: StatePartitions,
+    /// The initializing partitions that existed when the group began their topic.
+    pub(super) first_partitions: Partitions,
     pub(super) config: GroupConfig,
     /// The end offset of the image from which `config`, `state` and the metadata hash were computed.
     pub(super) refreshed_at: Option<MetadataOffset>,
@@ -80,6 +82,7 @@ impl ShareGroup {
             },
             members: BTreeMap::new(),
             state: StatePartitions::default(),
+            first_partitions: Partitions::new(),
             refreshed_at: None,
             needs_rebalance: false,
             assigned_at: None,

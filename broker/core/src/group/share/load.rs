@@ -43,6 +43,7 @@ impl LoadedShareGroup {
         group.epoch = epoch;
         group.target = self.target.take().unwrap_or(group.target);
         group.state = self.state.take().unwrap_or_default();
+        group.track_first_partitions(&Default::default());
         for (id, metadata) in std::mem::take(&mut self.members) {
             group.renew_session(ctx, &id);
             let member = Member {

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use ids::{PartitionId, TopicId};
+use ids::{Offset, PartitionId, TopicId};
 use metadata::image::Image;
 
 use super::group::{Operation, ShareGroup};
@@ -22,6 +22,7 @@ impl ShareGroup {
         let before = self.state.clone();
         change(&mut self.state);
         if self.state != before {
+            self.track_first_partitions(&before.initializing);
             self.record(ShareRecord::StatePartitions(Some(self.state.clone())));
         }
     }
@@ -76,14 +77,31 @@ impl ShareGroup {
             Some((_, Operation::AlterOffsets(offsets))) => {
                 let resets = offsets
                     .iter()
-                    .map(|(id, offset)| (*id, ShareStateChange::Initialize(Some(*offset))));
+                    .map(|(id, offset)| (*id, ShareStateChange::Reset(*offset)));
                 resets.collect()
             }
             _ if self.is_empty() => Vec::new(),
             _ => flatten(&self.state.initializing)
-                .map(|id| (id, ShareStateChange::Initialize(None)))
+                .map(|id| (id, ShareStateChange::Initialize(self.first_offset(id))))
                 .collect(),
         }
+    }
+
+    /// A partition that is added to a topic of the group has only records that the group must deliver.
+    fn first_offset(&self, partition: PartitionId) -> Option<Offset> {
+        (!self.first_partitions.contains(&partition)).then_some(Offset::ZERO)
+    }
+
+    /// Remembers the partitions with which the group begins a topic, unless `known` has that topic.
+    pub(super) fn track_first_partitions(&mut self, known: &NamedPartitions) {
+        let state = &self.state;
+        self.first_partitions
+            .retain(|partition| contains(&state.initializing, *partition));
+        let is_new = |partition: &PartitionId| {
+            !known.contains_key(&partition.topic) && !state.initialized.contains_key(&partition.topic)
+        };
+        self.first_partitions
+            .extend(flatten(&state.initializing).filter(is_new));
     }
 
     /// Handles the result of a job. The failed part is retried after a backoff.
@@ -102,7 +120,9 @@ impl ShareGroup {
         self.update_state(|state| {
             for (id, change) in done {
                 match change {
-                    ShareStateChange::Initialize(_) => mark_initialized(state, *id),
+                    ShareStateChange::Initialize(_) | ShareStateChange::Reset(_) => {
+                        mark_initialized(state, *id)
+                    }
                     ShareStateChange::Delete if result.failed.iter().any(|it| it.topic == id.topic) => {}
                     ShareStateChange::Delete => drop(state.deleting.remove(&id.topic)),
                 }

@@ -6,7 +6,7 @@ use super::group::StreamsGroup;
 use super::member::Member;
 use super::reconcile::has_revoked;
 use crate::group::context::GroupContext;
-use crate::group::refusal::Refusal;
+use crate::group::refusal::{Refusal, check_same_instance};
 use crate::group::request::StreamsHeartbeat;
 use crate::group::streams_record::{StreamsAssignment, StreamsMemberMetadata, StreamsRecord};
 use crate::group::streams_reply::StreamsHeartbeatResult;
@@ -78,6 +78,9 @@ impl StreamsGroup {
             return self.validate_tasks(member, request.owned.as_ref()).map(|()| None);
         };
         self.validate_topology(topology)?;
+        if let Some(member) = self.members.get(&request.member) {
+            check_same_instance(member.metadata.instance.as_ref(), request.instance.as_ref())?;
+        }
         let holder = request
             .instance
             .as_ref()

@@ -198,6 +198,22 @@ fn a_static_member_is_replaced_only_after_it_has_left_and_without_a_rebalance() 
 }
 
 #[test]
+fn a_member_cannot_rejoin_with_another_instance_id() {
+    let mut fixture = shard();
+    fixture.call(joining("a").instance("i")).unwrap();
+    fixture.call(joining("b")).unwrap();
+
+    for member in ["a", "b"] {
+        let rejoined = fixture.call(joining(member).instance("j"));
+        assert!(
+            matches!(rejoined, Err(Refusal::InvalidRequest(_))),
+            "{rejoined:?}"
+        );
+    }
+    assert!(fixture.call(joining("a").instance("i")).is_ok());
+}
+
+#[test]
 fn a_static_member_that_returns_with_other_topics_causes_a_rebalance() {
     let mut fixture = shard();
     fixture.call(joining("a").instance("i")).unwrap();

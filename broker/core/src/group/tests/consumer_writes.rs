@@ -147,10 +147,10 @@ fn a_member_whose_record_is_too_large_is_removed() {
     let joined = fixture.start(joining("c"));
     commit_unless(&mut fixture, is_metadata_of_c);
 
-    assert_eq!(
+    assert!(matches!(
         fixture.outcome(joined),
-        Some(Err(Refusal::WriteFailed(WriteError::Invalid)))
-    );
+        Some(Err(Refusal::MemberTooLarge(1..)))
+    ));
     assert_eq!(fixture.summary(), ("Reconciling", 5, 2));
     assert_eq!(fixture.fail_over().summary(), ("Reconciling", 5, 2));
 }

@@ -128,6 +128,20 @@ fn a_join_stops_waiting_for_a_partition_whose_initialisation_fails_and_is_retrie
 }
 
 #[test]
+fn a_partition_that_is_added_to_a_known_topic_starts_at_its_first_record() {
+    let mut shard = emptied();
+    shard.change_image([partition_created(1, 2, &[1])]);
+
+    shard.send(beat("a", 0));
+    shard.commit_writes();
+
+    assert_eq!(
+        shard.share_jobs[0].changes,
+        [(partition(1, 2), ShareStateChange::Initialize(Some(Offset::ZERO)))]
+    );
+}
+
+#[test]
 fn a_new_partition_is_assigned_once_it_is_initialised() {
     let mut shard = shard();
     let epoch = shard.share_beat("a", 0).unwrap().epoch;
@@ -212,7 +226,7 @@ fn a_reset_commits_a_new_epoch_first_and_keeps_members_out() {
     assert_eq!(job.epoch, epoch.next());
     assert_eq!(
         job.changes,
-        [(partition(1, 0), ShareStateChange::Initialize(Some(Offset(5))))]
+        [(partition(1, 0), ShareStateChange::Reset(Offset(5)))]
     );
     assert_eq!(shard.response(reset), Some(&Reply::AlterShareOffsets(Ok(()))));
 }

@@ -187,6 +187,22 @@ fn a_static_member_gets_its_tasks_back_without_a_rebalance_even_in_a_full_group(
 }
 
 #[test]
+fn a_member_cannot_rejoin_with_another_instance_id() {
+    let join_as = |instance: &str| StreamsHeartbeat {
+        instance: Some(instance.into()),
+        ..joining("a")
+    };
+    let mut fixture = shard();
+    fixture.streams(join_as("i")).unwrap();
+
+    assert!(matches!(
+        fixture.streams(join_as("j")),
+        Err(Refusal::InvalidRequest(_))
+    ));
+    assert!(fixture.streams(join_as("i")).is_ok());
+}
+
+#[test]
 fn an_old_epoch_may_commit_only_for_tasks_that_have_been_active_since() {
     let mut fixture = shard().with_streams_pair();
     let mut try_commit = |member: &str, epoch, partition| {

@@ -97,18 +97,74 @@ impl Coordinator {
     }
 }
 
+fn read(leader_epoch: i32, epoch_starts: &[(i32, i64)]) -> Operation {
+    let entries = epoch_starts
+        .iter()
+        .map(|(epoch, start)| (LeaderEpoch(*epoch), Offset(*start)));
+    Operation::Read(LeaderEpoch(leader_epoch), EpochStarts::new(entries))
+}
+
+#[test]
+fn a_new_leader_forgets_the_records_that_its_log_lacks() {
+    let mut coordinator = Coordinator::initialized();
+    coordinator.write(3, 1, 110).unwrap();
+
+    coordinator.call(read(2, &[(1, 0), (2, 110)])).unwrap();
+    assert_eq!(coordinator.stored_start(), Some(110), "after a clean election");
+
+    // The leader of epoch 3 took jobs, but no member fetched from it.
+    let after_unclean_election = read(4, &[(1, 0), (3, 10), (4, 150)]);
+    coordinator.call(after_unclean_election.clone()).unwrap();
+    assert_eq!(coordinator.stored_start(), Some(10));
+
+    coordinator.write(3, 4, 160).unwrap();
+    coordinator.call(after_unclean_election).unwrap();
+    assert_eq!(
+        coordinator.stored_start(),
+        Some(160),
+        "a repeated read changes nothing"
+    );
+}
+
+#[test]
+fn the_lag_counts_only_incomplete_records_in_the_log() {
+    let mut progress = Progress::starting_at(Some(Offset(10)));
+    progress.add(StateBatch {
+        offsets: Offset(20)..Offset(30),
+        state: DeliveryState::Acknowledged,
+        delivery_count: 1,
+    });
+    assert_eq!(progress.lag(Offset(0)..Offset(50)), 30);
+    assert_eq!(progress.lag(Offset(25)..Offset(50)), 20);
+    assert_eq!(progress.lag(Offset(50)..Offset(50)), 0);
+
+    progress.truncate(Offset(22));
+
+    assert_eq!(progress.lag(Offset(0)..Offset(50)), 38);
+}
+
+#[test]
+fn only_a_reset_is_retried_when_it_meets_a_newer_state() {
+    let is_settled = |operation| {
+        let key = SharePartitionKey {
+            group: "g".into(),
+            partition: partition(1, 0),
+        };
+        Request { key, operation }.is_settled_by(Refusal::FencedStateEpoch)
+    };
+    assert!(is_settled(Operation::Initialize(StateEpoch(1), Some(Offset(0)))));
+    assert!(!is_settled(Operation::Reset(StateEpoch(1), Offset(0))));
+}
+
 #[test]
 fn a_read_fences_older_leaders_also_after_a_failover() {
     let mut coordinator = Coordinator::initialized();
-    coordinator.call(Operation::Read(LeaderEpoch(5))).unwrap();
+    coordinator.call(read(5, &[])).unwrap();
 
     let mut next = Coordinator::load(&coordinator.log);
 
     assert_eq!(next.write(3, 4, 10), Err(Refusal::FencedLeaderEpoch));
-    assert_eq!(
-        next.call(Operation::Read(LeaderEpoch(4))),
-        Err(Refusal::FencedLeaderEpoch)
-    );
+    assert_eq!(next.call(read(4, &[])), Err(Refusal::FencedLeaderEpoch));
     assert_eq!(next.write(3, 5, 10), Ok(None));
 }
 

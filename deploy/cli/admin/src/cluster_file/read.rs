@@ -23,6 +23,7 @@ const TOPIC_NAME_BYTES_MAX: usize = 249;
 /// The first mistake of each entry, sorted by line.
 pub fn read(text: &str) -> Result<(ClusterSpec, Vec<Mistake>), Vec<Mistake>> {
     let (mut spec, mut mistakes, mut warnings) = (ClusterSpec::default(), Vec::new(), Vec::new());
+    let mut acl_entries: Option<Vec<Node>> = None;
     for document in parse_documents(text).map_err(|mistake| vec![mistake])? {
         let sections =
             Fields::read(&document, &["topics", "users", "acls", "quotas"]).map_err(|it| vec![it])?;
@@ -40,16 +41,11 @@ pub fn read(text: &str) -> Result<(ClusterSpec, Vec<Mistake>), Vec<Mistake>> {
             &mut mistakes,
         );
         if let Some(section) = sections.get("acls") {
-            let acls = spec.acls.get_or_insert_default();
-            for entry in section_entries(section, &mut mistakes) {
-                mistakes.extend(
-                    read_acls(entry, &mut warnings)
-                        .map(|found| acls.extend(found))
-                        .err(),
-                );
-            }
+            let entries = section_entries(section, &mut mistakes);
+            acl_entries.get_or_insert_default().extend_from_slice(entries);
         }
     }
+    spec.acls = acl_entries.map(|entries| read_acls(&entries, &mut mistakes, &mut warnings));
     if spec == ClusterSpec::default() && mistakes.is_empty() {
         mistakes.push(Mistake {
             line: 1,

@@ -1,6 +1,8 @@
 //! Parses the ACL entries of a cluster file.
 
-use metadata::security::{Acl, Permission, ResourceType, WILDCARD};
+use std::collections::BTreeSet;
+
+use metadata::security::{Acl, Operation, Permission, ResourceType, WILDCARD};
 
 use super::fields::{Fields, comma_list};
 use super::yaml::{Mistake, Node};
@@ -25,9 +27,52 @@ const KEYS: [&str; 11] = [
 /// The maximum number of ACLs that the lists of one entry may multiply to.
 const ACLS_PER_ENTRY_MAX: usize = 100_000;
 
-/// Expands one entry into its ACLs. One that can never match causes only a warning, because an exported cluster may
-/// have it.
-pub fn read_acls(entry: &Node, warnings: &mut Vec<Mistake>) -> Result<Vec<Acl>, Mistake> {
+/// The memory that the ACLs of one file may take, which is enough for about 500,000.
+const ACL_BYTES_MAX: usize = 128 << 20;
+/// The memory of an ACL without its texts.
+const BYTES_PER_ACL: usize = 230;
+
+/// An entry whose lists are not multiplied yet.
+struct AclEntry<'a> {
+    node: &'a Node,
+    permission: Permission,
+    principals: Vec<String>,
+    operations: Vec<Operation>,
+    hosts: Vec<String>,
+    patterns: Vec<ResourcePattern>,
+    problems: Vec<String>,
+}
+
+/// Expands the entries of a file into their ACLs, unless it has a mistake. One that can never match causes only a warning,
+/// because an exported cluster may have it.
+pub fn read_acls(nodes: &[Node], mistakes: &mut Vec<Mistake>, warnings: &mut Vec<Mistake>) -> BTreeSet<Acl> {
+    let mut entries = Vec::new();
+    let mut size_bytes: usize = 0;
+    for node in nodes {
+        match read_entry(node) {
+            Ok(entry) => {
+                size_bytes = size_bytes.saturating_add(entry.expanded_bytes());
+                entries.push(entry);
+            }
+            Err(mistake) => mistakes.push(mistake),
+        }
+        if ACL_BYTES_MAX < size_bytes {
+            mistakes.push(node.mistake(
+                "the entries up to this one expand to more than 128 MiB, which is about 500,000 ACLs; use prefixes such as `orders.*`",
+            ));
+            break;
+        }
+    }
+    if !mistakes.is_empty() {
+        return BTreeSet::new();
+    }
+    entries
+        .into_iter()
+        .flat_map(|entry| entry.expand(warnings))
+        .collect()
+}
+
+fn read_entry(entry: &Node) -> Result<AclEntry<'_>, Mistake> {
     let fields = Fields::read(entry, &KEYS)?;
     let (permission, principals) = match (fields.get("allow"), fields.get("deny")) {
         (Some(principals), None) => (Permission::Allow, principals),
@@ -59,27 +104,53 @@ pub fn read_acls(entry: &Node, warnings: &mut Vec<Mistake>) -> Result<Vec<Acl>, 
     let mut problems: Vec<String> = principals.iter().filter_map(principal_error).collect();
     problems.extend(hosts.iter().filter_map(|host| host_error(host)));
     problems.extend(patterns.iter().filter_map(ResourcePattern::validation_error));
-    let mut acls = Vec::new();
-    for (pattern, &operation) in patterns
-        .iter()
-        .flat_map(|it| operations.iter().map(move |operation| (it, operation)))
-    {
-        problems.extend(unsupported_operation(operation, pattern));
-        let clients = principals
-            .iter()
-            .flat_map(|it| hosts.iter().map(move |host| (it, host)));
-        acls.extend(clients.map(|(principal, host)| Acl {
-            resource_type: pattern.resource_type,
-            pattern_type: pattern.pattern_type,
-            name: pattern.name.clone(),
-            principal: principal.to_string(),
-            host: host.clone(),
-            operation,
-            permission,
-        }));
+    Ok(AclEntry {
+        node: entry,
+        permission,
+        principals: principals.iter().map(ToString::to_string).collect(),
+        operations,
+        hosts,
+        patterns,
+        problems,
+    })
+}
+
+impl AclEntry<'_> {
+    fn expanded_bytes(&self) -> usize {
+        let count = self.principals.len() * self.operations.len() * self.hosts.len() * self.patterns.len();
+        let total = |texts: &[String]| texts.iter().map(String::len).sum::<usize>() * (count / texts.len());
+        let names: usize = self.patterns.iter().map(|pattern| pattern.name.len()).sum();
+        count * BYTES_PER_ACL
+            + total(&self.principals)
+            + total(&self.hosts)
+            + names * (count / self.patterns.len())
     }
-    warnings.extend(problems.into_iter().map(|problem| entry.mistake(problem)));
-    Ok(acls)
+
+    fn expand(mut self, warnings: &mut Vec<Mistake>) -> Vec<Acl> {
+        let mut acls = Vec::new();
+        for pattern in &self.patterns {
+            for &operation in &self.operations {
+                self.problems.extend(unsupported_operation(operation, pattern));
+                for principal in &self.principals {
+                    acls.extend(self.hosts.iter().map(|host| Acl {
+                        resource_type: pattern.resource_type,
+                        pattern_type: pattern.pattern_type,
+                        name: pattern.name.clone(),
+                        principal: principal.clone(),
+                        host: host.clone(),
+                        operation,
+                        permission: self.permission,
+                    }));
+                }
+            }
+        }
+        warnings.extend(
+            self.problems
+                .into_iter()
+                .map(|problem| self.node.mistake(problem)),
+        );
+        acls
+    }
 }
 
 fn read_patterns(fields: &Fields) -> Result<Vec<ResourcePattern>, Mistake> {

@@ -8,9 +8,11 @@ use saphyr_parser::{Event, Parser, ScalarStyle, StrInput};
 
 /// A cluster file needs four levels.
 const DEPTH_MAX: usize = 32;
-/// The maximum size in bytes with all aliases expanded, where each value counts a few bytes more than its text.
-const EXPANDED_BYTES_MAX: usize = 256 << 20;
-const BYTES_PER_VALUE: usize = 16;
+/// The maximum size in bytes with all aliases expanded, where each value counts the memory that it takes besides its text.
+const EXPANDED_BYTES_MAX: usize = 192 << 20;
+const BYTES_PER_VALUE: usize = 128;
+/// The parser buffers a whole list in brackets before it returns the first value, and text between commas is split later.
+const COMMAS_MAX: usize = 1_000_000;
 
 /// A mistake in the file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -88,6 +90,14 @@ pub fn parse_documents(text: &str) -> Result<Vec<Node>, Mistake> {
             message: "indent with spaces, not with non-breaking spaces".to_owned(),
         });
     }
+    if let Some((at, _)) = text.match_indices(',').nth(COMMAS_MAX) {
+        return Err(Mistake {
+            line: text[..=at].lines().count(),
+            message: format!(
+                "the file has more than {COMMAS_MAX} commas; write long lists with one entry on each line"
+            ),
+        });
+    }
     let mut reader = Reader {
         parser: Parser::new_from_str(&text),
         anchors: BTreeMap::new(),
@@ -123,7 +133,7 @@ impl Reader<'_> {
             };
             if DEPTH_MAX < depth || EXPANDED_BYTES_MAX < start {
                 return Err(mistake(
-                    "the file is nested too deeply, or its aliases expand to more than 256 MiB",
+                    "the file is nested too deeply, or has more than about 1,400,000 keys and values with its aliases expanded",
                 ));
             }
             self.expanded_bytes += BYTES_PER_VALUE;

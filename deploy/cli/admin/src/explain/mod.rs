@@ -1,6 +1,7 @@
 //! `millrace explain`: explains why a resource is in its current state, and the cheapest next step.
 
 pub mod controllers;
+pub mod coordinators;
 pub mod group;
 pub mod mirrors;
 pub mod tiering;
@@ -145,6 +146,7 @@ pub async fn explain_cluster(
     let (image, trail) = load_history(&quorum).await?;
     let mut explanation = explain::cluster(&image, &trail);
     let probed = probe_brokers(bootstrap, &view).await;
+    coordinators::add_problems(&mut explanation, &probed, &Subject::Cluster);
     tiering::add_problems(&mut explanation, &probed, &image, &Subject::Cluster);
     mirrors::add_findings(&mut explanation, &probed, &image, &Subject::Cluster);
     controllers::add_broker_problems(&mut explanation, &view, &probed, &image, None);
@@ -239,7 +241,6 @@ async fn explain_kind(
         id.map_err(|_| invalid(format!("{name:?} is not a valid {role} id")))
     };
     let history = || load_history(quorum);
-    let mut report = None;
     let (mut explanation, image, broker) = match kind {
         ExplainKind::Controller => {
             return Ok(ExplanationView::new(controllers::explain_controller(
@@ -269,15 +270,19 @@ async fn explain_kind(
         }
         ExplainKind::Group => {
             let (image, trail) = history().await?;
-            let mut explanation = explain_coordinator(&image, &trail, name)?;
-            if explanation.health != Health::Down {
-                report = group::add_state(&mut explanation, &args.at.bootstrap.conn_config()?, name).await;
-            }
-            (explanation, image, None)
+            (explain_coordinator(&image, &trail, name)?, image, None)
         }
     };
     let probed = probe_brokers(bootstrap, &view).await;
+    let mut report = None;
+    if matches!(kind, ExplainKind::Group) {
+        coordinators::add_group_problems(&mut explanation, &probed, &image, name);
+        if explanation.health != Health::Down {
+            report = group::add_state(&mut explanation, &args.at.bootstrap.conn_config()?, name).await;
+        }
+    }
     if let Some(subject) = tiering_subject(kind, name) {
+        coordinators::add_problems(&mut explanation, &probed, &subject);
         tiering::add_problems(&mut explanation, &probed, &image, &subject);
         mirrors::add_findings(&mut explanation, &probed, &image, &subject);
     }

@@ -117,13 +117,12 @@ pub async fn collect(brokers: &[BrokerView], conn_config: &ConnectionConfig) -> 
         .filter_map(|broker| Some((broker.id, broker.endpoint.parse::<Address>().ok()?)))
         .map(|(broker, address)| {
             let conn_config = conn_config.clone();
-            let presented = tokio::spawn(async move { conn_config.dial(&address, HANDSHAKE_TIMEOUT).await });
+            let presented = task::spawn(async move { conn_config.dial(&address, HANDSHAKE_TIMEOUT).await });
             (broker, presented)
         })
         .collect();
     for (broker, presented) in tasks {
-        let stream = presented.await;
-        let stream = stream.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
+        let stream = task::join(presented).await;
         for (subject, ends_ms) in stream.iter().flat_map(|stream| peer_certificates(stream, tls)) {
             inventory.insert(&format!("broker {broker}"), Some(subject), ends_ms);
         }

@@ -117,7 +117,7 @@ pub async fn describe_all(brokers: &[BrokerView], conn_config: &ConnectionConfig
         .cloned()
         .map(|broker| {
             let (number, conn_config) = (broker.id, conn_config.clone());
-            let response = tokio::spawn(async move {
+            let response = task::spawn(async move {
                 timeout(DESCRIBE_TIMEOUT, describe_broker(&broker, &conn_config)).await
             });
             (number, response)
@@ -125,17 +125,16 @@ pub async fn describe_all(brokers: &[BrokerView], conn_config: &ConnectionConfig
         .collect();
     let mut all = LogDirResults::default();
     for (broker, response) in tasks {
-        let (responded, reason) = match response.await {
-            Ok(Ok(Ok(dirs))) => {
+        let (responded, reason) = match task::join(response).await {
+            Ok(Ok(dirs)) => {
                 all.log_dirs.extend(dirs);
                 (true, None)
             }
-            Ok(Ok(Err(err))) => (broker_responded(&err), Some(err.to_string())),
-            Ok(Err(_)) => (
+            Ok(Err(err)) => (broker_responded(&err), Some(err.to_string())),
+            Err(_) => (
                 false,
                 Some(format!("no response within {} s", DESCRIBE_TIMEOUT.as_secs())),
             ),
-            Err(error) => std::panic::resume_unwind(error.into_panic()),
         };
         all.responded.insert(broker, responded);
         let reason = reason.map(|reason| format!("the log directories of broker {broker}: {reason}"));

@@ -124,8 +124,7 @@ impl StatusView {
         self.quorum.iter().flat_map(|quorum| &quorum.rejected_brokers)
     }
 
-    /// Returns one line for each broker that the controllers reject, that does not follow them, or that cannot use its
-    /// keys.
+    /// Returns one line for each broker that the controllers reject, that does not follow them, or that reports a problem.
     pub fn following_problems(&self) -> Vec<String> {
         let accepted = self
             .brokers
@@ -149,9 +148,14 @@ impl StatusView {
                 .iter()
                 .map(|it| format!("{}; {}", it.describe(broker.id), it.next))
         });
+        let coordinators = self.brokers.iter().flatten().flat_map(|broker| {
+            let problems = broker.coordinator_problems.iter();
+            problems.map(|problem| format!("{}; {}", problem.describe(broker.id), problem.next))
+        });
         rejected
             .chain(not_following)
             .chain(security)
+            .chain(coordinators)
             .chain(tiering)
             .chain(self.mirror_problems())
             .collect()

@@ -272,8 +272,7 @@ impl BlockingClient {
             runtime: Handle::current(),
             progress: WaitReporter::start(),
         };
-        let result = tokio::task::spawn_blocking(move || work(&mut client)).await;
-        let result = result.map_err(|error| CliError::Failed(error.to_string()))?;
+        let result = task::run_blocking(move || work(&mut client)).await;
         result.map_err(|error| CliError::Failed(error.0))
     }
 }

@@ -133,7 +133,8 @@ pub async fn run(
     if load.reads && load.rate.is_none() {
         let ends = ends().await?;
         let (job, brokers) = (load.clone(), monitors.brokers.clone());
-        result.read = Some(run_blocking(move || read_back(&target, &job, &starts, &ends, &brokers)).await?);
+        result.read =
+            Some(task::run_blocking(move || read_back(&target, &job, &starts, &ends, &brokers)).await?);
     }
     Ok(result)
 }
@@ -161,16 +162,7 @@ pub async fn write(
     monitors: &Monitors,
 ) -> Result<LoadResult, CliError> {
     let (target, load, starts, monitors) = (target.clone(), load.clone(), starts.clone(), monitors.clone());
-    run_blocking(move || measure(&target, &load, &starts, &monitors)).await
-}
-
-async fn run_blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, CliError> + Send + 'static,
-) -> Result<T, CliError> {
-    match tokio::task::spawn_blocking(work).await {
-        Ok(done) => done,
-        Err(error) => std::panic::resume_unwind(error.into_panic()),
-    }
+    task::run_blocking(move || measure(&target, &load, &starts, &monitors)).await
 }
 
 async fn resolve_target(

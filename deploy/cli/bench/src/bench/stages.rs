@@ -46,8 +46,8 @@ pub async fn metrics_endpoints(conn_config: &ConnectionConfig) -> Vec<Address> {
             let port = metrics_port(&mut cluster, id).await?;
             endpoints.push(Address { port, ..broker });
         }
-        let tried = tokio::task::spawn_blocking(move || ProduceStages::scrape(&endpoints).map(|_| endpoints));
-        tried.await.ok()?
+        let tried = task::run_blocking(move || ProduceStages::scrape(&endpoints).map(|_| endpoints));
+        tried.await
     };
     found.await.unwrap_or_default()
 }

@@ -28,7 +28,10 @@ use cli_io::error::CliError;
 use cli_io::terminal::interrupt::Interrupt;
 use cli_io::terminal::{Style, eprint};
 use cli_nodes::node_control::{NodeControl, controller_node};
-use tokio::task::JoinSet;
+use futures::StreamExt as _;
+use futures::future::join_all;
+use futures::stream::FuturesUnordered;
+use task::OwnedTask;
 use tokio::time::sleep;
 
 use self::args::DrillArgs;
@@ -170,21 +173,24 @@ impl<'a> PreparedDrill<'a> {
             topic,
             batch_records,
         ));
-        let _pollers: JoinSet<()> = ctx
+        // A panic must not end the command before it has restored the nodes.
+        let _pollers: Vec<_> = ctx
             .brokers
             .keys()
-            .map(|id| Arc::clone(&ctx).poll_metadata(*id))
+            .map(|id| OwnedTask(task::spawn_isolated(Arc::clone(&ctx).poll_metadata(*id))))
             .collect();
         let write = |partition| load::write(Arc::clone(&ctx), partition, producer, batch_records);
-        let mut writers: JoinSet<_> = (0..partitions).map(write).collect();
+        let mut writers: FuturesUnordered<_> = (0..partitions)
+            .map(|partition| OwnedTask(task::spawn_isolated(write(partition))))
+            .collect();
         let (mut steps, limit) = (Vec::new(), self.args.limit);
         let mut stopped = tokio::select! {
             outcome = self.run_rounds(&ctx, &mut steps) => outcome.err().map(|reason| reason.to_string()),
             reason = wait_limit_exceeded(&ctx, limit) => Some(reason),
-            Some(ended) = writers.join_next() => Some(ended.map_or_else(|reason| reason.to_string(), |Err(reason)| reason.to_string())),
+            Some(ended) = writers.next() => Some(ended.map_or_else(|| "a writer panicked".to_owned(), |Err(reason)| reason.to_string())),
             () = interrupt.recv() => Some("interrupted by a signal".to_owned()),
         };
-        writers.shutdown().await;
+        join_all(writers.into_iter().map(OwnedTask::stop)).await;
         let end = async {
             if let Some(reason) = &mut stopped {
                 eprint(&format!("stopping: {reason}; restoring all nodes"));

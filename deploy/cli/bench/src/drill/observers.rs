@@ -10,7 +10,7 @@ use ids::BrokerId;
 use metadata::history::Step as Change;
 use millrace_proto::v1::StatusReply;
 use parking_lot::Mutex;
-use tokio::task::JoinSet;
+use task::OwnedTask;
 use tokio::time::sleep;
 
 use super::context::DrillContext;
@@ -37,12 +37,12 @@ pub struct Observations {
 #[derive(Default)]
 pub struct Observers {
     pub observations: Arc<Mutex<Observations>>,
-    tasks: JoinSet<()>,
+    tasks: Vec<OwnedTask<Option<()>>>,
 }
 
 impl Observers {
     /// Observes the controllers that the step does not target, or the only controller if there is just one.
-    pub fn spawn(mut quorum: Quorum, ctx: &Arc<DrillContext>, step: DrillStep) -> Self {
+    pub fn start(mut quorum: Quorum, ctx: &Arc<DrillContext>, step: DrillStep) -> Self {
         let (before, mut observers) = (quorum.members[0].1.clone(), Self::default());
         if 1 < quorum.members.len() {
             quorum
@@ -56,7 +56,7 @@ impl Observers {
                 before.clone(),
             );
             let on_status = move |reply| observed.lock().on_status(&reply, &before, step, ctx.now());
-            observers.tasks.spawn(controllers::poll_status(
+            observers.add(controllers::poll_status(
                 address,
                 quorum.conn_config.clone(),
                 POLL_INTERVAL,
@@ -65,7 +65,7 @@ impl Observers {
         }
         if let Some(broker) = step.broker {
             let observed = Arc::clone(&observers.observations);
-            observers.tasks.spawn(watch_isr_removal(
+            observers.add(watch_isr_removal(
                 quorum,
                 Arc::clone(ctx),
                 BrokerId(broker),
@@ -73,6 +73,10 @@ impl Observers {
             ));
         }
         observers
+    }
+
+    fn add(&mut self, observer: impl Future<Output = ()> + Send + 'static) {
+        self.tasks.push(OwnedTask(task::spawn_isolated(observer)));
     }
 }
 

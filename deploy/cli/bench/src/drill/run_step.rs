@@ -54,7 +54,7 @@ pub async fn run(
     cluster: &mut HealthyCluster,
 ) -> Result<StepResult, CliError> {
     let observers = match controllers {
-        Some(named) => Observers::spawn(Quorum::discover(named, named.brokers.clone()).await?, ctx, step),
+        Some(named) => Observers::start(Quorum::discover(named, named.brokers.clone()).await?, ctx, step),
         None => Observers::default(),
     };
     sleep(QUIET_PERIOD).await;

@@ -54,7 +54,7 @@ pub async fn authenticate(console: Arc<Console>, request: Request) -> Result<Pag
         .take_verification(&session, console.monitor.state.lock().security.version)
     {
         let (console, session) = (Arc::clone(&console), Arc::clone(&session));
-        tokio::task::spawn_local(async move { console.sessions.verify(&session).await });
+        task::spawn_local_isolated(async move { console.sessions.verify(&session).await });
     }
     let reject = |error: PageError| Box::new(response::for_session(&error.into(), &console, &session));
     let is_post = parts.method == Method::POST;

@@ -8,7 +8,6 @@ use axum::http::StatusCode;
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::{MethodFilter, MethodRouter, get, on};
-use tokio::task::spawn_local;
 
 use super::{authentication, guard, response};
 use crate::pages::{
@@ -109,10 +108,11 @@ fn local<F: Future<Output = Response> + 'static>(
 ) -> MethodRouter {
     let console = Arc::clone(console);
     on(methods, move |request: Request| {
-        let task = spawn_local(handle(console, request));
+        let handling = task::spawn_local_isolated(handle(console, request));
         async {
-            task.await
-                .unwrap_or_else(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response())
+            task::join(handling)
+                .await
+                .unwrap_or_else(|| StatusCode::INTERNAL_SERVER_ERROR.into_response())
         }
     })
 }

@@ -12,7 +12,7 @@ use net::{Listener, PendingHandshakes, Stream, TlsAcceptError};
 use tls::Tls;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
-use tokio::task::{AbortHandle, spawn_local};
+use tokio::task::AbortHandle;
 
 use super::routes::router;
 use crate::request::Console;
@@ -30,7 +30,7 @@ const USE_HTTPS: &[u8] =
 /// Serves forever. It must run in a `LocalSet`.
 pub async fn serve(console: Arc<Console>, mut listener: Listener) {
     let (tls, router) = (console.settings.tls.clone(), router(console));
-    spawn_local(Tls::reload_loop(Vec::from_iter(tls.clone())));
+    task::spawn(Tls::reload_loop(Vec::from_iter(tls.clone())));
     let (handshakes, mut connections) = (Rc::new(PendingHandshakes::default()), Vec::<AbortHandle>::new());
     loop {
         let Ok((socket, _)) = listener.accept().await else {
@@ -42,7 +42,7 @@ pub async fn serve(console: Arc<Console>, mut listener: Listener) {
             connections.remove(0).abort();
         }
         let connection = serve_connection(socket, tls.clone(), Rc::clone(&handshakes), router.clone());
-        connections.push(spawn_local(connection).abort_handle());
+        connections.push(task::spawn_local_isolated(connection).abort_handle());
     }
 }
 

@@ -130,6 +130,7 @@ fn problem(view: &ClusterView<'_>, name: &str) -> Option<Markup> {
         .filter(|_| view.access.sees_cluster())
     {
         let subject = Subject::Topic(name.to_owned(), None);
+        cli_admin::explain::coordinators::add_problems(&mut explanation, brokers, &subject);
         tiering::add_problems(&mut explanation, brokers, &metadata.image, &subject);
         mirrors::add_findings(&mut explanation, brokers, &metadata.image, &subject);
     }

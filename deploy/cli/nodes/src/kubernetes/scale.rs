@@ -96,7 +96,7 @@ pub async fn run(api: &impl KubeApi, args: &ScaleArgs, interrupt: &mut Interrupt
     if let Some(port) = args.report_port {
         let endpoint = observe::bind("::", port)
             .map_err(|error| CliError::io(&format!("cannot listen on port {port}"), &error))?;
-        tokio::spawn(endpoint.serve(Arc::<BlockedReason>::clone(&pod.blocked)));
+        task::spawn(endpoint.serve(Arc::<BlockedReason>::clone(&pod.blocked)));
     }
     loop {
         let rejoin = async {

@@ -229,7 +229,7 @@ impl NodeProcess {
         let Some(pidfd) = self.pidfd.as_ref().map(OwnedFd::try_clone).transpose()? else {
             return Ok(());
         };
-        Ok(tokio::task::spawn_blocking(move || foreign_nodes::wait_exit(&pidfd)).await??)
+        Ok(task::run_blocking(move || foreign_nodes::wait_exit(&pidfd)).await?)
     }
 
     /// The new process outlives this command and does not receive its Ctrl-C.

@@ -97,7 +97,7 @@ impl Supervisor {
                 NodeProcess::new(node, program, pid, Arc::new(pidfd)),
             );
             // The child is killed when its task is dropped, so nothing outlives a failed command.
-            tokio::spawn(async move {
+            task::spawn(async move {
                 let status = child.wait().await;
                 let status = status.map_or_else(|error| error.to_string(), describe_exit);
                 let _ = exit_tx.send((name, status));
@@ -129,13 +129,14 @@ impl Supervisor {
             self.running.insert(name.clone(), running);
             let exit_tx = self.exit_tx.clone();
             // A detached thread, so that a node that keeps running does not block this command's exit.
-            std::thread::spawn(move || {
+            let watching = task::spawn_thread("adopted", move || {
                 let status = match foreign_nodes::wait_exit(&pidfd) {
                     Ok(_) => "started manually".to_owned(),
                     Err(error) => error.to_string(),
                 };
                 let _ = exit_tx.send((name, status));
             });
+            watching.expect("the command needs a thread for each adopted node");
         }
     }
 

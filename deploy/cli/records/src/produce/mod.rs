@@ -66,7 +66,7 @@ async fn send_stdin(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
     let clock = OsClock::new();
     let started = clock.now();
     let (cluster, topic, producer) = connect::connect(&args.at.conn_config()?, args).await?;
-    let (mut lines, reading) = spawn_stdin_reader(args);
+    let (mut lines, reading) = start_stdin_reader(args)?;
     let mut accumulator = Accumulator::new(args, &topic, producer);
     let mut sender = Sender::new(cluster, topic, args);
     let (mut pending, mut ended) = (Vec::new(), false);
@@ -133,8 +133,10 @@ fn records_due(rate: u64, elapsed: Duration) -> u64 {
     1 + u64::try_from(elapsed.as_micros() * u128::from(rate) / 1_000_000).unwrap_or(u64::MAX - 1)
 }
 
+type ReaderThread = JoinHandle<Result<(), CliError>>;
+
 /// Reads standard input on a separate thread, because reading blocks. Returns the lines and the thread's result.
-fn spawn_stdin_reader(args: &ProduceArgs) -> (mpsc::Receiver<Vec<u8>>, JoinHandle<Result<(), CliError>>) {
+fn start_stdin_reader(args: &ProduceArgs) -> Result<(mpsc::Receiver<Vec<u8>>, ReaderThread), CliError> {
     let (sender, lines) = mpsc::channel(LINE_BUFFER);
     let format = if args.raw {
         InputFormat::Raw
@@ -147,7 +149,7 @@ fn spawn_stdin_reader(args: &ProduceArgs) -> (mpsc::Receiver<Vec<u8>>, JoinHandl
     let mut non_utf8 = (!args.raw).then_some(
         "is not UTF-8 text and is sent unchanged; use --encoding (such as --encoding latin1) to convert the input",
     );
-    let reading = std::thread::spawn(move || {
+    let reading = task::spawn_thread("stdin", move || {
         let mut number = 1_u64;
         let ended = input::for_each_line(std::io::stdin().lock(), format, |line| {
             let warning = blank.take_if(|_| line.trim_ascii().is_empty());
@@ -161,7 +163,8 @@ fn spawn_stdin_reader(args: &ProduceArgs) -> (mpsc::Receiver<Vec<u8>>, JoinHandl
         });
         ended.map_err(|error| CliError::io(&format!("cannot read standard input at line {number}"), &error))
     });
-    (lines, reading)
+    let reading = reading.map_err(|error| CliError::io("cannot start a thread", &error))?;
+    Ok((lines, reading))
 }
 
 #[cfg(test)]

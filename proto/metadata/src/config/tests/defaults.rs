@@ -95,6 +95,7 @@ fn catalogue_contains_every_kafka_and_millrace_key() {
         "super.users",
         "log.truncated.retention.bytes",
         "log.truncated.retention.ms",
+        "coordinator.load.skip.offsets",
         "telemetry.max.series",
         "unclean.leader.election.wait.ms",
     ];

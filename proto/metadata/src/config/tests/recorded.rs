@@ -117,6 +117,7 @@ const UNRECORDED_BROKER_KEYS: &[&str] = &[
     "broker.session.witnesses.enable",
     "cluster.id",
     "controller.listener.trusted.network",
+    "coordinator.load.skip.offsets",
     "diskless.cache.bytes",
     "diskless.flush.interval.ms",
     "diskless.merge.interval.ms",

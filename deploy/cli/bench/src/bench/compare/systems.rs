@@ -202,7 +202,7 @@ impl BenchEnv {
         };
         let clock = OsClock::new();
         let started = clock.now();
-        let children = plan.nodes.iter().map(|node| self.spawn(system, node));
+        let children = plan.nodes.iter().map(|node| self.start_process(system, node));
         let children = children.collect::<Result<_, _>>()?;
         ready::wait_all_serving(&plan, &conn_config).await;
         Ok(RunningCluster {
@@ -214,7 +214,7 @@ impl BenchEnv {
         })
     }
 
-    fn spawn(&self, system: System, node: &Node) -> Result<Child, CliError> {
+    fn start_process(&self, system: System, node: &Node) -> Result<Child, CliError> {
         let log = OsDisk.open(&node.log_path(), OpenMode::CreateOrWrite);
         let log = log.and_then(|file| file.as_fd().map(|fd| fd.try_clone_to_owned()).transpose());
         let log = log.ok().flatten().map_or_else(Stdio::null, Stdio::from);
@@ -238,7 +238,7 @@ impl BenchEnv {
     /// Fails if the process cannot be spawned.
     pub fn restart_broker(&self, cluster: &mut RunningCluster) -> Result<(), CliError> {
         let node = cluster.plan.nodes.last().expect("a cluster must have a broker");
-        cluster.children.push(self.spawn(cluster.system, node)?);
+        cluster.children.push(self.start_process(cluster.system, node)?);
         Ok(())
     }
 
