@@ -436,6 +436,11 @@ pub enum Observation {
         partition: i32,
         offsets: Range<Offset>,
     },
+    /// An operator has rebuilt the manifest of a partition of the transactional topic without these expired offsets.
+    GapAccepted {
+        partition: i32,
+        offsets: Range<Offset>,
+    },
     /// A coordinator is writing a tombstone for a committed offset that has expired.
     OffsetExpired {
         epoch: LeaderEpoch,

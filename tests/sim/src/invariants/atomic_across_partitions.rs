@@ -24,6 +24,8 @@ pub struct AtomicAcrossPartitions {
     written: BTreeMap<(TransactionName, i32), Offset>,
     /// The offsets that retention deleted before a reader reached them, by reader and partition.
     skipped: BTreeMap<(u32, i32), Vec<Range<Offset>>>,
+    /// The expired offsets that a rebuilt manifest lacks, by partition. Readers pass them without an error.
+    gaps: BTreeMap<i32, Vec<Range<Offset>>>,
     /// The last transaction that wrote an offset, by group.
     last_appended: BTreeMap<String, TransactionName>,
     /// The last transaction whose offset may have expired, by writer.
@@ -32,7 +34,8 @@ pub struct AtomicAcrossPartitions {
 
 impl AtomicAcrossPartitions {
     fn was_skipped(&self, reader: u32, name: TransactionName, partition: i32) -> bool {
-        let mut skipped = self.skipped.get(&(reader, partition)).into_iter().flatten();
+        let lists = [self.skipped.get(&(reader, partition)), self.gaps.get(&partition)];
+        let mut skipped = lists.into_iter().flatten().flatten();
         self.written
             .get(&(name, partition))
             .is_some_and(|offset| skipped.any(|range| range.contains(offset)))
@@ -104,6 +107,10 @@ impl Invariant for AtomicAcrossPartitions {
                 .entry((reader, partition))
                 .or_default()
                 .push(offsets.clone()),
+            Observation::GapAccepted {
+                partition,
+                ref offsets,
+            } => self.gaps.entry(partition).or_default().push(offsets.clone()),
             Observation::OffsetAppended {
                 ref key, ref commit, ..
             } => {

@@ -1,11 +1,21 @@
 //! An unclean election picks the best log among the brokers that reported, and waits for those that are starting.
 
+use metadata::image::LogEndPosition;
+
 use super::Invariant;
 use crate::observation::Observation;
 
 /// Checks each election independently.
 #[derive(Default)]
 pub struct BestLogElected;
+
+/// Only committed records are deleted, so a log that retention has emptied covers everything up to its end.
+fn is_better(other: &LogEndPosition, elected: &LogEndPosition) -> bool {
+    if elected.last_epoch.is_none() && elected.end_offset > 0 {
+        return other.end_offset > elected.end_offset;
+    }
+    other > elected
+}
 
 impl Invariant for BestLogElected {
     fn name(&self) -> &'static str {
@@ -33,7 +43,7 @@ impl Invariant for BestLogElected {
         let own = logs.iter().find(|(broker, _)| broker == leader);
         match logs
             .iter()
-            .find(|(_, position)| own.is_some_and(|(_, own)| own < position))
+            .find(|(_, other)| own.is_some_and(|(_, own)| is_better(other, own)))
         {
             Some(better) => Err(format!("{partition} is led by {own:?}, and there is {better:?}")),
             None => Ok(()),
@@ -44,7 +54,6 @@ impl Invariant for BestLogElected {
 #[cfg(test)]
 mod tests {
     use ids::{BrokerId, LeaderEpoch, PartitionId, PartitionIndex, TopicId};
-    use metadata::image::LogEndPosition;
 
     use super::*;
 

@@ -95,6 +95,7 @@ impl World {
         self.restart_for_failed_dirs();
         self.resume_retention();
         self.rebuild_manifests();
+        self.elect_after_lost_disks();
         let mut brokers = self.brokers.values().filter_map(|slot| slot.process.as_ref());
         let missing = brokers
             .find_map(Broker::failed_takeover)

@@ -1,10 +1,10 @@
-//! The steps for which the cluster waits after a rollback, and which an operator takes once all faults have healed.
+//! The steps for which the cluster waits after a rollback or a lost disk, and which an operator takes once all faults have healed.
 
 use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
-use controller_core::command::Command;
+use controller_core::command::{Command, ElectLeaders, ElectionType};
 use ids::{Offset, PartitionId};
 use metadata::remote::RemoteChange;
 use remote_log::{RebuildClient, RebuildError, RebuildPlan, StoreRequest, VerifiedSegments};
@@ -12,6 +12,7 @@ use remote_log::{RebuildClient, RebuildError, RebuildPlan, StoreRequest, Verifie
 use super::World;
 use super::tiering_state::StoreArrival;
 use crate::coverage::Mark;
+use crate::message::LEDGER;
 use crate::observation::Observation;
 use crate::store::{StoreCall, TieringEvent};
 
@@ -27,6 +28,36 @@ impl World {
         {
             self.coverage.hit(Mark::RetentionResumed);
             self.send_command(active, Command::ResumeRetention);
+        }
+    }
+
+    /// Requests an unclean election for each partition that has lost the disk of the only replica that was ever in sync.
+    pub(super) fn elect_after_lost_disks(&mut self) {
+        let Some(active) = self.active() else {
+            return;
+        };
+        if self.now < self.plan.safety + REBUILD_DELAY {
+            return;
+        }
+        let mut partitions = Vec::new();
+        for topic in self.latest_image.topics.values() {
+            for (index, state) in &topic.partitions {
+                let has_candidate = !state.isr.is_empty()
+                    || !state.elr.is_empty()
+                    || !state.last_known_elr.is_empty()
+                    || state.last_known_leader.is_some();
+                if !has_candidate {
+                    partitions.push((topic.name.to_string(), index.0));
+                }
+            }
+        }
+        if !partitions.is_empty() {
+            let request = ElectLeaders {
+                kind: ElectionType::Unclean,
+                partitions: Some(partitions),
+                timeout_ms: 5000,
+            };
+            self.send_command(active, Command::ElectLeaders(request));
         }
     }
 
@@ -65,6 +96,15 @@ impl World {
             plan.offsets, plan.gaps
         ));
         self.observe(&Observation::Tiering(TieringEvent::ManifestRebuilt(partition)));
+        if image
+            .topic_by_name(LEDGER)
+            .is_some_and(|ledger| ledger.id == partition.topic)
+        {
+            for offsets in plan.gaps.iter().cloned() {
+                let partition = partition.index.0;
+                self.observe(&Observation::GapAccepted { partition, offsets });
+            }
+        }
         if let Some(state) = image.partition(partition) {
             let change = RemoteChange::Log {
                 partition,

@@ -109,3 +109,22 @@ fn a_group_leader_rejoins_if_an_outdated_assignment_has_won() {
 fn a_streams_heartbeat_fails_at_the_commit_timeout() {
     assert_passes_with_all_faults(20_125_325);
 }
+
+/// A log that retention had emptied lost its last leader epoch at a restart, and with it the next election.
+#[test]
+fn an_emptied_log_keeps_its_rank_in_an_election() {
+    assert_passes_with_all_faults(20_134_129);
+    assert_passes_with_all_faults(20_130_014);
+}
+
+/// No simulated operator asked for the election that a partition needs after it loses its only in-sync disk.
+#[test]
+fn a_partition_that_lost_its_only_in_sync_disk_gets_an_unclean_election() {
+    assert_passes_with_all_faults(20_132_069);
+}
+
+/// The oracle missed the expired records that a reader had passed in the gap of a rebuilt manifest.
+#[test]
+fn expired_records_in_an_accepted_gap_do_not_count_as_lost() {
+    assert_passes_with_all_faults(20_131_899);
+}
