@@ -69,7 +69,7 @@ impl DamagedRecord {
             owner: self.owner.clone(),
             reason: self.reason.clone(),
             next_step: format!(
-                "{first_step}. Otherwise give the record up: add {partition}:{offset} to {} with `millrace config set cluster`, and \
+                "{first_step}. Otherwise give the record up: add {partition}:{offset} to {} with `millrace config set brokers`, and \
                  restart this broker",
                 SkipOffsets::KEY
             ),
