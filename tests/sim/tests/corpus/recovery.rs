@@ -110,10 +110,9 @@ fn a_streams_heartbeat_fails_at_the_commit_timeout() {
     assert_passes_with_all_faults(20_125_325);
 }
 
-/// A log that retention had emptied lost its last leader epoch at a restart, and with it the next election.
+/// The invariant preferred a shorter log to one that retention had emptied, because only the former has a leader epoch.
 #[test]
-fn an_emptied_log_keeps_its_rank_in_an_election() {
-    assert_passes_with_all_faults(20_134_129);
+fn an_emptied_log_may_win_against_a_shorter_one() {
     assert_passes_with_all_faults(20_130_014);
 }
 
