@@ -34,7 +34,7 @@ const EARLIEST: i64 = -2;
 pub type Offsets = BTreeMap<PartitionId, Offset>;
 
 #[derive(Clone, Copy)]
-enum Wanted<'a> {
+enum OffsetSpec<'a> {
     HighWatermark,
     LogStart,
     EpochEnd(&'a BTreeMap<PartitionId, LeaderEpoch>),
@@ -42,32 +42,37 @@ enum Wanted<'a> {
 
 /// Returns the high watermarks.
 pub async fn high_watermarks(node: &Node, image: &Image, partitions: BTreeSet<PartitionId>) -> Offsets {
-    query(node, image, partitions, Wanted::HighWatermark).await
+    query(node, image, partitions, OffsetSpec::HighWatermark).await
 }
 
 /// Returns the log start offsets.
 pub async fn log_starts(node: &Node, image: &Image, partitions: BTreeSet<PartitionId>) -> Offsets {
-    query(node, image, partitions, Wanted::LogStart).await
+    query(node, image, partitions, OffsetSpec::LogStart).await
 }
 
 /// Returns the offsets at which these leader epochs end.
 pub async fn epoch_ends(node: &Node, image: &Image, epochs: &BTreeMap<PartitionId, LeaderEpoch>) -> Offsets {
     let partitions = epochs.keys().copied().collect();
-    query(node, image, partitions, Wanted::EpochEnd(epochs)).await
+    query(node, image, partitions, OffsetSpec::EpochEnd(epochs)).await
 }
 
-async fn query(node: &Node, image: &Image, partitions: BTreeSet<PartitionId>, wanted: Wanted<'_>) -> Offsets {
+async fn query(
+    node: &Node,
+    image: &Image,
+    partitions: BTreeSet<PartitionId>,
+    spec: OffsetSpec<'_>,
+) -> Offsets {
     let mut found = Offsets::new();
     let mut remote: BTreeMap<BrokerId, Vec<PartitionId>> = BTreeMap::new();
     for id in partitions {
         match image.partition(id).and_then(|state| state.leader) {
             Some(leader) if leader != node.id => remote.entry(leader).or_default().push(id),
-            _ => found.extend(read_local(node, image, id, wanted).map(|offset| (id, offset))),
+            _ => found.extend(read_local(node, image, id, spec).map(|offset| (id, offset))),
         }
     }
     let queries = remote.into_iter().map(|(broker, partitions)| async move {
         let result =
-            tokio::time::timeout(TIMEOUT, query_leader(node, image, broker, &partitions, wanted)).await;
+            tokio::time::timeout(TIMEOUT, query_leader(node, image, broker, &partitions, spec)).await;
         result
             .unwrap_or_else(|elapsed| Err(elapsed.into()))
             .inspect_err(|error| debug!(%broker, %error, "cannot query offsets"))
@@ -77,17 +82,17 @@ async fn query(node: &Node, image: &Image, partitions: BTreeSet<PartitionId>, wa
     found
 }
 
-fn read_local(node: &Node, image: &Image, id: PartitionId, wanted: Wanted<'_>) -> Option<Offset> {
+fn read_local(node: &Node, image: &Image, id: PartitionId, spec: OffsetSpec<'_>) -> Option<Offset> {
     let handle = node.partitions.find(id, image.partition(id)?, node.id).ok()?;
     let ServingState::Leader { epoch_start, .. } = handle.snapshot.load().view.serving else {
         return None;
     };
     let bounds = handle.log.bounds();
-    match wanted {
+    match spec {
         // A new leader's high watermark is too low until it reaches the start of the epoch (L-49).
-        Wanted::HighWatermark => Some(bounds.high_watermark).filter(|offset| epoch_start.0 <= *offset),
-        Wanted::LogStart => Some(bounds.log_start),
-        Wanted::EpochEnd(epochs) => match handle.log.end_offset_for_epoch(epochs[&id]) {
+        OffsetSpec::HighWatermark => Some(bounds.high_watermark).filter(|offset| epoch_start.0 <= *offset),
+        OffsetSpec::LogStart => Some(bounds.log_start),
+        OffsetSpec::EpochEnd(epochs) => match handle.log.end_offset_for_epoch(epochs[&id]) {
             EpochEnd::At { end, .. } => Some(end),
             EpochEnd::Undefined => None,
         },
@@ -99,15 +104,15 @@ async fn query_leader(
     image: &Image,
     leader: BrokerId,
     partitions: &[PartitionId],
-    wanted: Wanted<'_>,
+    spec: OffsetSpec<'_>,
 ) -> io::Result<Offsets> {
     let address = BrokerAddress::from_image(image, leader, &node.settings.inter_broker_listener)
         .ok_or_else(|| io::Error::other("the broker has no inter-broker listener"))?;
     let client = BrokerClient::connect(address, node.node_security.as_ref(), &*node.clock).await?;
-    match wanted {
-        Wanted::HighWatermark => list_offsets(client, image, partitions, LATEST).await,
-        Wanted::LogStart => list_offsets(client, image, partitions, EARLIEST).await,
-        Wanted::EpochEnd(epochs) => list_epoch_ends(client, image, partitions, epochs).await,
+    match spec {
+        OffsetSpec::HighWatermark => list_offsets(client, image, partitions, LATEST).await,
+        OffsetSpec::LogStart => list_offsets(client, image, partitions, EARLIEST).await,
+        OffsetSpec::EpochEnd(epochs) => list_epoch_ends(client, image, partitions, epochs).await,
     }
 }
 

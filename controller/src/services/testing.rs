@@ -38,7 +38,7 @@ pub async fn test_context(
     let storage = RaftStorage::open(&disk, &StorageLayout::in_dir(dir)).unwrap();
     let (committed, mut committed_rx) = mpsc::unbounded_channel();
     // Drain committed entries, or the Raft core would stop.
-    tokio::spawn(async move { while committed_rx.recv().await.is_some() {} });
+    task::spawn(async move { while committed_rx.recv().await.is_some() {} });
     let starting = RaftNode::start(storage, Arc::new(peers), timing, entropy.clone(), committed);
     let (quorum, _) = starting.await.unwrap();
     quorum.bootstrap().await.unwrap();

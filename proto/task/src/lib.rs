@@ -7,8 +7,8 @@
 //! Tasks are boxed, because Tokio's code would otherwise be compiled again for every type of future.
 #![deny(clippy::unwrap_used)]
 
+mod abort_on_drop;
 mod guard;
-mod owned;
 #[cfg(test)]
 mod tests;
 
@@ -19,8 +19,8 @@ use futures::FutureExt as _;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::JoinHandle;
 
+pub use abort_on_drop::OwnedTask;
 pub use guard::{abort_on_panic, call};
-pub use owned::OwnedTask;
 
 /// Spawns a task on the current runtime. Its panic aborts the process.
 #[track_caller]
