@@ -258,8 +258,10 @@ impl CoordinatorContext {
     /// Runs the timers that are due. Call it only when no earlier event is queued.
     #[must_use]
     pub fn tick(&mut self, at: Now) -> Vec<Effect> {
-        let is_due = self.is_due(at.now);
-        let mut effects = match self.shard().filter(|_| is_due) {
+        if !self.is_due(at.now) {
+            return Vec::new();
+        }
+        let mut effects = match self.shard() {
             Some(Shard::Groups(shard)) => convert_effects(shard.step(group::Event::Tick, at)),
             Some(Shard::Transactions(shard)) => convert_effects(shard.step(transaction::Event::Tick, at)),
             Some(Shard::Share(shard)) => convert_effects(shard.tick(at)),

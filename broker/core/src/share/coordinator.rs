@@ -143,12 +143,12 @@ impl Shard {
             _ if key.partition.index.0 < 0 => Err(Refusal::NegativeNumber),
             // A tombstone is written even without a state, because an earlier tombstone may have failed.
             Operation::Delete => Ok((self.delete(key), None)),
-            Operation::Initialize(epoch, start) => {
-                self.initialize(key, epoch, start, at).map(|it| (it, None))
-            }
-            Operation::Reset(epoch, start) => {
-                self.initialize(key, epoch, Some(start), at).map(|it| (it, None))
-            }
+            Operation::Initialize(epoch, start) => self
+                .initialize(key, epoch, start, at)
+                .map(|record| (record, None)),
+            Operation::Reset(epoch, start) => self
+                .initialize(key, epoch, Some(start), at)
+                .map(|record| (record, None)),
             Operation::Read(leader_epoch, epoch_starts) => self.read(key, leader_epoch, &epoch_starts, at),
             Operation::Write(update) => self.write(key, update, at).map(|record| (record, None)),
         };

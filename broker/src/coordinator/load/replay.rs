@@ -186,7 +186,9 @@ impl Replay<'_> {
         while let Some(record) = records.next_record() {
             let record = record.map_err(describe)?;
             let offset = Offset(batch.header.base_offset + i64::from(record.offset_delta));
-            if let Some(key) = record.key.filter(|_| self.start <= offset) {
+            if let Some(key) = record.key
+                && self.start <= offset
+            {
                 let value = record.value.map(Bytes::copy_from_slice);
                 self.record(offset, &Bytes::copy_from_slice(key), value, producer)?;
             }

@@ -92,10 +92,12 @@ impl<'a> Sampler<'a> {
                 self.value(field, Choice::Default);
             }
         }
-        match chosen.tag.filter(|_| encoded != default) {
-            Some(tag) => self.tagged_fields(vec![(tag, encoded)]),
-            None if self.flex => self.tagged_fields(Vec::new()),
-            None => {}
+        if let Some(tag) = chosen.tag
+            && encoded != default
+        {
+            self.tagged_fields(vec![(tag, encoded)]);
+        } else if self.flex {
+            self.tagged_fields(Vec::new());
         }
     }
 
