@@ -110,8 +110,18 @@ fn fill(
         return Ok(letters.len());
     };
     letters.iter_mut().for_each(|letter| letter.is_sent = false);
-    while let Some(Ok(record)) = records.next_record() {
+    let mut undecoded_from = slice.base_offset;
+    while let Some(record) = records.next_record() {
+        let Ok(record) = record else {
+            // Nothing shows that compaction has removed the remaining offsets.
+            let decoded = letters.partition_point(|letter| letter.offset() < undecoded_from);
+            letters[decoded..]
+                .iter_mut()
+                .for_each(|letter| letter.is_sent = true);
+            break;
+        };
         let offset = Offset(slice.base_offset.0 + i64::from(record.offset_delta));
+        undecoded_from = offset.next();
         let Ok(index) = letters.binary_search_by_key(&offset, Letter::offset) else {
             continue;
         };
@@ -212,5 +222,52 @@ impl PeerRequest for DeadLetterBatch {
             .iter()
             .flat_map(|topic| &topic.partition_responses);
         partitions.map(|partition| partition.error_code).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use partition_log::BatchBuffer;
+    use wire::batch::update_checksum;
+
+    use super::*;
+
+    /// Has records at the offsets 0, 2 and 3, as after compaction.
+    fn compacted_batch() -> Vec<u8> {
+        let mut builder = BatchBuilder::new(Codec::None);
+        for offset in [0, 2, 3] {
+            builder.append_at(offset, 0, None, Some(b"job"), &[]);
+        }
+        builder.build().to_vec()
+    }
+
+    /// Returns the offset of each letter that is sent, and whether it has a value.
+    fn sent_letters(batch: Vec<u8>) -> Vec<(i64, bool)> {
+        let log = BatchBuffer(batch.into());
+        let due = DeadLetters {
+            offsets: Offset(0)..Offset(4),
+            delivery_count: 1,
+            cause: DeadLetterCause::Rejected,
+        };
+        let list_from = |offset, limits| Ok(Some(log.list_batches(offset..Offset(4), limits)));
+        let letters = read_letters(list_from, &[due], true).unwrap();
+        let sent = letters.iter().filter(|letter| letter.is_sent);
+        sent.map(|letter| (letter.offset().0, letter.value.is_some()))
+            .collect()
+    }
+
+    #[test]
+    fn a_compacted_offset_gets_no_letter() {
+        assert_eq!(sent_letters(compacted_batch()), [(0, true), (2, true), (3, true)]);
+    }
+
+    #[test]
+    fn a_record_that_cannot_be_decoded_gets_a_letter_without_its_value() {
+        let mut batch = compacted_batch();
+        // The last record now announces headers that it does not have.
+        *batch.last_mut().unwrap() = 10;
+        update_checksum(&mut batch);
+
+        assert_eq!(sent_letters(batch), [(0, true), (2, true), (3, false)]);
     }
 }
