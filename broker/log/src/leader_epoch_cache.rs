@@ -93,6 +93,18 @@ impl LeaderEpochCache {
         }
     }
 
+    /// Removes the epochs without records from a recovered log, because the next leader assigns its own (L-20). Unlike in
+    /// Kafka, a log that retention has emptied keeps its entry, which elections need: see [`Self::last_written`].
+    pub fn remove_unwritten(&mut self, log_end: Offset) -> EpochChange {
+        if self
+            .last_written(log_end)
+            .is_some_and(|last| last.start == log_end)
+        {
+            return self.truncate_from_end(Offset(log_end.0 + 1));
+        }
+        self.truncate_from_end(log_end)
+    }
+
     /// Removes the epochs that ended before `start`, and moves the start of the epoch that covers `start` there.
     pub fn truncate_from_start(&mut self, start: Offset) -> EpochChange {
         let covering = self.entries.iter().rposition(|entry| entry.start <= start);
@@ -187,6 +199,20 @@ mod tests {
         assert_eq!(entries_of(&epochs), [(0, 0), (6, 10)]);
         assert_eq!(epochs.assign(LeaderEpoch(3), Offset(30)), EpochChange::Changed);
         assert_eq!(entries_of(&epochs), [(0, 0), (3, 30)]);
+    }
+
+    #[test]
+    fn recovery_keeps_the_epoch_of_an_emptied_log() {
+        let recovered = |entries: &[(i32, i64)], log_end| {
+            let mut epochs = cache(entries);
+            let _ = epochs.remove_unwritten(Offset(log_end));
+            entries_of(&epochs)
+        };
+        assert_eq!(recovered(&[(1, 17)], 17), [(1, 17)]);
+        assert_eq!(recovered(&[(1, 17), (2, 20)], 17), [(1, 17)]);
+        assert_eq!(recovered(&[(0, 3), (1, 17)], 17), [(0, 3)]);
+        assert_eq!(recovered(&[(1, 17)], 16), []);
+        assert_eq!(recovered(&[(1, 0)], 0), []);
     }
 
     #[test]

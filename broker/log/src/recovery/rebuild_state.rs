@@ -42,8 +42,7 @@ impl LogLoader<'_> {
     /// startup repeats this.
     pub(super) fn recover_epochs(&mut self, log_start: Offset) -> Result<EpochCheckpointState, LogFault> {
         let restored = self.restore_earlier_epochs(log_start)?;
-        // As in Kafka, an epoch without records is dropped, and the next leader assigns its own (L-20).
-        let end_change = self.epochs.truncate_from_end(self.log_end);
+        let end_change = self.epochs.remove_unwritten(self.log_end);
         let start_change = self.epochs.truncate_from_start(log_start);
         let rebuilt = self.rebuild_epochs && !self.epochs.entries().is_empty();
         if rebuilt || restored || end_change == EpochChange::Changed || start_change == EpochChange::Changed {

@@ -127,3 +127,9 @@ fn a_partition_that_lost_its_only_in_sync_disk_gets_an_unclean_election() {
 fn expired_records_in_an_accepted_gap_do_not_count_as_lost() {
     assert_passes_with_all_faults(20_131_899);
 }
+
+/// A log that retention had emptied lost its leader epoch in a restart, and then an election to uncommitted records.
+#[test]
+fn an_emptied_log_keeps_its_epoch_through_a_restart() {
+    assert_passes_with_all_faults(20_134_129);
+}
