@@ -13,6 +13,7 @@ mod console;
 mod consumer_lag;
 mod consumer_protocol;
 mod cordons;
+mod damaged_records;
 mod directories;
 mod diskless;
 mod drills;

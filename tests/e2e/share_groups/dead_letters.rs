@@ -1,8 +1,9 @@
 //! Dead-letter topics.
 
 use tests::cluster::{Cluster, broker};
-use tests::fixtures::share_groups::{builder, join, produce, run, start, wait_for};
+use tests::fixtures::share_groups::{builder, join, run, start, wait_for};
 use tests::queries;
+use tests::raw::batch::Batch;
 use tests::raw::requests::NewTopic;
 use tests::share_member::{ACCEPT, REJECT, RELEASE};
 
@@ -11,7 +12,7 @@ const TO_DEAD_LETTERS: &str = "errors.deadletterqueue.topic.name=dlq.jobs";
 fn read_dead_letters(cluster: &Cluster, count: usize) -> String {
     run(
         cluster,
-        &format!("consume dlq.jobs --from-beginning --max-messages {count} --timeout 30 --format %v|%h\\n"),
+        &format!("consume dlq.jobs --from-beginning --max-messages {count} --timeout 30 --format %k%v|%h\\n"),
     )
 }
 
@@ -63,14 +64,17 @@ fn rejected_and_undeliverable_records_are_copied_to_an_auto_created_topic() {
 }
 
 #[test]
-fn a_record_that_is_too_large_for_the_dead_letter_topic_gets_a_letter_without_its_value() {
+fn a_record_that_is_too_large_for_the_dead_letter_topic_gets_a_letter_without_key_and_value() {
     let cluster = start(
         builder(1),
         &format!("{TO_DEAD_LETTERS} errors.deadletterqueue.copy.record.enable=true"),
     );
     let topic = NewTopic::new("dlq.jobs", 1, 1).with("errors.deadletterqueue.group.enable", "true");
     queries::create_topic(&cluster.bootstrap(), topic.with("max.message.bytes", "1000")).unwrap();
-    produce(&cluster, [&[b'x'; 2_000][..]]);
+    let mut large = Batch::new(&[&[b'x'; 2_000]]);
+    large.records[0].key = Some(b"key".to_vec());
+    let mut leader = queries::leader(&cluster.bootstrap(), "jobs", 0).unwrap();
+    assert_eq!(leader.produce("jobs", 0, -1, &large.bytes()).unwrap().error, 0);
     let mut member = join(&cluster, "a");
     member.wait_for_records().unwrap();
 
@@ -119,4 +123,20 @@ fn a_topic_that_is_not_enabled_or_lacks_the_prefix_gets_nothing_and_does_not_sta
         log.contains("needs errors.deadletterqueue.group.enable=true") && log.contains("must start with"),
         "{log}"
     );
+}
+
+#[test]
+fn a_topic_that_cannot_be_created_does_not_stall_the_group() {
+    let impossible = builder(1)
+        .set("errors.deadletterqueue.auto.create.topics.enable", true)
+        .set("default.replication.factor", 3);
+    let cluster = start(impossible, TO_DEAD_LETTERS);
+    let mut member = join(&cluster, "a");
+    member.wait_for_records().unwrap();
+
+    member.fetch(&[(0..10, REJECT)]).unwrap();
+
+    wait_for(&cluster, "group describe g", "lag 0");
+    let log = cluster.log(broker(1)).unwrap();
+    assert!(log.contains("dlq.jobs"), "{log}");
 }

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use tests::cluster::broker;
-use tests::fixtures::share_groups::{builder, join, run, start, wait_for};
+use tests::fixtures::share_groups::{builder, join, produce, run, start, wait_for};
+use tests::raw::requests::NewTopic;
 use tests::share_member::{ACCEPT, RELEASE};
 use tests::{queries, wait};
 use wire::ErrorCode;
@@ -93,4 +94,35 @@ fn a_waiting_fetch_ends_when_its_topic_is_deleted() {
         next_code,
     )
     .unwrap();
+}
+
+#[test]
+fn jobs_that_reuse_finished_offsets_after_an_unclean_election_are_delivered() {
+    let one_copy = builder(3)
+        .set("min.insync.replicas", 1)
+        .set("share.coordinator.state.topic.min.isr", 1);
+    let mut cluster = one_copy.start().unwrap();
+    let topic = NewTopic::new("jobs", 1, 1).assigned(&[(0, &[2, 3])]);
+    queries::create_topic(
+        &cluster.bootstrap(),
+        topic.with("unclean.leader.election.enable", "true"),
+    )
+    .unwrap();
+    run(&cluster, "config set group:g share.auto.offset.reset=earliest");
+    produce(&cluster, b"01".chunks(1));
+    let mut member = join(&cluster, "a");
+    member.wait_for_records().unwrap();
+    member.fetch(&[(0..2, ACCEPT)]).unwrap();
+    cluster.terminate(broker(3)).unwrap();
+    produce(&cluster, b"234".chunks(1));
+    assert_eq!(member.wait_for_records().unwrap(), [(2..5, 1)]);
+    member.fetch(&[(2..5, ACCEPT)]).unwrap();
+
+    cluster.terminate(broker(2)).unwrap();
+    cluster.start(broker(3)).unwrap();
+    let leader = || Ok(queries::partitions(&cluster.address(broker(3))?, "jobs")?[0].leader);
+    wait::until_equal("the unclean election", TIMEOUT, 3, leader).unwrap();
+    produce(&cluster, b"abcdef".chunks(1));
+
+    assert_eq!(join(&cluster, "b").wait_for_records().unwrap(), [(2..8, 1)]);
 }

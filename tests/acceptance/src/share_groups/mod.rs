@@ -2,6 +2,7 @@
 //! compared with Apache Kafka.
 
 mod history;
+mod slow_disk;
 mod speed;
 mod tools;
 mod workers;
@@ -12,6 +13,7 @@ use crate::report::Report;
 pub fn run_suite(report: &mut Report) {
     report.check("workers", workers::run);
     tools::checks(report);
+    report.check("slow disk", slow_disk::run);
     report.check("speed: 1 worker", speed::compare::<1>);
     report.check("speed: 50 workers", speed::compare::<50>);
 }

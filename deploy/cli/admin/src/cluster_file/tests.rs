@@ -93,6 +93,21 @@ fn a_mistake_is_reported_with_its_line() {
 }
 
 #[test]
+fn the_limit_for_acls_applies_to_the_whole_file() {
+    let list = |prefix: &str| Vec::from_iter((0..300).map(|number| format!("{prefix}{number}"))).join(", ");
+    let entry = format!(
+        "  - {{ allow: [{}], topic: [{}], operations: read }}\n",
+        list("User:u"),
+        list("t")
+    );
+
+    let mistakes = read(&format!("acls:\n{}", entry.repeat(10))).unwrap_err();
+
+    assert!(mistakes[0].message.contains("about 500,000 ACLs"), "{mistakes:?}");
+    assert_eq!(mistakes[0].line, 8);
+}
+
+#[test]
 fn an_empty_or_truncated_file_is_not_an_empty_cluster() {
     for text in ["", "# nothing\n", "topics:\n"] {
         assert!(read(text).is_err(), "{text:?}");
