@@ -199,7 +199,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
 ];
 
 /// The test harnesses, which may depend on any package.
-const HARNESSES: &[&str] = &["tests", "tests/interop", "tests/acceptance"];
+const HARNESSES: &[&str] = &["tests", "tests/interop", "tests/acceptance", "tests/fuzz"];
 
 /// The external crates that a pure crate may use: data structures, bytes and error derivation.
 const PURE_DEPENDENCIES: &[&str] = &[

@@ -6,8 +6,6 @@ use std::collections::BTreeMap;
 use millrace_proto::Message as _;
 use millrace_proto::otlp::{DELTA, DataPoint, KeyValue, MetricsData, Points};
 
-use super::subscriptions::Subscription;
-
 /// The prefix of every exported name. It keeps clients from imitating the broker's own metrics.
 const NAME_PREFIX: &str = "kafka_client_";
 /// The labels that the broker adds to every series.
@@ -60,14 +58,18 @@ pub struct Samples {
 
 /// Decodes the metrics that the subscription asks for, up to `count_max` samples. Returns `None` if the payload is
 /// malformed.
-pub fn decode_samples(payload: &[u8], subscription: &Subscription, count_max: usize) -> Option<Samples> {
+pub fn decode_samples(
+    payload: &[u8],
+    is_subscribed: impl Fn(&str) -> bool,
+    count_max: usize,
+) -> Option<Samples> {
     let mut samples = Samples::default();
     // Repeated and oversized series count too, because building their keys takes time.
     let mut attempts = 0..count_max.saturating_mul(2);
     for resource in MetricsData::decode(payload).ok()?.resource_metrics {
         let shared = resource.resource.unwrap_or_default().attributes;
         let metrics = resource.scope_metrics.iter().flat_map(|scope| &scope.metrics);
-        for metric in metrics.filter(|metric| subscription.includes(&metric.name)) {
+        for metric in metrics.filter(|metric| is_subscribed(&metric.name)) {
             let Some(points) = metric.sum.as_ref().or(metric.gauge.as_ref()) else {
                 continue;
             };

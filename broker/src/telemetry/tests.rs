@@ -81,7 +81,7 @@ fn push(store: &mut TelemetryStore, number: u128, names: &[&str], seconds: u64) 
         .unwrap();
     store.put(
         client(number),
-        decode_samples(&payload, &all, 100).unwrap(),
+        decode_samples(&payload, |name| all.includes(name), 100).unwrap(),
         at(seconds),
     );
 }
@@ -163,6 +163,13 @@ fn matching_subscriptions_are_merged() {
 }
 
 #[test]
+fn a_subscription_id_is_valid_for_one_instance() {
+    assert_eq!(subscription("a").id(Uuid(1)), subscription("a").id(Uuid(1)));
+    assert_ne!(subscription("a").id(Uuid(1)), subscription("a").id(Uuid(2)));
+    assert_ne!(subscription("a").id(Uuid(1)), subscription("b").id(Uuid(1)));
+}
+
+#[test]
 fn only_requested_metrics_within_the_limits_are_decoded() {
     let long = [("topic".to_owned(), "x".repeat(700))];
     let payload = payload(vec![
@@ -172,7 +179,7 @@ fn only_requested_metrics_within_the_limits_are_decoded() {
         metric("a.3", &[]),
         metric("a.4", &[]),
     ]);
-    let samples = decode_samples(&payload, &subscription("a."), 2).unwrap();
+    let samples = decode_samples(&payload, |name| subscription("a.").includes(name), 2).unwrap();
     assert_eq!(
         samples.by_key.keys().map(SeriesKey::name).collect::<Vec<_>>(),
         ["kafka_client_a_1", "kafka_client_a_3"]
@@ -189,7 +196,7 @@ proptest! {
         let is_valid = |name: &str| {
             name.starts_with(|it: char| it.is_ascii_alphabetic()) && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_')
         };
-        let samples = decode_samples(&payload(vec![metric(&name, &labels)]), &subscription("*"), 1).unwrap();
+        let samples = decode_samples(&payload(vec![metric(&name, &labels)]), |_| true, 1).unwrap();
         let key = samples.by_key.keys().next().unwrap();
         let names: BTreeSet<_> = key.labels().map(|(name, _)| name).collect();
         prop_assert!(is_valid(key.name()) && names.iter().all(|name| is_valid(name) && *name != "client_id"), "{key:?}");
@@ -200,6 +207,6 @@ proptest! {
     fn a_damaged_payload_is_rejected_or_stays_within_the_limit(index: prop::sample::Index, byte: u8) {
         let mut payload = payload(vec![metric("sum.a", &[("k".to_owned(), "v".to_owned())]), metric("b", &[])]);
         *index.get_mut(&mut payload) = byte;
-        prop_assert!(decode_samples(&payload, &subscription("*"), 1).is_none_or(|samples| samples.by_key.len() <= 1));
+        prop_assert!(decode_samples(&payload, |_| true, 1).is_none_or(|samples| samples.by_key.len() <= 1));
     }
 }

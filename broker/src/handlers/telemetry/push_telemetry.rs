@@ -48,8 +48,8 @@ fn push(ctx: &RequestContext, request: &PushTelemetryRequest) -> Result<(), Tele
         CodecError::OverBudget { .. } => TelemetryError::TooLarge,
         _ => TelemetryError::Malformed,
     })?;
-    let samples =
-        decode_samples(&payload, &subscription, CLIENT_SERIES_MAX).ok_or(TelemetryError::Malformed)?;
+    let samples = decode_samples(&payload, |name| subscription.includes(name), CLIENT_SERIES_MAX)
+        .ok_or(TelemetryError::Malformed)?;
     store.lock().put(client, samples, now);
     Ok(())
 }

@@ -12,7 +12,7 @@ use crate::secret::Secret;
 
 /// One login module with its options.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct JaasConfig {
+pub struct JaasConfig {
     pub module: String,
     /// If an option appears twice, the last value wins.
     pub options: BTreeMap<String, Secret>,

@@ -80,6 +80,7 @@ pub use import::{ImportStatus, ImportedConfig, ImportedKey, import_kafka_config}
 pub use ineffective::{OverriddenKeys, startup_warnings};
 pub use initial_credentials::{InitialCredential, InitialSecret};
 pub use iso_duration::parse_iso_duration;
+pub use jaas::JaasConfig;
 pub use listeners::{AdvertisedAddress, BrokerListener, ControllerListener, ListenerAddress};
 pub use metrics_listener::MetricsListener;
 pub use node::{NodeConfig, NodeId, Role};

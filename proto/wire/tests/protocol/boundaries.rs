@@ -147,7 +147,7 @@ fn value_round_trip<K: RecordKey>(version: i16, body: Bytes) -> Result<Bytes, De
 
 #[test]
 fn every_message_field_round_trips_at_its_limits() {
-    let apis = samples::apis();
+    let apis = crate::schemas::apis();
     let mut count = 0;
     macro_rules! check_api {
         ($name:ident, $request:path, $response:path) => {
@@ -173,7 +173,7 @@ fn every_message_field_round_trips_at_its_limits() {
 
 #[test]
 fn every_stored_field_round_trips_at_its_limits() {
-    let kinds = samples::record_kinds();
+    let kinds = crate::schemas::record_kinds();
     let mut count = 0;
     macro_rules! check_record {
         ($key:path) => {

@@ -45,7 +45,10 @@ pub fn measure_peak<T>(work: impl FnOnce() -> T) -> (T, usize) {
     let before = LIVE.get();
     PEAK.set(before);
     let result = work();
-    (result, usize::try_from(PEAK.get() - before).unwrap())
+    (
+        result,
+        usize::try_from(PEAK.get() - before).expect("the peak never falls"),
+    )
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn compare<K: RecordKey>(kinds: &[RecordKind]) {
 
 #[test]
 fn every_version_of_a_record_is_read_and_written_back_to_the_same_bytes() {
-    let kinds = samples::record_kinds();
+    let kinds = crate::schemas::record_kinds();
     macro_rules! compare {
         ($key:path) => {
             compare::<$key>(&kinds);

@@ -99,7 +99,7 @@ fn api<'a>(apis: &'a [Api], name: &str) -> &'a Api {
 
 #[test]
 fn every_message_of_a_schema_is_read_and_written_back_to_the_same_bytes() {
-    let apis = samples::apis();
+    let apis = crate::schemas::apis();
     let mut counts = ComparisonCounts::default();
     macro_rules! compare {
         ($name:ident, $request:path, $response:path) => {
@@ -137,7 +137,7 @@ macro_rules! shared_apis {
 #[test]
 fn another_implementation_reads_and_writes_the_same_bytes() {
     let mut counts = ComparisonCounts::default();
-    compare_all(&samples::apis(), &mut counts);
+    compare_all(&crate::schemas::apis(), &mut counts);
     assert!(
         counts.with_reference > 25_000,
         "only {} messages were compared",

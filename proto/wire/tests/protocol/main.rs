@@ -18,6 +18,7 @@ mod samples;
 #[path = "../../build/schema.rs"]
 mod schema;
 mod schema_syntax;
+mod schemas;
 mod streams;
 
 /// Bytes written as hexadecimal digits, spaces allowed.

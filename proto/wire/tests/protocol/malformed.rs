@@ -105,7 +105,7 @@ fn decode_all_corrupted(apis: &[Api], counts: &mut DecodeCounts) {
 #[test]
 fn corrupt_messages_do_not_panic_and_use_bounded_memory() {
     let mut counts = DecodeCounts::default();
-    decode_all_corrupted(&samples::apis(), &mut counts);
+    decode_all_corrupted(&crate::schemas::apis(), &mut counts);
     assert!(
         counts.decoded > 2_000,
         "only {} of the damaged messages could still be read",

@@ -1,22 +1,7 @@
 //! Random valid messages as bytes, generated from the schema files without using the crate under test.
 
 use crate::rng::Rng;
-use crate::schema::{Api, Field, Item, Message, RecordKind, Versions, parse, parse_record};
-
-include!(concat!(env!("OUT_DIR"), "/schema_texts.rs"));
-
-/// All APIs.
-pub fn apis() -> Vec<Api> {
-    SCHEMA_TEXTS.iter().map(|text| parse(text).unwrap()).collect()
-}
-
-/// All kinds of records of internal topics.
-pub fn record_kinds() -> Vec<RecordKind> {
-    RECORD_TEXTS
-        .iter()
-        .map(|text| parse_record(text).unwrap())
-        .collect()
-}
+use crate::schema::{Field, Item, Message, Versions};
 
 /// The bytes of a body in the given version.
 pub fn body(message: &Message, version: i16, rng: &mut Rng) -> Vec<u8> {
@@ -144,7 +129,7 @@ impl<'a> Sampler<'a> {
             self.value(field, Choice::Default);
             // A tagged field with its default is left out of the canonical form.
             if std::mem::replace(&mut self.out, before) != value {
-                values.push((field.tag.unwrap(), value));
+                values.push((field.tag.expect("a tagged field"), value));
             }
         }
         self.tagged_fields(values);

@@ -32,6 +32,8 @@ use serde_json::json;
 
 use self::model::{ClusterSpec, PasswordSource};
 use self::plan::{Change, Plan};
+pub use self::read::read;
+pub use self::write::write;
 use self::yaml::Mistake;
 use crate::user::{password_from_file, password_from_variable};
 
@@ -64,7 +66,7 @@ pub fn export(at: &BootstrapArgs, style: Style) -> CommandFuture<'_> {
 
 async fn export_file(at: &BootstrapArgs, style: Style) -> Result<(), CliError> {
     let mut client = Client::connect(&at.conn_config()?).await?;
-    let text = write::write(&requests::read_state(&mut client, None).await?);
+    let text = write(&requests::read_state(&mut client, None).await?);
     match style {
         Style::Text => text.lines().for_each(print),
         Style::Json => print_json(&json!({ "yaml": text })),
@@ -136,8 +138,7 @@ fn read_file(path: &Path) -> Result<ClusterSpec, CliError> {
     })?;
     let locate =
         |mistake: &Mistake| format!("{}, line {}: {}", path.display(), mistake.line, mistake.message);
-    let (spec, warnings) =
-        read::read(&text).map_err(|all| CliError::Usage(all.iter().map(locate).collect()))?;
+    let (spec, warnings) = read(&text).map_err(|all| CliError::Usage(all.iter().map(locate).collect()))?;
     warnings
         .iter()
         .for_each(|warning| eprint(&format!("warning: {}", locate(warning))));

@@ -70,10 +70,14 @@ fn user((name, user): (&String, &UserSpec)) -> Vec<String> {
             false => format!("{}: {iterations}", mechanism.name()),
         });
     let (open, close) = if has_defaults { ('[', ']') } else { ('{', '}') };
-    vec![
-        format!("name: {}", scalar(name)),
-        format!("mechanisms: {open}{}{close}", each.collect::<Vec<_>>().join(", ")),
-    ]
+    let mut lines = vec![format!("name: {}", scalar(name))];
+    if !user.credentials.is_empty() {
+        lines.push(format!(
+            "mechanisms: {open}{}{close}",
+            each.collect::<Vec<_>>().join(", ")
+        ));
+    }
+    lines
 }
 
 fn acl((key, operations): (AclGroupKey, BTreeSet<Operation>)) -> Vec<String> {
