@@ -25,6 +25,8 @@ struct Garbage {
     /// The version of a pointer that does not name the object.
     version: MetadataOffset,
     due_at: Moment,
+    /// The offset that the remote log must reach first. See [`Sweep::required_end`].
+    required_end: Offset,
 }
 
 /// A comparison of the partition's objects with one version of its remote log.
@@ -35,6 +37,9 @@ struct Sweep {
     started_at: MetadataOffset,
     /// When the last reader of an older pointer has finished.
     deletable_at: Moment,
+    /// A diskless partition's orphans may belong to a manifest that was never committed and stays in its pack. A recovery
+    /// would choose that manifest unless another one reaches as far, so they stay until the remote log has this offset.
+    required_end: Offset,
     named: BTreeSet<ObjectName>,
     /// The remote log's own objects that were not listed yet, each with the offset after its records.
     unseen: BTreeMap<ObjectName, Offset>,
@@ -94,6 +99,7 @@ impl Cleanup {
             name,
             version,
             due_at,
+            required_end: Offset::ZERO,
         }));
     }
 
@@ -156,10 +162,10 @@ impl Cleanup {
         let is_copied = |version| {
             ctx.image.remote.is_copied(version) || mutants::is_selected(Mutant::DeletedBeforeMetadataCopy)
         };
-        let due = self
-            .queue
-            .iter()
-            .take_while(|it| it.due_at <= ctx.now && is_copied(it.version));
+        let remote_end = ctx.log().end;
+        let due = self.queue.iter().take_while(|garbage| {
+            garbage.due_at <= ctx.now && is_copied(garbage.version) && garbage.required_end <= remote_end
+        });
         let keys: Vec<_> = due
             .take(self.settings.request_keys)
             .map(|it| it.name.key(ctx.partition))
@@ -221,6 +227,7 @@ impl Cleanup {
                     name,
                     version: sweep.version,
                     due_at: sweep.deletable_at,
+                    required_end: sweep.required_end,
                 });
             } else if name.id.written_at <= sweep.started_at {
                 self.required_version = self.required_version.max(name.id.written_at);
@@ -247,6 +254,7 @@ impl Sweep {
             version: ctx.log().version,
             started_at: ctx.image.next_offset,
             deletable_at: ctx.now.after(ctx.settings().delete_delay),
+            required_end: if ctx.is_diskless() { ctx.local.log_end } else { Offset::ZERO },
             named: staged.collect(),
             unseen: BTreeMap::new(),
             // The oldest page is read first, before retention can drop it.

@@ -138,6 +138,10 @@ impl Invariant for IntactRecordsAreKept {
         if let Some(before) = self.newest.advance(observation) {
             let image = self.newest.image.clone();
             for id in image.remote.changed_since(&before.remote) {
+                if before.is_tiered(id.topic) && !image.is_tiered(id.topic) {
+                    // The operator has turned tiering off, and has asked to delete the remote records.
+                    self.raise_log_start(id, before.remote.log(id).end);
+                }
                 if before.is_remote_log_stale(id) {
                     let prefix = partition_prefix(id);
                     self.bucket
