@@ -292,6 +292,7 @@ pub enum Observation {
     /// A producer got an out-of-order sequence error.
     SequenceRefused {
         client: u32,
+        broker: BrokerId,
         partition: PartitionId,
         /// The number of earlier batches that have no outcome yet.
         in_flight_before: usize,

@@ -254,7 +254,11 @@ impl Sweep {
             version: ctx.log().version,
             started_at: ctx.image.next_offset,
             deletable_at: ctx.now.after(ctx.settings().delete_delay),
-            required_end: if ctx.is_diskless() { ctx.local.log_end } else { Offset::ZERO },
+            required_end: if ctx.is_diskless() {
+                ctx.local.log_end
+            } else {
+                Offset::ZERO
+            },
             named: staged.collect(),
             unseen: BTreeMap::new(),
             // The oldest page is read first, before retention can drop it.

@@ -179,13 +179,10 @@ impl Catalogue {
 
     /// Returns the key whose spelling is closest to `name`, if any is close enough to suggest.
     pub fn nearest(&self, scope: Scope, name: &str) -> Option<&'static str> {
-        let is_close = |key: &&Key| key.name.len().abs_diff(name.len()) <= 3;
-        let best = self
+        let close = self
             .keys(scope)
-            .filter(is_close)
-            .map(|key| (edit_distance(key.name, name), key.name))
-            .min()?;
-        (best.0 <= 3).then_some(best.1)
+            .filter_map(|key| Some((edit_distance(key.name, name)?, key.name)));
+        close.min().map(|(_, name)| name)
     }
 }
 
@@ -338,8 +335,12 @@ fn parse_synonym(cell: &'static str) -> Option<(&'static str, i64)> {
     }
 }
 
-/// Returns the Levenshtein distance between two strings.
-fn edit_distance(left: &str, right: &str) -> usize {
+/// Returns the Levenshtein distance between two strings, or `None` as soon as it is too large for a typing mistake.
+fn edit_distance(left: &str, right: &str) -> Option<usize> {
+    const DISTANCE_MAX: usize = 3;
+    if DISTANCE_MAX < left.len().abs_diff(right.len()) {
+        return None;
+    }
     let right: Vec<char> = right.chars().collect();
     let mut line: Vec<usize> = (0..=right.len()).collect();
     for (row, ch) in left.chars().enumerate() {
@@ -350,6 +351,18 @@ fn edit_distance(left: &str, right: &str) -> usize {
             diagonal = line[column + 1];
             line[column + 1] = changed.min(diagonal + 1).min(line[column] + 1);
         }
+        if line.iter().all(|distance| DISTANCE_MAX < *distance) {
+            return None;
+        }
     }
-    line[right.len()]
+    Some(line[right.len()]).filter(|distance| *distance <= DISTANCE_MAX)
+}
+
+#[test]
+fn the_edit_distance_is_computed_only_for_similar_strings() {
+    assert_eq!(edit_distance("retention.ms", "retension.mss"), Some(2));
+    assert_eq!(edit_distance("abcx", "x"), Some(3));
+    assert_eq!(edit_distance("retention.ms", "segment.bytes"), None);
+    // The whole table would have ten billion cells.
+    assert_eq!(edit_distance(&"a".repeat(100_000), &"b".repeat(100_000)), None);
 }

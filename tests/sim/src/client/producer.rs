@@ -95,8 +95,8 @@ pub struct Producer {
     id_requested_at: Option<Duration>,
     queues: BTreeMap<PartitionId, PartitionQueue>,
     suspended: BTreeMap<PartitionId, PartitionQueue>,
-    /// The partition and connection of each request in flight.
-    in_flight: BTreeMap<u64, (PartitionId, StreamKey)>,
+    /// The partition, broker and connection of each request in flight.
+    in_flight: BTreeMap<u64, (PartitionId, BrokerId, StreamKey)>,
     /// Every submitted record.
     pub sent: Vec<SentRecord>,
     /// If set, records have keys and some are tombstones.
@@ -286,7 +286,7 @@ impl Producer {
             };
             let number = self.connections.send(key, body, out);
             batch.request_id = Some(number);
-            self.in_flight.insert(number, (partition, key));
+            self.in_flight.insert(number, (partition, leader, key));
         }
     }
 
@@ -297,7 +297,7 @@ impl Producer {
         result: Result<Offset, ClientError>,
         out: &mut Vec<Output>,
     ) {
-        let Some((partition, _)) = self.in_flight.remove(&number) else {
+        let Some((partition, broker, _)) = self.in_flight.remove(&number) else {
             return;
         };
         let Some(queue) = self.queues.get_mut(&partition) else {
@@ -330,6 +330,7 @@ impl Producer {
                 if reason == ClientError::OutOfOrderSequence {
                     out.push(Output::Observe(Observation::SequenceRefused {
                         client: self.me,
+                        broker,
                         partition,
                         in_flight_before: at,
                     }));
@@ -408,11 +409,11 @@ impl Process for Producer {
                 let lost: Vec<u64> = self
                     .in_flight
                     .iter()
-                    .filter(|(_, (_, on))| *on == key)
+                    .filter(|(_, (.., on))| *on == key)
                     .map(|(number, _)| *number)
                     .collect();
                 for number in lost {
-                    if let Some((partition, _)) = self.in_flight.remove(&number) {
+                    if let Some((partition, ..)) = self.in_flight.remove(&number) {
                         self.retry(at.elapsed, partition);
                     }
                 }

@@ -133,3 +133,21 @@ fn expired_records_in_an_accepted_gap_do_not_count_as_lost() {
 fn an_emptied_log_keeps_its_epoch_through_a_restart() {
     assert_passes_with_all_faults(20_134_129);
 }
+
+/// The sweep deleted the segments of a packed manifest that was never committed, and a restore then chose that manifest.
+#[test]
+fn a_recovery_finds_no_partly_swept_manifest() {
+    assert_passes_with_all_faults(20_137_193);
+}
+
+/// The invariant counted the remote records that an operator had deleted by turning tiering off.
+#[test]
+fn records_that_were_deleted_with_tiering_do_not_count_as_lost() {
+    assert_passes_with_all_faults(20_135_918);
+}
+
+/// A producer with outdated metadata reached a deposed leader, which lacked its last batches.
+#[test]
+fn a_deposed_leader_may_report_a_sequence_gap() {
+    assert_passes_with_all_faults(20_136_541);
+}

@@ -620,6 +620,7 @@ fn a_producer_whose_oldest_open_batch_is_out_of_order_is_rejected() {
     let refused = |open_before| {
         rejected_by(&[Observation::SequenceRefused {
             client: 1,
+            broker: BrokerId(1),
             partition: PARTITION,
             in_flight_before: open_before,
         }])
