@@ -19,7 +19,8 @@ const COMMITTED: i64 = 7;
 
 /// Starts a broker, and restarts it after `damage` has changed the batch of the group `damaged`.
 fn start_with_damage(damage: fn(Vec<u8>) -> Vec<u8>) -> Cluster {
-    let mut cluster = brokers(1).start().unwrap();
+    // A startup reads the batches after the last index entry, and would truncate the log at a damaged header.
+    let mut cluster = brokers(1).set("log.index.interval.bytes", 1).start().unwrap();
     cluster.expect_in_logs("coordinator::load: cannot");
     clients::millrace(&cluster.bootstrap(), "topic create t").unwrap();
     for group in GROUPS {
@@ -100,9 +101,35 @@ fn a_wrong_checksum_stops_the_partition_until_the_record_is_given_up() {
         0,
         &["__consumer_offsets-0:1"],
     );
+    wait_for(
+        &cluster,
+        "group list",
+        1,
+        &["may be incomplete", "__consumer_offsets-0"],
+    );
     let probe = http_probe::ready(&cluster.metrics_address(broker(1)).unwrap());
     let refusal = format!("{:#}", probe.unwrap_err());
     assert!(refusal.contains("__consumer_offsets-0 at offset 1"), "{refusal}");
 
     repair(&mut cluster);
+}
+
+/// The checksum covers neither the base offset nor the length.
+#[test]
+fn a_damaged_batch_header_costs_only_its_own_record() {
+    let damages: [fn(Vec<u8>) -> Vec<u8>; 2] = [
+        |mut batch| {
+            batch[5] ^= 0x10;
+            batch
+        },
+        |mut batch| {
+            batch[11] += 16;
+            batch
+        },
+    ];
+    for damage in damages {
+        let mut cluster = start_with_damage(damage);
+        wait_for(&cluster, "status --check", 1, &["__consumer_offsets-0:1"]);
+        repair(&mut cluster);
+    }
 }

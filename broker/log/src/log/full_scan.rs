@@ -4,21 +4,23 @@
 //! records and miss its marker, because compaction removed them in between.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 
-use wire::batch::Batch;
+use ids::Offset;
+use wire::batch::{Batch, BatchHeader};
 
 use super::view::{LogBounds, ReadView};
 use crate::errors::LogFault;
 use crate::segment::{BatchScanner, ReadAhead, ScanError, Segment};
 
-/// An iterator over all batches of a log, without verifying their checksums. It holds the segment files open, so
+/// An iterator over all batches of a log, which verifies their checksums and offsets. It holds the segment files open, so
 /// compaction and retention do not affect it. After an error it stays where it is.
 pub struct FullScan {
     /// The log's offsets when the scan started. The first batches may be below the log start offset.
     pub bounds: LogBounds,
     /// The scan starts here. Earlier records are in the object store.
-    pub local_start: ids::Offset,
+    pub local_start: Offset,
     segments: VecDeque<(Arc<Segment>, BatchScanner)>,
 }
 
@@ -44,24 +46,31 @@ impl ReadView {
 }
 
 impl FullScan {
-    /// Continues after the damage at which the scan has stopped: at the next batch that the offset index knows, or else at
-    /// the next segment.
+    /// Continues after the damage at which the scan has stopped: at the next intact batch, or else at the next segment.
     ///
     /// # Errors
-    /// The index cannot be read.
+    /// The segment cannot be read.
     pub fn skip_damage(&mut self) -> Result<(), LogFault> {
         let Some((segment, scanner)) = self.segments.front_mut() else {
             return Ok(());
         };
+        let offsets = segment.base..self.bounds.log_end;
         let damaged_at = scanner.position();
-        let next = segment.search_index(
-            |all| &all.offsets,
-            |index| index.first_where(|entry| damaged_at < u64::from(entry.position)),
-        )?;
-        match next {
-            Some(entry) => scanner.seek(entry.position.into()),
-            None => drop(self.segments.pop_front()),
+        // A record may contain bytes that look like a batch, so the damaged batch's length is trusted if it is confirmed.
+        if let Some(damaged) = none_if_corrupt(scanner.next_header())? {
+            let end = scanner.position();
+            let next = intact_batch_at(scanner, end, &offsets)?;
+            if next.is_some_and(|next| damaged.header.last_offset().checked_add(1) == Some(next.base_offset))
+            {
+                return Ok(());
+            }
         }
+        for position in damaged_at + 1..u64::from(segment.size()) {
+            if intact_batch_at(scanner, position, &offsets)?.is_some() {
+                return Ok(());
+            }
+        }
+        self.segments.pop_front();
         Ok(())
     }
 }
@@ -71,11 +80,59 @@ impl Iterator for FullScan {
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
-            match self.segments.front_mut()?.1.next_batch() {
-                Ok(Some((_, batch))) => return Some(Ok(batch)),
-                Ok(None) => drop(self.segments.pop_front()),
+            let (segment, scanner) = self.segments.front_mut()?;
+            let (position, batch) = match scanner.next_batch() {
+                Ok(Some(found)) => found,
+                Ok(None) => {
+                    self.segments.pop_front();
+                    continue;
+                }
                 Err(error) => return Some(Err(error.into_fault())),
-            }
+            };
+            let reason = match batch.check() {
+                Err(error) => error.to_string(),
+                Ok(()) if is_within(&batch.header, &(segment.base..self.bounds.log_end)) => {
+                    return Some(Ok(batch));
+                }
+                Ok(()) => format!("the base offset {} is outside the log", batch.header.base_offset),
+            };
+            scanner.seek(position);
+            return Some(Err(LogFault::Corrupt {
+                path: segment.log.path().to_owned(),
+                position,
+                reason,
+            }));
         }
+    }
+}
+
+/// The checksum does not cover the base offset.
+fn is_within(header: &BatchHeader, offsets: &Range<Offset>) -> bool {
+    offsets.contains(&Offset(header.last_offset()))
+}
+
+/// Moves the scanner to `position`, and returns the header if an intact batch starts there.
+fn intact_batch_at(
+    scanner: &mut BatchScanner,
+    position: u64,
+    offsets: &Range<Offset>,
+) -> Result<Option<BatchHeader>, LogFault> {
+    scanner.seek(position);
+    let found = none_if_corrupt(scanner.next_header())?;
+    if !found.is_some_and(|found| is_within(&found.header, offsets)) {
+        return Ok(None);
+    }
+    scanner.seek(position);
+    let found = none_if_corrupt(scanner.next_batch())?;
+    scanner.seek(position);
+    let intact = found.filter(|(_, batch)| batch.check().is_ok());
+    Ok(intact.map(|(_, batch)| batch.header))
+}
+
+fn none_if_corrupt<T>(read: Result<Option<T>, ScanError>) -> Result<Option<T>, LogFault> {
+    match read {
+        Ok(found) => Ok(found),
+        Err(ScanError::Corrupt { .. }) => Ok(None),
+        Err(ScanError::Fault(fault)) => Err(fault),
     }
 }

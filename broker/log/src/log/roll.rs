@@ -7,6 +7,7 @@ use host::WallMs;
 use super::active::{ActiveSegment, RollTimestamp};
 use super::{DirState, Log};
 use crate::errors::LogFault;
+use crate::files::remove_if_exists;
 use crate::roll_markers;
 use crate::segment::{ReadAhead, Segment};
 use ids::Offset;
@@ -29,6 +30,10 @@ impl Log {
         now: WallMs,
     ) -> Result<Rolled, LogFault> {
         let segment = self.active_segment().clone();
+        if first < segment.base {
+            self.replace_empty_segment(first, now)?;
+            return Ok(Rolled::Yes);
+        }
         // A batch that is too large for any segment goes into an empty one.
         if segment.size() == 0 && segment.base == first {
             return Ok(Rolled::No);
@@ -44,6 +49,18 @@ impl Log {
         }
         self.roll(first, now)?;
         Ok(Rolled::Yes)
+    }
+
+    /// An append after a gap may fail after its roll. The next leader may then have records in that gap, which are below the
+    /// base offset of the new segment.
+    fn replace_empty_segment(&mut self, base: Offset, now: WallMs) -> Result<(), LogFault> {
+        let created = Segment::create(&self.host.disk, &self.dir, base)?;
+        let replaced = self.segments.pop().expect("a log must have an active segment");
+        self.activate_segment(created, now);
+        for path in Segment::paths(&self.dir, replaced.base) {
+            remove_if_exists(&*self.host.disk, &path)?;
+        }
+        Ok(())
     }
 
     fn indexes_full(&self, segment: &Segment) -> bool {
@@ -107,10 +124,14 @@ impl Log {
 
     fn create_segment(&mut self, base: Offset, now: WallMs) -> Result<(), LogFault> {
         let created = Segment::create(&self.host.disk, &self.dir, base)?;
+        self.activate_segment(created, now);
+        Ok(())
+    }
+
+    fn activate_segment(&mut self, created: Segment, now: WallMs) {
         self.unsynced.dir_state = DirState::Changed;
         self.segments.push(Arc::new(created));
         self.active = ActiveSegment::new(&self.host, &self.config, RollTimestamp::Empty, now);
         self.publish_snapshot();
-        Ok(())
     }
 }

@@ -1,8 +1,10 @@
 //! Resource exhaustion is not a disk failure: any single call that fails for lack of file descriptors or memory only
 //! needs a retry.
 
-use ids::Offset;
+use ids::{LeaderEpoch, Offset};
 use partition_log::{AppendError, Log, LogConfig};
+use wire::batch::BatchBuilder;
+use wire::codec::Codec;
 
 use crate::support::failing_disk::FailingDisk;
 use crate::support::*;
@@ -125,6 +127,35 @@ fn a_log_stays_usable_after_any_single_call_of_a_full_truncation_fails() {
         let end = log.log_end();
         assert_eq!(append(&mut log, &values(1)).first_offset, end, "call {nth}");
         make_durable(&mut log).unwrap();
+    }
+}
+
+/// Regression: the segment of the failed append stayed, and got batches below its base offset.
+#[test]
+fn a_gap_can_be_filled_after_the_append_behind_it_has_failed() {
+    let batch_at = |offset| {
+        let mut batch = BatchBuilder::new(Codec::None).base_offset(offset).leader_epoch(1);
+        batch.append(NOW.0, None, Some(&[0; 600]), &[]);
+        batch.build()
+    };
+    for nth in 1.. {
+        let (disk, log) = new_log(small_segments());
+        drop(log);
+        let short = FailingDisk::new(&disk, 0);
+        let host = host_on(short.clone());
+        let (mut log, _) = Log::open(&host, &dir(), small_segments(), unclean_options(0), NOW).unwrap();
+        log.append_as_follower(&batch_at(0), LeaderEpoch(1), NOW).unwrap();
+        short.fail_nth(nth);
+        let appended = log.append_as_follower(&batch_at(5), LeaderEpoch(1), NOW);
+        short.fail_nth(0);
+        if appended.is_ok() {
+            break;
+        }
+
+        log.append_as_follower(&batch_at(1), LeaderEpoch(1), NOW).unwrap();
+        let batches = log.view().scan_all(1_000).unwrap();
+        let offsets: Vec<_> = batches.map(|batch| batch.unwrap().header.base_offset).collect();
+        assert_eq!(offsets, [0, 1], "call {nth}");
     }
 }
 

@@ -102,8 +102,13 @@ impl Replay<'_> {
         for run in runs {
             for batch in Batches::new(run.map_err(LoadError::Remote)?) {
                 let batch = batch.map_err(|error| LoadError::Remote(error.to_string()))?;
-                if batch.header.base_offset < end.0 {
-                    self.batch(&batch)?;
+                // Remote reads do not verify checksums, and a corrupt record must not become a committed offset.
+                match batch.check() {
+                    _ if end.0 <= batch.header.base_offset => {}
+                    Ok(()) => self.batch(&batch)?,
+                    Err(error) => {
+                        self.fail_unless_skipped(Offset(batch.header.base_offset), error.to_string())?
+                    }
                 }
             }
         }
@@ -169,8 +174,6 @@ impl Replay<'_> {
 
     fn records(&mut self, batch: &Batch) -> Result<(), String> {
         let describe = |error: BatchError| error.to_string();
-        // Reads do not verify checksums, and a corrupt record must not become a committed offset.
-        batch.check().map_err(describe)?;
         let attributes = batch.header.attributes;
         let producer = ProducerId(batch.header.producer_id);
         if let Some(marker) = EndTxnMarker::from_batch(batch) {

@@ -267,6 +267,8 @@ fn an_undecodable_record_is_harmless_once_it_is_replaced_or_skipped() {
 /// A corrupt record could otherwise be loaded with a wrong offset or for the wrong group.
 #[test]
 fn a_corrupt_batch_fails_the_load_until_it_is_skipped() {
+    const BASE_OFFSET_AT: u64 = 5;
+    const LENGTH_AT: u64 = 11;
     const MAGIC_AT: u64 = 16;
     let batch = |partition: i32| {
         cleaned(
@@ -275,10 +277,7 @@ fn a_corrupt_batch_fails_the_load_until_it_is_skipped() {
             &[(0, offset(partition, Some(5)))],
         )
     };
-    for (damaged_at, expected) in [
-        (HEADER_SIZE as u64 + 10, vec![(0, 5), (2, 5), (3, 5)]),
-        (MAGIC_AT, vec![(0, 5), (3, 5)]),
-    ] {
+    for damaged_at in [BASE_OFFSET_AT, LENGTH_AT, MAGIC_AT, HEADER_SIZE as u64 + 10] {
         let disk = SimDisk::new();
         let log = log_of(&disk, &[(0, [0, 1, 2].map(batch).concat()), (30, batch(3))]);
         let path = Path::new("/logs/__consumer_offsets-0/00000000000000000000.log");
@@ -294,7 +293,7 @@ fn a_corrupt_batch_fails_the_load_until_it_is_skipped() {
         assert_eq!((record.offset, record.owner), (Offset(10), None));
         assert_eq!(
             committed(&mut load(&log, &options(&[10])).unwrap().shard),
-            expected
+            [(0, 5), (2, 5), (3, 5)]
         );
     }
 }

@@ -27,6 +27,8 @@ pub struct IntactRecordsAreKept {
     /// The highest log start offset that a replica or the pointer has had. `RetentionRespected` checks it.
     log_starts: BTreeMap<PartitionId, Offset>,
     local_starts: BTreeMap<PartitionId, BTreeMap<BrokerId, Offset>>,
+    /// The objects that an operator has asked to delete, by turning tiering off.
+    released: BTreeSet<String>,
 }
 
 impl IntactRecordsAreKept {
@@ -57,6 +59,7 @@ impl IntactRecordsAreKept {
         let image = &self.newest.image;
         // `DisklessRecordsAreStored` looks into the write-ahead logs too.
         if !key.ends_with(".segment")
+            || self.released.contains(key)
             || !image.is_tiered(partition.topic)
             || image.is_diskless(partition.topic)
         {
@@ -139,8 +142,8 @@ impl Invariant for IntactRecordsAreKept {
             let image = self.newest.image.clone();
             for id in image.remote.changed_since(&before.remote) {
                 if before.is_tiered(id.topic) && !image.is_tiered(id.topic) {
-                    // The operator has turned tiering off, and has asked to delete the remote records.
-                    self.raise_log_start(id, before.remote.log(id).end);
+                    self.released
+                        .extend(self.bucket.keys_under(&partition_prefix(id)).cloned());
                 }
                 if before.is_remote_log_stale(id) {
                     let prefix = partition_prefix(id);

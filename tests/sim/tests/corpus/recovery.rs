@@ -144,10 +144,17 @@ fn a_recovery_finds_no_partly_swept_manifest() {
 #[test]
 fn records_that_were_deleted_with_tiering_do_not_count_as_lost() {
     assert_passes_with_all_faults(20_135_918);
+    assert_passes_with_all_faults(20_140_495);
 }
 
 /// A producer with outdated metadata reached a deposed leader, which lacked its last batches.
 #[test]
 fn a_deposed_leader_may_report_a_sequence_gap() {
     assert_passes_with_all_faults(20_136_541);
+}
+
+/// A follower with a full disk rolled a segment after a gap, and later wrote the records of that gap into it.
+#[test]
+fn a_segment_has_no_batch_below_its_base_offset() {
+    assert_passes_with_all_faults(20_140_521);
 }
