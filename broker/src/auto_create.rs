@@ -12,6 +12,7 @@ use tracing::{debug, warn};
 
 use crate::controller_client::forwarding;
 use crate::coordinator;
+use crate::mirror::reserved::reserved_names;
 use crate::node::Node;
 
 /// The timeout for an auto-creation, which no client waits for.
@@ -75,25 +76,32 @@ fn send_create<'a>(node: &Arc<Node>, caller: Option<v1::Caller>, names: impl Int
 }
 
 /// Sends the creation of topics that are marked as in flight.
-fn send_command(node: &Arc<Node>, caller: Option<v1::Caller>, topics: Vec<v1::NewTopic>) {
+fn send_command(node: &Arc<Node>, caller: Option<v1::Caller>, mut topics: Vec<v1::NewTopic>) {
     if topics.is_empty() {
         return;
     }
     let requested: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
-    let command = create_command(caller, topics);
     let node = Arc::clone(node);
     task::spawn(async move {
-        match forwarding::forward(&node.controllers, command, TIMEOUT).await {
-            Ok(reply) => {
-                record_results(&node, &requested, &reply);
-                log_result(&node, &requested, &reply);
-            }
-            Err(error) => {
-                warn!(topics = %summarize_names(&requested), %error, "cannot auto-create topics")
-            }
+        let image = Arc::clone(&node.published.load().image);
+        let reserved = reserved_names(&image, &node.mirrors, &requested).await;
+        topics.retain(|topic| !reserved.contains(&topic.name));
+        if !topics.is_empty() {
+            forward_creation(&node, create_command(caller, topics)).await;
         }
         node.auto_creations.finish(&requested);
     });
+}
+
+async fn forward_creation(node: &Node, command: v1::CreateTopicsRequest) {
+    let names: Vec<String> = command.topics.iter().map(|topic| topic.name.clone()).collect();
+    match forwarding::forward(&node.controllers, command, TIMEOUT).await {
+        Ok(reply) => {
+            record_results(node, &names, &reply);
+            log_result(node, &names, &reply);
+        }
+        Err(error) => warn!(topics = %summarize_names(&names), %error, "cannot auto-create topics"),
+    }
 }
 
 fn create_command(caller: Option<v1::Caller>, topics: Vec<v1::NewTopic>) -> v1::CreateTopicsRequest {

@@ -7,16 +7,20 @@ use metadata::feature::MIN_ISR_CONFIG;
 
 /// Keys that are copied whatever sets them. If this cluster's defaults applied, they could delete records.
 const ALWAYS: &[&str] = &["cleanup.policy", "retention.bytes", "retention.ms"];
-/// Keys that are also copied from the source's broker configuration, because applications depend on them.
+/// Keys that decide durability, or which records are accepted and kept. They are also copied from the source's broker
+/// configuration, and from its defaults if those differ from this release's.
 const FROM_BROKER: &[&str] = &[
     "compression.type",
     "delete.retention.ms",
+    "flush.messages",
+    "flush.ms",
     "max.compaction.lag.ms",
     "max.message.bytes",
     "message.timestamp.after.max.ms",
     "message.timestamp.before.max.ms",
     "message.timestamp.type",
     "min.compaction.lag.ms",
+    MIN_ISR_CONFIG,
 ];
 /// The prefixes of keys that describe one cluster's brokers and storage.
 const LOCAL: &[&str] = &[
@@ -64,9 +68,19 @@ impl SourceConfig {
         match self.level {
             _ if ALWAYS.contains(&self.key.as_str()) => true,
             ConfigLevel::Topic => !is_local(&self.key),
+            // Kafka 4 stores even the default minimum for all brokers, and that must not lower this cluster's.
+            _ if self.key == MIN_ISR_CONFIG => self.differs_from_default(),
             ConfigLevel::Broker => FROM_BROKER.contains(&self.key.as_str()),
-            ConfigLevel::Default => false,
+            ConfigLevel::Default => FROM_BROKER.contains(&self.key.as_str()) && self.differs_from_default(),
         }
+    }
+
+    fn differs_from_default(&self) -> bool {
+        let key = catalogue().find(Scope::Topic, &self.key);
+        key.is_some_and(|key| {
+            key.parse(&self.value)
+                .is_ok_and(|value| value != key.default_value())
+        })
     }
 
     /// Returns true if this release has the key and accepts the value.
@@ -87,6 +101,14 @@ pub fn config_changes(
 ) -> Vec<(String, Option<String>)> {
     let followed = source.iter().filter(|it| it.follows() && it.is_supported());
     let mut wanted: BTreeMap<&String, &String> = followed.map(|it| (&it.key, &it.value)).collect();
+    let size = |value: &String| value.parse::<u32>().ok();
+    let is_inherited =
+        |config: &SourceConfig| config.key == MIN_ISR_CONFIG && config.level != ConfigLevel::Topic;
+    if let Some(inherited) = source.iter().find(|config| is_inherited(config))
+        && size(&inherited.value) < local.get(MIN_ISR_CONFIG).and_then(size)
+    {
+        wanted.remove(&inherited.key);
+    }
     wanted.extend(fixed);
     // An operator who has raised the minimum ISR size here must not lose that guarantee.
     let is_removed = |key: &&String| !wanted.contains_key(key) && !is_local(key) && *key != MIN_ISR_CONFIG;

@@ -24,5 +24,7 @@ pub use group_offsets::{GROUP_PROTOCOLS, OffsetAction, OffsetSync};
 pub use partition::MirrorPartition;
 pub use problem::Problem;
 pub use progress::Progress;
-pub use step::{Fetched, LocalEnd, SourceLeader, SourceOffsets, SourcePartition, Step, StepId, Write};
+pub use step::{
+    FETCH_VERSION_MIN, Fetched, LocalEnd, SourceLeader, SourceOffsets, SourcePartition, Step, StepId, Write,
+};
 pub use throttle::Throttle;

@@ -5,6 +5,9 @@ use ids::{BrokerId, LeaderEpoch, Offset, TopicId};
 use metadata::mirror::StopCause;
 use wire::batch::BatchHeader;
 
+/// The first Fetch version that reports where two logs diverge.
+pub const FETCH_VERSION_MIN: i16 = 12;
+
 /// The leader of a partition in the source cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SourceLeader {

@@ -1,6 +1,6 @@
 //! A mirror's fetch session with one broker of the source, in the wire format of an ordinary consumer.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use broker_core::fetch_session::SessionId;
@@ -17,6 +17,8 @@ use super::state::LedPartition;
 
 /// The source responds as soon as it has records. This limits only the time until another partition can join the session.
 const MAX_WAIT_MS: i32 = 200;
+/// The wait while the source has more records. Before version 3.8, Kafka cancels a read from tiered storage after this time.
+const BACKLOG_WAIT_MS: i32 = 5_000;
 const PARTITION_BYTES_MAX: i32 = 4 << 20;
 /// A full response must be able to cross a slow link.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(30);
@@ -44,6 +46,8 @@ pub(super) struct FetchSession {
     topics: HashMap<TopicId, (String, Uuid)>,
     by_name: HashMap<String, TopicId>,
     by_source_id: HashMap<Uuid, TopicId>,
+    /// The partitions whose position is below the source's high watermark.
+    behind: HashSet<PartitionId>,
 }
 
 impl FetchSession {
@@ -56,11 +60,17 @@ impl FetchSession {
             self.by_source_id.insert(source_id, id.topic);
             (name.clone(), source_id)
         });
+        if led.state.progress().lag(fetch.offset).is_some_and(|lag| 0 < lag) {
+            self.behind.insert(id);
+        } else {
+            self.behind.remove(&id);
+        }
         self.handler.set(id, Some(fetch));
     }
 
     /// Leaves a partition out of the next fetch.
     pub fn remove(&mut self, id: PartitionId) {
+        self.behind.remove(&id);
         self.handler.set(id, None);
     }
 
@@ -131,7 +141,11 @@ impl FetchSession {
                 }
             });
         FetchRequest {
-            max_wait_ms: MAX_WAIT_MS,
+            max_wait_ms: if self.behind.is_empty() {
+                MAX_WAIT_MS
+            } else {
+                BACKLOG_WAIT_MS
+            },
             min_bytes: 1,
             max_bytes: i32::try_from(max_bytes).unwrap_or(i32::MAX),
             session_id: plan.session.map_or(self.last_id, |(id, _)| id.0),

@@ -106,14 +106,18 @@ impl Round<'_> {
         let mut groups = BTreeMap::new();
         for result in join_all(source.brokers().into_iter().map(|broker| self.groups_of(broker))).await {
             match result {
-                Ok(found) => groups.extend(found.into_iter().map(|it| (it.id.clone(), it))),
+                Ok((found, unreadable)) => {
+                    groups.extend(found.into_iter().map(|group| (group.id.clone(), group)));
+                    problems.extend(unreadable);
+                }
                 Err(reason) => problems.push(format!("cannot copy committed offsets: {reason}")),
             }
         }
         Ok(groups)
     }
 
-    async fn groups_of(&self, broker: BrokerId) -> Result<Vec<SourceGroup>, String> {
+    /// Returns the groups that have offsets in the mirror's topics, and a problem for each group that cannot be read.
+    async fn groups_of(&self, broker: BrokerId) -> Result<(Vec<SourceGroup>, Vec<String>), String> {
         let mut listed = queries::groups(&self.mirror.source, broker).await?;
         listed.retain(|it| self.selection.has_group(&it.group_id));
         if !listed.is_empty() {
@@ -122,14 +126,24 @@ impl Round<'_> {
         listed.retain(|it| self.coordinator_of(&it.group_id).is_some());
         let ids: Vec<String> = listed.iter().map(|it| it.group_id.clone()).collect();
         let mut committed = queries::committed_offsets(&self.mirror.source, broker, &ids).await?;
-        let groups = listed.into_iter().filter_map(|it| {
-            Some(SourceGroup {
-                offsets: self.mirrored(committed.remove(&it.group_id)?),
-                has_members: !["Empty", "Dead"].contains(&it.group_state.as_str()),
-                id: it.group_id,
-            })
-        });
-        Ok(groups.filter(|it| !it.offsets.is_empty()).collect())
+        let mut groups = Vec::new();
+        let mut problems = Vec::new();
+        for group in listed {
+            match committed.remove(&group.group_id) {
+                Some(Ok(offsets)) => groups.push(SourceGroup {
+                    offsets: self.mirrored(offsets),
+                    has_members: !["Empty", "Dead"].contains(&group.group_state.as_str()),
+                    id: group.group_id,
+                }),
+                Some(Err(reason)) => problems.push(format!(
+                    "cannot read the offsets of group {}: {reason}; `millrace mirror update --groups` can leave it out",
+                    group.group_id
+                )),
+                None => {}
+            }
+        }
+        groups.retain(|group| !group.offsets.is_empty());
+        Ok((groups, problems))
     }
 
     fn check_coordinators(&self) -> Result<(), String> {

@@ -6,13 +6,15 @@
 //!                 sync   ─► topics (the controller), group_offsets (the local coordinators)
 //! ```
 //!
-//! `source` and `queries` send the requests, `state` is what the tasks share, and `report` describes it.
+//! `source` and `queries` send the requests, `state` is what the tasks share, and `report` describes it. `reserved`
+//! keeps clients from creating the topics that a mirror needs.
 
 mod fetch_session;
 mod fetcher;
 mod group_offsets;
 mod queries;
 pub mod report;
+pub mod reserved;
 mod router;
 pub mod source;
 pub mod state;

@@ -157,13 +157,14 @@ pub(super) async fn groups(source: &Source, broker: BrokerId) -> Result<Vec<List
     Ok(response.groups)
 }
 
-/// Fetches the offsets of groups that a broker coordinates. Those of open transactions are not included.
+/// Fetches the offsets of groups that a broker coordinates. Those of open transactions are not included. The error of one
+/// group does not affect the others.
 pub(super) async fn committed_offsets(
     source: &Source,
     broker: BrokerId,
     mut groups: &[String],
-) -> Result<BTreeMap<String, CommittedOffsets>, String> {
-    let mut found: BTreeMap<String, CommittedOffsets> = BTreeMap::new();
+) -> Result<BTreeMap<String, Result<CommittedOffsets, String>>, String> {
+    let mut found = BTreeMap::new();
     while let Some(first) = groups.first() {
         let mut count = 1;
         let request = |version| {
@@ -184,38 +185,26 @@ pub(super) async fn committed_offsets(
             }
         };
         let response = source.call(broker, 9, request, REQUEST_TIMEOUT).await?;
-        check(response.error_code)?;
-        let mut add = |group: &str, name: NamedPartition, offset: i64, metadata: Option<String>| {
-            if 0 <= offset {
-                found.entry(group.to_owned()).or_default().push((
-                    name,
-                    Offset(offset),
-                    metadata.unwrap_or_default(),
-                ));
-            }
-        };
-        for topic in response.topics {
-            for it in topic.partitions {
-                add(
-                    first,
-                    (topic.name.clone(), it.partition_index),
-                    it.committed_offset,
-                    it.metadata,
-                );
-            }
+        // The two forms of the response have different types with the same fields.
+        macro_rules! offsets_of {
+            ($group:expr) => {{
+                let mut offsets = Vec::new();
+                for topic in $group.topics {
+                    for partition in topic.partitions {
+                        let name = (topic.name.clone(), partition.partition_index);
+                        let metadata = partition.metadata.unwrap_or_default();
+                        offsets.push((name, Offset(partition.committed_offset), metadata));
+                    }
+                }
+                offsets.retain(|(_, offset, _)| Offset::ZERO <= *offset);
+                check($group.error_code).map(|()| offsets)
+            }};
+        }
+        if response.groups.is_empty() {
+            found.insert(first.clone(), offsets_of!(response));
         }
         for group in response.groups {
-            check(group.error_code).map_err(|reason| format!("group {}: {reason}", group.group_id))?;
-            for topic in group.topics {
-                for it in topic.partitions {
-                    add(
-                        &group.group_id,
-                        (topic.name.clone(), it.partition_index),
-                        it.committed_offset,
-                        it.metadata,
-                    );
-                }
-            }
+            found.insert(group.group_id, offsets_of!(group));
         }
         groups = &groups[count..];
     }

@@ -260,10 +260,16 @@ async fn connect(address: &BrokerAddress, security: &Security, clock: &dyn Clock
         .api_keys
         .iter()
         .map(|it| (it.api_key, (it.min_version, it.max_version)));
-    Ok(Connection {
+    let connection = Connection {
         client,
         versions: versions.collect(),
-    })
+    };
+    if connection.version(ApiKey::Fetch, i16::MAX)?.0 < mirror::FETCH_VERSION_MIN {
+        return Err(io::Error::other(
+            "the broker cannot report a truncated log; a source needs Kafka 2.8 or newer",
+        ));
+    }
+    Ok(connection)
 }
 
 fn open_security(settings: &MirrorSettings) -> Result<Security, String> {

@@ -28,7 +28,10 @@ enum ClientCredentials {
         user: String,
         password: Arc<SaltedPasswordCache>,
     },
-    Token(Box<TokenProvider>),
+    Token {
+        tokens: Box<TokenProvider>,
+        extensions: Vec<(String, String)>,
+    },
 }
 
 impl fmt::Debug for SaslClient {
@@ -52,7 +55,10 @@ impl SaslClient {
             },
             SaslCredentials::Token(source) => {
                 let tokens = TokenProvider::new(&source, fetch, Arc::new(OsClock::new()));
-                ClientCredentials::Token(Box::new(tokens))
+                ClientCredentials::Token {
+                    tokens: Box::new(tokens),
+                    extensions: source.extensions,
+                }
             }
         };
         Arc::new(SaslClient {
@@ -81,9 +87,9 @@ impl SaslClient {
                 let first = scram.client_first();
                 Ok((ClientExchange(ExchangeState::Scram(Box::new(scram))), first))
             }
-            (ClientCredentials::Token(tokens), SaslMechanism::OauthBearer) => {
+            (ClientCredentials::Token { tokens, extensions }, SaslMechanism::OauthBearer) => {
                 let token = tokens.token().await.map_err(SaslError)?;
-                let first = oauthbearer::encode(token.reveal());
+                let first = oauthbearer::encode(token.reveal(), extensions);
                 Ok((ClientExchange(ExchangeState::TokenSent), first))
             }
             _ => {

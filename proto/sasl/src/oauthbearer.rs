@@ -61,10 +61,13 @@ pub(crate) fn parse(message: &[u8]) -> Result<ClientInitialResponse<'_>, &'stati
 }
 
 /// Encodes the message without an authorization ID.
-pub(crate) fn encode(token: &str) -> Vec<u8> {
-    let mut text = String::with_capacity(token.len() + 20);
-    // Writing to a `String` cannot fail.
-    let _ = write!(text, "n,,{SEPARATOR}auth=Bearer {token}{SEPARATOR}{SEPARATOR}");
+pub(crate) fn encode(token: &str, extensions: &[(String, String)]) -> Vec<u8> {
+    let mut text = format!("n,,{SEPARATOR}auth=Bearer {token}{SEPARATOR}");
+    for (name, value) in extensions {
+        // Writing to a `String` cannot fail.
+        let _ = write!(text, "{name}={value}{SEPARATOR}");
+    }
+    text.push(SEPARATOR);
     text.into_bytes()
 }
 
@@ -76,8 +79,13 @@ mod tests {
 
     #[test]
     fn parses_token_authzid_and_extensions() {
-        assert_eq!(encode("a.b.c"), b"n,,\x01auth=Bearer a.b.c\x01\x01");
-        let message = encode("a.b.c");
+        assert_eq!(encode("a.b.c", &[]), b"n,,\x01auth=Bearer a.b.c\x01\x01");
+        let extensions = [("tenant".to_owned(), "7".to_owned())];
+        assert_eq!(
+            encode("a", &extensions),
+            b"n,,\x01auth=Bearer a\x01tenant=7\x01\x01"
+        );
+        let message = encode("a.b.c", &[]);
         let parsed = parse(&message).unwrap();
         assert_eq!((parsed.authzid, parsed.token), ("", "a.b.c"));
         let parsed = parse(b"n,a=me,\x01logicalCluster=x=y\x01auth=bearer  a.b.c\x01\x01").unwrap();
@@ -103,7 +111,7 @@ mod tests {
     proptest! {
         #[test]
         fn every_token_round_trips(token in "[-_.a-zA-Z0-9]{1,80}", noise in "[n,a=uthBer \x01]{0,40}") {
-            let message = encode(&token);
+            let message = encode(&token, &[]);
             prop_assert_eq!(parse(&message).unwrap().token, &token);
             let _ = parse(noise.as_bytes());
         }

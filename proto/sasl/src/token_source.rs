@@ -153,6 +153,7 @@ mod tests {
             client_credentials: Some(("broker 1".to_owned(), Secret::new("s3cret"))),
             encodes_credentials: false,
             scope: Some("kafka write&read".to_owned()),
+            extensions: Vec::new(),
         }
     }
 

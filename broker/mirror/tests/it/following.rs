@@ -31,8 +31,9 @@ fn configs_follow_unless_they_describe_one_cluster_or_are_fixed() {
         ("segment.ms", "6", ConfigLevel::Topic),
         ("max.message.bytes", "7", ConfigLevel::Broker),
         ("retention.bytes", "8", ConfigLevel::Topic),
-        ("flush.ms", "9", ConfigLevel::Broker),
-        ("compression.type", "gzip", ConfigLevel::Default),
+        ("segment.bytes", "9000000", ConfigLevel::Broker),
+        ("compression.type", "producer", ConfigLevel::Default),
+        ("message.timestamp.after.max.ms", "9", ConfigLevel::Default),
         ("remote.storage.enable", "true", ConfigLevel::Topic),
         ("vendor.key", "1", ConfigLevel::Topic),
     ];
@@ -56,11 +57,31 @@ fn configs_follow_unless_they_describe_one_cluster_or_are_fixed() {
         .collect();
     let expected = [
         ("max.message.bytes", Some("7")),
+        ("message.timestamp.after.max.ms", Some("9")),
         ("retention.bytes", Some("-1")),
         ("retention.ms", Some("5")),
         ("flush.messages", None),
     ];
     assert_eq!(changes, expected);
+}
+
+#[test]
+fn the_brokers_minimum_isr_size_follows_but_lowers_nothing() {
+    let changes = |value: &str, local: &[(&str, &str)]| {
+        let source = SourceConfig {
+            key: "min.insync.replicas".to_owned(),
+            value: value.to_owned(),
+            level: ConfigLevel::Broker,
+        };
+        config_changes(&[source], &map(&[]), &map(local))
+    };
+
+    assert_eq!(
+        changes("2", &[]),
+        [("min.insync.replicas".to_owned(), Some("2".to_owned()))]
+    );
+    assert_eq!(changes("1", &[]), []);
+    assert_eq!(changes("2", &[("min.insync.replicas", "3")]), []);
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use metadata::image::Image;
 use metadata::mirror::{Mirror, MirrorChange, MirrorCommand, MirrorSettings, MirrorState};
 use metadata::record::Record;
+use metadata::security::Permission;
 
 use crate::command::{DeleteTopics, Reply, TopicRef};
 use crate::decision::{Decision, DecisionContext};
@@ -102,6 +103,14 @@ pub(super) fn delete(
     let owned = mirrors.topics_of(name).filter(|id| mirrors.is_read_only(*id));
     let topics: Vec<TopicRef> = owned.map(TopicRef::Id).collect();
     let mut decision = change(name, MirrorChange::Deleted);
+    if mirrors.by_name[name].state != MirrorState::Promoted {
+        // A later mirror would take these for an operator's, and keep them after the source has revoked them. A denial
+        // stays, because it may also protect local topics and groups.
+        let granted = mirrors
+            .acls_of(name)
+            .filter(|acl| acl.permission == Permission::Allow && context.image.security.acls.contains(acl));
+        decision.records.extend(granted.cloned().map(Record::AclRemoved));
+    }
     if topics.is_empty() {
         return Ok(decision);
     }

@@ -14,6 +14,10 @@ use super::describe::MirrorProblem;
 use super::errors::check_write_error;
 use super::fan_out::BrokerFanOut;
 
+/// The message for a selection that matches no topic.
+pub const EMPTY_SELECTION: &str = "no topic of the source is selected; --include takes a regular expression that must match the whole \
+    name, such as 'orders.*', and the principal needs Describe on the topics";
+
 /// One mirror, as all brokers report it.
 #[derive(Debug, Clone, Serialize)]
 pub struct MirrorView {
@@ -124,6 +128,11 @@ impl MirrorLag {
 }
 
 impl MirrorView {
+    /// Returns true if every broker has just compared the mirror with its source, and has found no topic to copy.
+    pub fn selects_nothing(&self) -> bool {
+        self.partitions.is_empty() && self.problems.is_empty() && !self.offset_checksums.contains(&None)
+    }
+
     /// Returns the partitions of each topic.
     pub fn topics(&self) -> impl Iterator<Item = &[MirroredPartition]> {
         self.partitions.chunk_by(|one, next| one.topic == next.topic)

@@ -101,7 +101,36 @@ pub(super) fn parse_token_endpoint(
         client_credentials: client.map(|(id, secret)| (id, Secret::new(secret))),
         encodes_credentials: value(scope, "sasl.oauthbearer.header.urlencode") == Value::Boolean(true),
         scope: either(SCOPE, "scope"),
+        extensions: jaas.map_or_else(Vec::new, |jaas| parse_extensions(scope, jaas, errors)),
     })
+}
+
+/// Parses the options `extension_NAME`, with the characters that RFC 7628 allows.
+fn parse_extensions(
+    scope: &SaslScope<'_>,
+    jaas: &JaasConfig,
+    errors: &mut Vec<ConfigError>,
+) -> Vec<(String, String)> {
+    let mut extensions = Vec::new();
+    for (option, value) in &jaas.options {
+        let Some(name) = option.strip_prefix("extension_") else {
+            continue;
+        };
+        let value = value.reveal();
+        let is_valid_name =
+            !["", "auth"].contains(&name) && name.bytes().all(|byte| byte.is_ascii_alphabetic());
+        if !is_valid_name
+            || !value
+                .bytes()
+                .all(|byte| byte.is_ascii_graphic() || b" \t\r\n".contains(&byte))
+        {
+            let allowed =
+                "a SASL extension needs a name of letters other than auth, and a value in printable ASCII";
+            errors.push(scope.error(JAAS, ConfigErrorKind::Unsupported, allowed.to_owned()));
+        }
+        extensions.push((name.to_owned(), value.to_owned()));
+    }
+    extensions
 }
 
 fn value(scope: &SaslScope<'_>, key: &str) -> Value {

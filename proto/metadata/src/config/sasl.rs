@@ -125,4 +125,6 @@ pub struct TokenEndpoint {
     pub encodes_credentials: bool,
     /// The scope to request.
     pub scope: Option<String>,
+    /// The SASL extensions that are sent with each token (KIP-342).
+    pub extensions: Vec<(String, String)>,
 }

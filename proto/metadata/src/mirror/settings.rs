@@ -88,9 +88,18 @@ impl Selection {
     /// Returns true if the topic is selected. A pattern never selects a name that starts with two underscores.
     #[must_use]
     pub fn has_topic(&self, name: &str) -> bool {
-        let matches = |pattern: &Option<Regex>| pattern.as_ref().is_some_and(|it| it.is_match(name));
-        self.topics.contains(name)
-            || (matches(&self.include) && !matches(&self.exclude) && !name.starts_with("__"))
+        self.topics.contains(name) || (self.matches_patterns(name) && !name.starts_with("__"))
+    }
+
+    /// Returns true if an application's topic is left out only because its name starts with two underscores.
+    #[must_use]
+    pub fn skips_as_internal(&self, name: &str) -> bool {
+        self.matches_patterns(name) && !self.has_topic(name) && !INTERNAL_TOPICS.contains(&name)
+    }
+
+    fn matches_patterns(&self, name: &str) -> bool {
+        let matches = |pattern: &Option<Regex>| pattern.as_ref().is_some_and(|regex| regex.is_match(name));
+        matches(&self.include) && !matches(&self.exclude)
     }
 
     /// Returns true if the group's offsets follow.
@@ -164,6 +173,32 @@ mod tests {
             let error = with_client(lines).validate().unwrap_err();
             assert!(error.contains("read no files"), "{error}");
         }
+    }
+
+    #[test]
+    fn sasl_extensions_are_kept_or_rejected_by_name() {
+        let parse = |option: &str| {
+            let jaas = format!(
+                "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required clientId=a clientSecret=b {option};"
+            );
+            with_client(&[
+                ("security.protocol", "SASL_PLAINTEXT"),
+                ("sasl.mechanism", "OAUTHBEARER"),
+                ("sasl.oauthbearer.token.endpoint.url", "http://issuer/token"),
+                ("sasl.jaas.config", &jaas),
+            ])
+            .client_settings()
+        };
+
+        let sasl = parse("extension_logicalCluster=x").unwrap().sasl.unwrap();
+        let crate::config::SaslCredentials::Token(endpoint) = sasl.credentials else {
+            panic!("the mechanism needs a token");
+        };
+        assert_eq!(
+            endpoint.extensions,
+            [("logicalCluster".to_owned(), "x".to_owned())]
+        );
+        assert!(parse("extension_auth=x").unwrap_err().contains("SASL extension"));
     }
 
     #[test]

@@ -147,6 +147,7 @@ fn oauth_client_settings() -> SaslClientSettings {
             tls: None,
             client_credentials: None,
             scope: None,
+            extensions: Vec::new(),
         }),
     }
 }

@@ -153,6 +153,9 @@ pub struct UpdateArgs {
     /// Stop copying ACLs. Those that were copied stay.
     #[arg(long, conflicts_with = "acls")]
     pub no_acls: bool,
+    /// Remove a key that --topic-config has set, so that the source's value follows again. May be repeated.
+    #[arg(long, value_name = "KEY")]
+    pub no_topic_config: Vec<String>,
 }
 
 /// Options of `mirror status`.

@@ -1,11 +1,16 @@
 //! `millrace mirror create`, `update`, `pause`, `resume` and `delete`.
 
-use cli_client::mirrors;
+use std::time::Duration;
+
+use cli_client::mirrors::{self, EMPTY_SELECTION};
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, eprint, print, print_json};
 use metadata::mirror::{MirrorAction, MirrorSettings};
 
 use super::args::{MirrorArgs, SettingsArgs, UpdateArgs, connect};
+
+/// The mirror is running either way, so `create` does not wait for a slow source.
+const FIRST_SYNC_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Returns the checked settings of a new mirror.
 pub(super) fn new_settings(args: &SettingsArgs) -> Result<MirrorSettings, CliError> {
@@ -32,6 +37,9 @@ pub(super) async fn create(mirror: &MirrorArgs, args: &SettingsArgs, style: Styl
         style,
     )
     .await?;
+    if let Ok(true) = tokio::time::timeout(FIRST_SYNC_TIMEOUT, selects_nothing(mirror)).await {
+        eprint(&format!("warning: {EMPTY_SELECTION}"));
+    }
     if style == Style::Text {
         print(&format!(
             "`millrace mirror status {}` shows its progress",
@@ -39,6 +47,14 @@ pub(super) async fn create(mirror: &MirrorArgs, args: &SettingsArgs, style: Styl
         ));
     }
     Ok(())
+}
+
+async fn selects_nothing(mirror: &MirrorArgs) -> bool {
+    let Ok(mut brokers) = connect(&mirror.bootstrap).await else {
+        return false;
+    };
+    let view = mirrors::describe_one(&mut brokers, &mirror.name, true).await;
+    view.is_ok_and(|view| view.selects_nothing())
 }
 
 pub(super) async fn update(args: &UpdateArgs, style: Style) -> Result<(), CliError> {
@@ -72,6 +88,14 @@ pub(super) async fn update(args: &UpdateArgs, style: Style) -> Result<(), CliErr
         .unwrap_or_default();
     settings.throttle.take_if(|_| args.no_throttle);
     settings.copies_acls &= !args.no_acls;
+    for key in &args.no_topic_config {
+        if settings.topic_configs.remove(key).is_none() {
+            return Err(CliError::Usage(vec![format!(
+                "mirror {} has no --topic-config {key}",
+                args.mirror.name
+            )]));
+        }
+    }
     apply(&args.mirror, MirrorAction::Update(settings), current.state, style).await
 }
 

@@ -8,7 +8,7 @@ use cli_client::fan_out::BrokerFanOut;
 use cli_client::fetch::{FETCH_VERSION, FetchLimits, fetch_request};
 use cli_client::offsets::{self, IsolationLevel, OffsetSpec};
 use cli_client::options::BootstrapArgs;
-use cli_client::{Cluster, acls, groups, quotas, sizes, users};
+use cli_client::{Cluster, acls, groups, mirrors, quotas, sizes, users};
 use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::{format_bytes, pluralize, table};
@@ -16,10 +16,11 @@ use cli_io::terminal::{Style, print, print_json};
 use metadata::feature::RequiredLevel;
 use metadata::mirror::MirrorSettings;
 use metadata::security::AclFilter;
-use mirror::configs::{ConfigLevel, SourceConfig};
+use mirror::configs::{ConfigLevel, SourceConfig, config_changes};
 use serde::Serialize;
 use wire::batch::{BatchError, BatchHeader};
 use wire::messages::ApiVersionsRequest;
+use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use wire::{ApiKey, ErrorCode};
 
@@ -29,8 +30,8 @@ use super::source::at_source;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const TOPIC_RESOURCE: i8 = 2;
-/// The first Fetch version that reports where two logs diverge.
-const FETCH_VERSION_MIN: i16 = 12;
+/// The topics in one request that validates their creation.
+const VALIDATED_TOPICS_MAX: usize = 100;
 const ONE_BATCH: FetchLimits = FetchLimits {
     max_wait_ms: 0,
     partition_bytes: 1,
@@ -73,9 +74,11 @@ pub(super) async fn run(
         .add_topics(&mut source.cluster, &settings)
         .await
         .map_err(at_source)?;
-    plan.check_configs(&mut source.cluster, &topics, &settings)
+    let copies = plan
+        .check_configs(&mut source.cluster, &topics, &settings)
         .await
         .map_err(at_source)?;
+    plan.check_creation(&mut local.cluster, &copies).await?;
     plan.check_groups(&mut source, &settings).await;
     plan.check_security(&mut source.cluster, &settings).await;
     plan.check_this_cluster(&mut local.cluster, &topics, &settings)
@@ -100,14 +103,25 @@ impl Plan {
         if source
             .any()
             .usable_version(ApiKey::Fetch, FETCH_VERSION)
-            .is_none_or(|it| it.0 < FETCH_VERSION_MIN)
+            .is_none_or(|it| it.0 < mirror::FETCH_VERSION_MIN)
         {
             self.blockers
                 .push("the source is older than Kafka 2.8; upgrade it first".to_owned());
         }
         let selection = settings.selection().map_err(CliError::Failed)?;
         let mut topics = describe::describe_all_topics(source.any()).await?;
+        let names = topics.iter().map(|topic| topic.name.clone());
+        let skipped: Vec<String> = names.filter(|name| selection.skips_as_internal(name)).collect();
+        if !skipped.is_empty() {
+            self.warnings.push(format!(
+                "{}: --include skips names that start with two underscores; add them with --topic",
+                skipped.join(", ")
+            ));
+        }
         topics.retain(|it| selection.has_topic(&it.name));
+        if topics.is_empty() {
+            self.warnings.push(mirrors::EMPTY_SELECTION.to_owned());
+        }
         let missing = settings
             .topics
             .iter()
@@ -180,12 +194,13 @@ impl Plan {
             .fold(0, i64::saturating_add))
     }
 
+    /// Returns the topics with the configs that their copies would have.
     async fn check_configs(
         &mut self,
         source: &mut Cluster,
         topics: &[TopicView],
         settings: &MirrorSettings,
-    ) -> Result<(), CliError> {
+    ) -> Result<Vec<CreatableTopic>, CliError> {
         let resources = topics.iter().map(|it| DescribeConfigsResource {
             resource_type: TOPIC_RESOURCE,
             resource_name: it.name.clone(),
@@ -196,6 +211,7 @@ impl Plan {
             ..Default::default()
         };
         let mut by_warning: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        let mut copies = Vec::new();
         for result in source.any().call(4, &request).await?.1.results {
             if result.error_code.is_error() {
                 self.blockers.push(format!(
@@ -210,9 +226,12 @@ impl Plan {
                     level: ConfigLevel::from_number(it.config_source),
                 })
             });
+            let configs: Vec<SourceConfig> = configs.collect();
+            copies.push(copy_of(&result.resource_name, &configs, settings));
             for warning in configs
+                .iter()
                 .filter(|it| !settings.topic_configs.contains_key(&it.key))
-                .filter_map(|it| config_warning(&it))
+                .filter_map(config_warning)
             {
                 by_warning
                     .entry(warning)
@@ -225,6 +244,43 @@ impl Plan {
                 .into_iter()
                 .map(|(warning, names)| format!("{}: {warning}", summarize(&names))),
         );
+        Ok(copies)
+    }
+
+    /// The source's configs and those of `--topic-config` may be valid alone, but not together.
+    async fn check_creation(
+        &mut self,
+        local: &mut Cluster,
+        copies: &[CreatableTopic],
+    ) -> Result<(), CliError> {
+        let mut unchecked = Vec::new();
+        for topics in copies.chunks(VALIDATED_TOPICS_MAX) {
+            let request = CreateTopicsRequest {
+                topics: topics.to_vec(),
+                timeout_ms: 15_000,
+                validate_only: true,
+            };
+            for result in local.any().call(7, &request).await?.1.topics {
+                match result.error_code {
+                    // `check_this_cluster` reports a name that is taken.
+                    ErrorCode::NONE | ErrorCode::TOPIC_ALREADY_EXISTS => {}
+                    ErrorCode::INVALID_CONFIG | ErrorCode::INVALID_TOPIC_EXCEPTION => {
+                        self.blockers.push(format!(
+                            "topic {} cannot be created here: {}",
+                            result.name,
+                            result.error_message.unwrap_or_default()
+                        ))
+                    }
+                    _ => unchecked.push(result.name),
+                }
+            }
+        }
+        if !unchecked.is_empty() {
+            self.warnings.push(format!(
+                "{}: could not check that this cluster accepts their configs, which needs Create",
+                summarize(&unchecked)
+            ));
+        }
         Ok(())
     }
 
@@ -247,6 +303,12 @@ impl Plan {
             )
         };
         self.groups = mirror::GROUP_PROTOCOLS.iter().map(|it| named(it).len()).sum();
+        if !listed.is_empty() {
+            self.warnings.push(
+                "the configs of groups, such as share.isolation.level, do not follow; set them with `millrace config set group:NAME`"
+                    .to_owned(),
+            );
+        }
         let shared = named("share");
         self.warnings.extend((!shared.is_empty()).then(|| {
             format!("{}: the delivery state of share groups does not follow; set their start offsets after the promotion", summarize(&shared))
@@ -255,9 +317,13 @@ impl Plan {
 
     /// The principal may be unable to describe these, and a mirror does not need that.
     async fn check_security(&mut self, source: &mut Cluster, settings: &MirrorSettings) {
-        match acls::describe(source.any(), &AclFilter::default()).await {
+        match acls::describe_if_enabled(source.any(), &AclFilter::default()).await {
             Err(error) if settings.copies_acls => self.blockers.push(format!("--acls: {error}")),
-            Ok(found) => {
+            Ok(None) if settings.copies_acls => self
+                .blockers
+                .push("--acls: the source has no authorizer".to_owned()),
+            Ok(None) => {}
+            Ok(Some(found)) => {
                 let topics: BTreeSet<&str> = self.topics.iter().map(|it| it.topic.as_str()).collect();
                 let left = found
                     .acls
@@ -273,25 +339,23 @@ impl Plan {
                     (0 < left).then(|| format!("{} would not follow; {reason}", pluralize(left, "ACL"))),
                 );
             }
-            Err(_) => {}
+            Err(error) => self.warnings.push(format!(
+                "could not check for ACLs, which would not follow: {error}"
+            )),
         }
-        let counts = [
-            (
-                users::describe(source.any()).await.map_or(0, |it| it.len()),
-                "SCRAM user",
-                "user",
-            ),
-            (
-                quotas::describe(source.any()).await.map_or(0, |it| it.len()),
-                "quota",
-                "quota",
-            ),
-        ];
-        for (count, what, command) in counts.into_iter().filter(|(count, ..)| 0 < *count) {
-            self.warnings.push(format!(
-                "{} would not follow; create them with `millrace {command}`",
-                pluralize(count, what)
-            ));
+        let users = users::describe(source.any()).await.map(|all| all.len());
+        let quotas = quotas::describe(source.any()).await.map(|all| all.len());
+        for (count, what, command) in [(users, "SCRAM user", "user"), (quotas, "quota", "quota")] {
+            match count {
+                Ok(0) => {}
+                Ok(count) => self.warnings.push(format!(
+                    "{} would not follow; create them with `millrace {command}`",
+                    pluralize(count, what)
+                )),
+                Err(error) => self.warnings.push(format!(
+                    "could not check for {what}s, which would not follow: {error}"
+                )),
+            }
         }
     }
 
@@ -375,6 +439,20 @@ impl Plan {
         lines.extend(self.warnings.iter().map(|it| format!("warning: {it}")));
         lines.extend(self.blockers.iter().map(|it| format!("blocker: {it}")));
         lines
+    }
+}
+
+fn copy_of(name: &str, source: &[SourceConfig], settings: &MirrorSettings) -> CreatableTopic {
+    let configs = config_changes(source, &settings.topic_configs, &BTreeMap::new());
+    let configs = configs
+        .into_iter()
+        .map(|(name, value)| CreatableTopicConfig { name, value });
+    CreatableTopic {
+        name: name.to_owned(),
+        num_partitions: 1,
+        replication_factor: 1,
+        configs: configs.collect(),
+        ..Default::default()
     }
 }
 

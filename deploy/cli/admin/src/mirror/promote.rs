@@ -32,7 +32,7 @@ struct Promotion {
     /// The partitions in which open transactions are aborted.
     aborted_transactions_in: Vec<String>,
     active_source_groups: Vec<String>,
-    /// The state just before the promotion.
+    /// The state just before the promotion. A repeated promotion has no offsets.
     partitions: Vec<MirroredPartition>,
 }
 
@@ -50,6 +50,11 @@ pub(super) async fn run(args: &PromoteArgs, style: Style) -> Result<(), CliError
         may_be_missing = losses(&view, OsClock::new().wall().0);
     } else if view.mirror.state != MirrorState::Promoted {
         view = wait_until_ready(&mut brokers, args).await?;
+    } else {
+        // The present offsets would be taken for those of the promotion.
+        for partition in &mut view.partitions {
+            partition.high_watermark = None;
+        }
     }
     if !args.dry_run {
         mirrors::alter(
@@ -90,6 +95,8 @@ async fn wait_until_ready(brokers: &mut BrokerFanOut, args: &PromoteArgs) -> Res
         let started = clock.now();
         let view = mirrors::describe_one(brokers, name, true).await?;
         check_can_catch_up(&view)?;
+        // Only a problem can mean that the source is lost. Forcing a promotion in spite of a lag would lose records.
+        let has_problems = !view.problems.is_empty() || !view.partition_problems().is_empty();
         let reason = match (blocker(&view), first.take()) {
             (Some(reason), _) => reason,
             (None, Some((since, before))) if args.quiet_period <= started.since(since) => {
@@ -105,8 +112,13 @@ async fn wait_until_ready(brokers: &mut BrokerFanOut, args: &PromoteArgs) -> Res
             }
         };
         if retry.is_exhausted() {
+            let advice = if has_problems {
+                "if the source is lost, use --force"
+            } else {
+                "then try again, or raise --timeout"
+            };
             return Err(CliError::Failed(format!(
-                "mirror {name} was not promoted: {reason}; if the source is lost, use --force"
+                "mirror {name} was not promoted: {reason}; {advice}"
             )));
         }
         retry.report_waiting(&reason);
@@ -127,6 +139,7 @@ fn check_can_catch_up(view: &MirrorView) -> Result<(), CliError> {
             it.problem.as_deref().unwrap_or_default(),
             mirrors::next_step_after_stop(name, &it.topic)
         ),
+        None if view.selects_nothing() => mirrors::EMPTY_SELECTION.to_owned(),
         None => return Ok(()),
     };
     Err(CliError::Failed(format!(

@@ -40,6 +40,10 @@ pub(super) fn split(kafka: &Properties, notes: &mut Vec<String>) -> Vec<(Role, P
     if let [(_, controller), (_, broker)] = &ids[..] {
         notes.push(format!("the controller has node.id {controller} and the broker {broker}, each with a subdirectory of its own"));
     }
+    notes.push(format!(
+        "if Kafka uses {} on the same host, change log.dirs and metadata.log.dir in the new files; Kafka does not start with other data in its directories",
+        log_dirs(&kafka)
+    ));
     let node = |(role, id): (Role, String)| {
         let mut node = for_role(&kafka, role);
         set(&mut node, "node.id", id);
@@ -123,12 +127,14 @@ fn for_role(kafka: &Properties, role: Role) -> Properties {
     node
 }
 
+fn log_dirs(kafka: &Properties) -> &str {
+    let configured = kafka.get("log.dirs").or(kafka.get("log.dir"));
+    configured.unwrap_or("/tmp/kafka-logs")
+}
+
 /// Two processes cannot share a directory.
 fn separate_directories(kafka: &Properties, node: &mut Properties, role: Role) {
-    let dirs = kafka
-        .get("log.dirs")
-        .or(kafka.get("log.dir"))
-        .unwrap_or("/tmp/kafka-logs");
+    let dirs = log_dirs(kafka);
     let below = |dir: &str| format!("{}/{}", dir.trim().trim_end_matches('/'), role.name());
     let mut own: Vec<String> = dirs.split(',').map(below).collect();
     if role == Role::Controller {

@@ -4,17 +4,18 @@ mod comparison;
 mod reader;
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use cli_client::connection_config::ConnectionConfig;
-use cli_client::mirrors::{self, MirroredPartition};
+use cli_client::mirrors::{self, MirrorView, MirroredPartition};
 use cli_client::offsets::{self, IsolationLevel, OffsetSpec, PartitionOffsets};
 use cli_client::{Cluster, TopicLeaders, describe};
 use cli_io::error::CliError;
 use cli_io::parse::flatten_lists;
 use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::pluralize;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, eprint, print, print_json};
 use futures::future::try_join_all;
 use serde::Serialize;
 
@@ -52,7 +53,7 @@ struct Side {
 
 pub(super) async fn run(args: &VerifyArgs, style: Style) -> Result<(), CliError> {
     let mut brokers = connect(&args.mirror.bootstrap).await?;
-    let view = mirrors::describe_one(&mut brokers, &args.mirror.name, false).await?;
+    let view = mirrors::describe_one(&mut brokers, &args.mirror.name, true).await?;
     let (source, only) = (args.source.conn_config(&view.source)?, flatten_lists(&args.topic));
     if let Some(name) = only
         .iter()
@@ -63,9 +64,10 @@ pub(super) async fn run(args: &VerifyArgs, style: Style) -> Result<(), CliError>
             view.name
         )]));
     }
-    check_cluster_id(&source, &view.source_cluster_id)
-        .await
-        .map_err(at_source)?;
+    let missing = missing_copies(&source, &view, &only).await.map_err(at_source)?;
+    if view.partitions.is_empty() && missing.is_empty() {
+        return Err(CliError::Failed(mirrors::EMPTY_SELECTION.to_owned()));
+    }
     let selected: Vec<_> = view
         .partitions
         .iter()
@@ -95,26 +97,49 @@ pub(super) async fn run(args: &VerifyArgs, style: Style) -> Result<(), CliError>
         Style::Json => print_json(&results),
         Style::Text => render(&results).iter().for_each(|line| print(line)),
     }
-    if results.iter().all(|it| it.differences.is_empty()) {
+    for name in &missing {
+        eprint(&format!(
+            "{name} has no copy; `millrace mirror status {}` shows why",
+            view.name
+        ));
+    }
+    if missing.is_empty() && results.iter().all(|result| result.differences.is_empty()) {
         Ok(())
     } else {
         Err(CliError::Negative)
     }
 }
 
-async fn check_cluster_id(source: &ConnectionConfig, expected: &str) -> Result<(), CliError> {
-    let found = Cluster::connect(source)
-        .await?
-        .metadata(&[])
-        .await?
-        .cluster_id
-        .unwrap_or_default();
-    match found == expected {
-        true => Ok(()),
-        false => Err(CliError::Failed(format!(
-            "it has cluster ID {found:?}, but the mirror copies from {expected:?}"
-        ))),
+/// Returns the selected topics and partitions of the source that the mirror has not created.
+async fn missing_copies(
+    source: &ConnectionConfig,
+    view: &MirrorView,
+    only: &[String],
+) -> Result<Vec<String>, CliError> {
+    let mut source = Cluster::connect(source).await?;
+    let found = source.metadata(&[]).await?.cluster_id.unwrap_or_default();
+    if found != view.source_cluster_id {
+        return Err(CliError::Failed(format!(
+            "it has cluster ID {found:?}, but the mirror copies from {:?}",
+            view.source_cluster_id
+        )));
     }
+    let selection = view.mirror.settings.selection().map_err(CliError::Failed)?;
+    let copied: BTreeMap<&String, usize> = view.topics().map(|all| (&all[0].topic, all.len())).collect();
+    let mut missing = Vec::new();
+    for topic in describe::describe_all_topics(source.any()).await? {
+        if !only.is_empty() && !only.contains(&topic.name) {
+            continue;
+        }
+        match copied.get(&topic.name) {
+            Some(&count) => {
+                missing.extend((count..topic.partitions.len()).map(|index| format!("{}-{index}", topic.name)))
+            }
+            None if selection.has_topic(&topic.name) => missing.push(format!("topic {}", topic.name)),
+            None => {}
+        }
+    }
+    Ok(missing)
 }
 
 async fn verify_all<'a>(
