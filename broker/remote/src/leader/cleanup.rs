@@ -254,11 +254,7 @@ impl Sweep {
             version: ctx.log().version,
             started_at: ctx.image.next_offset,
             deletable_at: ctx.now.after(ctx.settings().delete_delay),
-            required_end: if ctx.is_diskless() {
-                ctx.local.log_end
-            } else {
-                Offset::ZERO
-            },
+            required_end: required_end(ctx),
             named: staged.collect(),
             unseen: BTreeMap::new(),
             // The oldest page is read first, before retention can drop it.
@@ -285,6 +281,19 @@ impl Sweep {
         self.named.insert(name);
         self.unseen.insert(name, end);
     }
+}
+
+/// Returns the highest offset that a packed manifest can reach: an earlier leader's ends where this leader's epoch starts, and
+/// this leader's within the closed segments.
+fn required_end(ctx: &LeaderContext<'_>) -> Offset {
+    if !ctx.is_diskless() {
+        return Offset::ZERO;
+    }
+    let leader_epoch = ctx.image.partition(ctx.partition).map(|state| state.leader_epoch);
+    let entries = ctx.local.epochs.entries();
+    let own = entries.iter().find(|entry| leader_epoch <= Some(entry.epoch));
+    let epoch_start = own.map_or(ctx.local.log_end, |entry| entry.start);
+    epoch_start.max(ctx.local.flushable_end)
 }
 
 fn segment_name(segment: &SegmentEntry) -> ObjectName {
