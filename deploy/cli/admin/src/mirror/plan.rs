@@ -103,7 +103,7 @@ impl Plan {
         if source
             .any()
             .usable_version(ApiKey::Fetch, FETCH_VERSION)
-            .is_none_or(|it| it.0 < mirror::FETCH_VERSION_MIN)
+            .is_none_or(|version| version.0 < mirror::FETCH_VERSION_MIN)
         {
             self.blockers
                 .push("the source is older than Kafka 2.8; upgrade it first".to_owned());
