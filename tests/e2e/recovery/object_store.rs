@@ -40,7 +40,7 @@ fn an_operator_rebuilds_the_identity_and_the_manifests() {
         .find(|key| is_archived(key) && key.ends_with(".segment"));
     let manifests = [
         find_key(&lost, &lost.archive_prefix, ".manifest"),
-        find_key(&lost, "packs/", ""),
+        lost.last_pack_with_manifests().unwrap(),
     ];
     for key in manifests.iter().chain(&first_segment) {
         std::fs::remove_file(lost.tiered.bucket.file(key)).unwrap();
