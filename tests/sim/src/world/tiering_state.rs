@@ -1,6 +1,7 @@
 //! The world's state in a run with tiered topics.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use ids::{Offset, PartitionId, TopicId};
@@ -21,6 +22,8 @@ pub(super) struct TieringState {
     pub committed: BTreeMap<(PartitionId, i64), Vec<u8>>,
     /// The highest log start offset that any replica or pointer has had.
     pub deleted_below: BTreeMap<PartitionId, Offset>,
+    /// The offsets that an operator has left out of a rebuilt manifest.
+    pub accepted_gaps: Vec<(PartitionId, Range<Offset>)>,
     /// The diskless topics whose creation the last rollback has lost.
     pub rolled_back_topics: Vec<TopicId>,
 }
@@ -43,6 +46,7 @@ impl TieringState {
             late_until: Duration::ZERO,
             committed: BTreeMap::new(),
             deleted_below: BTreeMap::new(),
+            accepted_gaps: Vec::new(),
             rolled_back_topics: Vec::new(),
         }
     }

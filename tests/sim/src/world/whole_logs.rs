@@ -108,11 +108,22 @@ impl World {
             .filter(move |record| record.offset < retained_from.0)
     }
 
-    /// Returns what a consumer has read, with the deleted records in the places where it was told to skip them.
+    /// Returns what a consumer has read, with the deleted records in the places where it was told to skip them, or
+    /// where it passed a gap that an operator had accepted.
     pub(super) fn consumed_or_deleted(&self, reader: &Consumer) -> Vec<ConsumedRecord> {
         let mut records = reader.consumed.clone();
         for (index, partition, offsets) in reader.skipped.iter().rev() {
             records.splice(*index..*index, self.deleted_records(*partition, offsets.clone()));
+        }
+        for (partition, gap) in &self.tiering.accepted_gaps {
+            for deleted in self.deleted_records(*partition, gap.clone()) {
+                let next = records
+                    .iter()
+                    .position(|read| read.partition == *partition && deleted.offset <= read.offset);
+                if next.is_none_or(|index| records[index].offset != deleted.offset) {
+                    records.insert(next.unwrap_or(records.len()), deleted);
+                }
+            }
         }
         records
     }

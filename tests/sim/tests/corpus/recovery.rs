@@ -158,3 +158,9 @@ fn a_deposed_leader_may_report_a_sequence_gap() {
 fn a_segment_has_no_batch_below_its_base_offset() {
     assert_passes_with_all_faults(20_140_521);
 }
+
+/// A rollback lost a log start offset that had moved past unflushed records, so a rebuild left them out.
+#[test]
+fn a_consumer_may_pass_expired_records_in_an_accepted_gap() {
+    assert_passes_with_all_faults(20_150_886);
+}
