@@ -7,7 +7,7 @@ use std::sync::Arc;
 use broker_core::coordinator::{self, CoordinatorType, Record, Settings, Shard, WriteEntry};
 use broker_core::group::OffsetValue;
 use broker_core::offsets::{LogEnd, LogOffsets, LogStart};
-use broker_core::shard::WriteId;
+use broker_core::shard::{BatchLimit, WriteId};
 use broker_core::transaction::{TransactionVersion, TxnMarker, TxnResult};
 use bytes::Bytes;
 use ids::{PartitionId, PartitionIndex, ProducerId};
@@ -47,12 +47,39 @@ pub(super) fn marker_batch(marker: TxnMarker, wall_ms: i64) -> (Batch, TxnAppend
     )
 }
 
-/// Builds batches from writes. Consecutive plain writes share a batch, and each write reaches the log whole or not at
-/// all.
-pub(super) fn batches(outgoing: &[(WriteId, WriteEntry)], wall_ms: i64) -> Vec<WriteBatch> {
-    let is_plain = |(_, entry): &(WriteId, WriteEntry)| matches!(entry, WriteEntry::Records(_));
-    let runs = outgoing.chunk_by(|one, next| is_plain(one) && is_plain(next));
-    runs.map(|run| build_batch(run, wall_ms)).collect()
+/// Builds batches from writes. Consecutive plain writes share a batch up to the limit, and each write reaches the log
+/// whole or not at all.
+pub(super) fn batches(
+    outgoing: &[(WriteId, WriteEntry)],
+    limit: BatchLimit,
+    wall_ms: i64,
+) -> Vec<WriteBatch> {
+    let mut batches = Vec::new();
+    let mut rest = outgoing;
+    while !rest.is_empty() {
+        let (run, later) = rest.split_at(count_joinable(rest, limit).max(1));
+        batches.push(build_batch(run, wall_ms));
+        rest = later;
+    }
+    batches
+}
+
+/// Returns how many of the first writes fit into one batch.
+fn count_joinable(outgoing: &[(WriteId, WriteEntry)], limit: BatchLimit) -> usize {
+    let mut sizes = Vec::new();
+    for (count, (_, entry)) in outgoing.iter().enumerate() {
+        let WriteEntry::Records(records) = entry else {
+            return count;
+        };
+        for record in records {
+            let (key, value) = coordinator_records::encode(record).expect("names here are short");
+            sizes.push(key.len() + value.map_or(0, |value| value.len()));
+        }
+        if !limit.has_room(0, sizes.iter().copied()) {
+            return count;
+        }
+    }
+    outgoing.len()
 }
 
 fn build_batch(run: &[(WriteId, WriteEntry)], wall_ms: i64) -> WriteBatch {

@@ -334,7 +334,11 @@ impl Broker {
             .as_mut()
             .and_then(|coordinators| coordinators.runtime_at(partition, leader_epoch));
         let outgoing = slot.map(|slot| std::mem::take(&mut slot.outgoing));
-        for write_batch in coordinator_log::batches(&outgoing.unwrap_or_default(), at.wall_ms) {
+        let limit = match self.partitions.get(&partition) {
+            Some(local) => BatchLimit::for_log(local.log.view().batch_bytes_max()),
+            None => BatchLimit::default(),
+        };
+        for write_batch in coordinator_log::batches(&outgoing.unwrap_or_default(), limit, at.wall_ms) {
             let due = self.next_write_at(at);
             self.tasks.schedule(
                 due,

@@ -164,3 +164,9 @@ fn a_segment_has_no_batch_below_its_base_offset() {
 fn a_consumer_may_pass_expired_records_in_an_accepted_gap() {
     assert_passes_with_all_faults(20_150_886);
 }
+
+/// After a load, the simulated coordinator joined more writes than the log accepts in one batch.
+#[test]
+fn joined_coordinator_writes_fit_into_a_segment() {
+    assert_passes_with_all_faults(20_155_037);
+}
