@@ -96,8 +96,10 @@ impl World {
             plan.offsets, plan.gaps
         ));
         self.observe(&Observation::Tiering(TieringEvent::ManifestRebuilt(partition)));
-        let gaps = plan.gaps.iter().map(|gap| (partition, gap.clone()));
-        self.tiering.accepted_gaps.extend(gaps);
+        if self.live_partitions().contains(&partition) {
+            let gaps = plan.gaps.iter().map(|gap| (partition, gap.clone()));
+            self.tiering.accepted_gaps.extend(gaps);
+        }
         if image
             .topic_by_name(LEDGER)
             .is_some_and(|ledger| ledger.id == partition.topic)

@@ -22,7 +22,7 @@ pub(super) struct TieringState {
     pub committed: BTreeMap<(PartitionId, i64), Vec<u8>>,
     /// The highest log start offset that any replica or pointer has had.
     pub deleted_below: BTreeMap<PartitionId, Offset>,
-    /// The offsets that an operator has left out of a rebuilt manifest.
+    /// The offsets that an operator has left out of a rebuilt manifest, in the topics of plain consumers.
     pub accepted_gaps: Vec<(PartitionId, Range<Offset>)>,
     /// The diskless topics whose creation the last rollback has lost.
     pub rolled_back_topics: Vec<TopicId>,

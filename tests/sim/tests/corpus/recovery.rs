@@ -163,6 +163,7 @@ fn a_segment_has_no_batch_below_its_base_offset() {
 #[test]
 fn a_consumer_may_pass_expired_records_in_an_accepted_gap() {
     assert_passes_with_all_faults(20_150_886);
+    assert_passes_with_all_faults(20_157_161);
 }
 
 /// After a load, the simulated coordinator joined more writes than the log accepts in one batch.
