@@ -140,7 +140,7 @@ pub fn code_for_produce_refusal(refusal: ProduceRefusal) -> ProduceError {
         ProduceRefusal::NotLeader { .. } => {
             ProduceError::without_log_start(ErrorCode::NOT_LEADER_OR_FOLLOWER)
         }
-        ProduceRefusal::MirrorTopic => ProduceError {
+        ProduceRefusal::MirrorTopic | ProduceRefusal::ProducerOfSource => ProduceError {
             message: Some(refusal.to_string()),
             ..ProduceError::with_log_start(ErrorCode::POLICY_VIOLATION)
         },

@@ -73,7 +73,7 @@ impl MetadataDir {
             dir: path.to_owned(),
             fault,
         };
-        disk.create_dir_all(path).map_err(failed)?;
+        host::create_data_dir(&*disk, path).map_err(failed)?;
         let lock = disk
             .lock(&path.join(".lock"))
             .map_err(|fault| match fault.kind() {

@@ -1113,6 +1113,9 @@ pub struct MirrorTopicReport {
     pub name: ::prost::alloc::string::String,
     #[prost(uint32, tag = "2")]
     pub partitions: u32,
+    /// The high watermarks at the promotion, by partition index. -1 if one is unknown.
+    #[prost(sint64, repeated, tag = "3")]
+    pub promotion_offsets: ::prost::alloc::vec::Vec<i64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MirrorPartitionReport {
@@ -1149,6 +1152,11 @@ pub struct MirrorPartitionReport {
     /// The problem has lasted longer than a failover does.
     #[prost(bool, tag = "13")]
     pub needs_operator: bool,
+    /// The partition may have missed a tombstone at or after this offset.
+    #[prost(int64, optional, tag = "14")]
+    pub stale_from: ::core::option::Option<i64>,
+    #[prost(int64, tag = "15")]
+    pub log_start: i64,
 }
 /// Client traffic since the broker started.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

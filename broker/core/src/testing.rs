@@ -71,6 +71,8 @@ pub fn assignment(me: i32, leader: Option<i32>, replicas: &[i32], min_isr: usize
         min_isr: MinIsr(min_isr),
         stored_log_start: None,
         is_mirror: false,
+        is_promoted: false,
+        recopy_epoch: None,
         rollback_epoch: None,
         registrations: replicas.iter().map(registered).collect::<BTreeMap<_, _>>(),
     }

@@ -7,6 +7,7 @@ use metadata::image::Image;
 use metadata::mirror::{SourceChanges, SourceTopic};
 use metadata::record::ConfigResource;
 use metadata::security::{Acl, PatternType, ResourceType, WILDCARD};
+use metadata::tiering::INTERNAL_TOPICS;
 
 use crate::configs::{SourceConfig, config_changes};
 
@@ -40,9 +41,22 @@ pub fn responsible_broker(image: &Image, mirror: &str) -> Option<BrokerId> {
     Some(*active.get(position.checked_rem(active.len())?)?.0)
 }
 
+/// The ACLs of a source.
+#[derive(Clone, Debug, Default)]
+pub struct SourceAcls {
+    pub acls: Vec<Acl>,
+    /// The names of all its topics, selected or not.
+    pub topics: BTreeSet<String>,
+}
+
 /// Compares the selected topics, and the source's ACLs if the mirror copies them.
 #[must_use]
-pub fn compare(image: &Image, mirror: &str, topics: &[DescribedTopic], acls: Option<&[Acl]>) -> Differences {
+pub fn compare(
+    image: &Image,
+    mirror: &str,
+    topics: &[DescribedTopic],
+    acls: Option<&SourceAcls>,
+) -> Differences {
     let mut differences = Differences::default();
     let Some(settings) = image.mirrors.by_name.get(mirror).map(|it| &it.settings) else {
         return differences;
@@ -108,11 +122,19 @@ fn topic_change(
     })
 }
 
-fn acl_changes(image: &Image, mirror: &str, source: &[Acl], topics: &BTreeSet<&str>) -> Vec<SourceChanges> {
-    let wanted: BTreeSet<&Acl> = source.iter().filter(|acl| is_copied(acl, topics)).collect();
+fn acl_changes(
+    image: &Image,
+    mirror: &str,
+    source: &SourceAcls,
+    topics: &BTreeSet<&str>,
+) -> Vec<SourceChanges> {
+    let local_topics = image
+        .topic_names
+        .keys()
+        .filter(|name| !source.topics.contains(*name));
+    let wanted = copied_acls(&source.acls, topics, &local_topics.map(String::as_str).collect());
     let mut added: Vec<Acl> = wanted
         .iter()
-        .copied()
         .filter(|acl| !image.security.acls.contains(acl))
         .cloned()
         .collect();
@@ -135,15 +157,38 @@ fn acl_changes(image: &Image, mirror: &str, source: &[Acl], topics: &BTreeSet<&s
     additions.chain(removals).collect()
 }
 
-/// Returns true if the applications of these topics may need the ACL. Permissions on the source cluster itself never follow.
+/// Returns the ACLs that the applications of these topics may need. Permissions on the source cluster itself never follow.
+/// A wildcard or a prefix that would also cover one of `local_topics`, which the source lacks, becomes one ACL for each topic.
 #[must_use]
-pub fn is_copied(acl: &Acl, topics: &BTreeSet<&str>) -> bool {
-    let name = acl.name.as_str();
-    match (acl.resource_type, acl.pattern_type) {
-        (ResourceType::Topic, PatternType::Literal) => name == WILDCARD || topics.contains(name),
-        (ResourceType::Topic, PatternType::Prefixed) => {
-            topics.range(name..).next().is_some_and(|it| it.starts_with(name))
+pub fn copied_acls(source: &[Acl], topics: &BTreeSet<&str>, local_topics: &BTreeSet<&str>) -> BTreeSet<Acl> {
+    let mut copied = BTreeSet::new();
+    for acl in source {
+        if [ResourceType::Group, ResourceType::TransactionalId].contains(&acl.resource_type) {
+            copied.insert(acl.clone());
+        } else if covered_topics(acl, local_topics).any(|name| !INTERNAL_TOPICS.contains(&name)) {
+            copied.extend(covered_topics(acl, topics).map(|name| Acl {
+                pattern_type: PatternType::Literal,
+                name: name.to_owned(),
+                ..acl.clone()
+            }));
+        } else if covered_topics(acl, topics).next().is_some() {
+            copied.insert(acl.clone());
         }
-        (kind, _) => [ResourceType::Group, ResourceType::TransactionalId].contains(&kind),
     }
+    copied
+}
+
+/// Returns the topics that an ACL applies to.
+pub fn covered_topics<'a>(acl: &'a Acl, topics: &'a BTreeSet<&str>) -> impl Iterator<Item = &'a str> {
+    let is_wildcard = acl.pattern_type == PatternType::Literal && acl.name == WILDCARD;
+    let prefix = if is_wildcard { "" } else { acl.name.as_str() };
+    let is_covered = move |name: &&str| {
+        let is_match = if is_wildcard || acl.pattern_type == PatternType::Prefixed {
+            name.starts_with(prefix)
+        } else {
+            *name == prefix
+        };
+        acl.resource_type == ResourceType::Topic && is_match
+    };
+    topics.range(prefix..).copied().take_while(is_covered)
 }

@@ -1,65 +1,58 @@
-//! Decides which committed offsets of the source are committed here.
+//! Decides which committed offsets of the source are committed or deleted here.
 //!
-//! The coordinator rejects these commits for a group that has members. A group that has moved here is sometimes empty, or
-//! assigns its partitions itself, so an offset that is ahead of the source's is kept too.
+//! The coordinator rejects these changes for a group that has members. A group that has moved here is sometimes empty, or
+//! assigns its partitions itself, so a client's offset that is ahead of the source's is kept too.
 
-use std::collections::BTreeMap;
-
-use ids::{Offset, PartitionId};
+use ids::Offset;
 
 /// The protocol types of the groups that commit offsets. A group without members has the empty one.
 pub const GROUP_PROTOCOLS: [&str; 3] = ["", "consumer", "streams"];
 
+/// The offset that a group has committed in one partition.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct GroupOffset {
+    pub offset: Offset,
+    pub metadata: String,
+}
+
+/// A committed offset in this cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LocalOffset {
+    pub committed: GroupOffset,
+    /// The mirror has committed it, so it follows a reset or a deletion at the source.
+    pub is_mirrored: bool,
+}
+
 /// The action for one offset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OffsetAction {
-    /// Commit this offset, without a leader epoch. The source's epochs mean nothing here.
-    Commit(Offset),
-    /// The local offset is the right one already. Its metadata string may still differ.
+    /// Commit this offset as the mirror's, without a leader epoch. The source's epochs mean nothing here.
+    Commit(GroupOffset),
     Unchanged,
     /// A local consumer has read further than the source's.
     KeepLocal,
 }
 
-/// Remembers which local offsets came from the source, so that those can follow a reset to an earlier offset.
-#[derive(Debug, Default)]
-pub struct OffsetSync {
-    copied: BTreeMap<String, BTreeMap<PartitionId, Offset>>,
-}
-
-impl OffsetSync {
-    /// Decides one offset. `mirrored_end` is the local high watermark, and `local` the group's offset here.
-    pub fn decide(
-        &mut self,
-        (group, partition): (&str, PartitionId),
-        source: Offset,
-        mirrored_end: Offset,
-        local: Option<Offset>,
-    ) -> OffsetAction {
-        let target = source.min(mirrored_end);
-        let copied = self.copied.get(group).and_then(|it| it.get(&partition));
-        match local {
-            Some(local) if local == target => {
-                self.on_committed((group, partition), local);
-                OffsetAction::Unchanged
-            }
-            Some(local) if target < local && (copied != Some(&local) || local <= source) => {
-                OffsetAction::KeepLocal
-            }
-            _ => OffsetAction::Commit(target),
+impl OffsetAction {
+    /// Decides one offset that the source has. `mirrored_end` is the local high watermark.
+    #[must_use]
+    pub fn decide(source: &GroupOffset, mirrored_end: Offset, local: Option<&LocalOffset>) -> Self {
+        let target = GroupOffset {
+            offset: source.offset.min(mirrored_end),
+            metadata: source.metadata.clone(),
+        };
+        let Some(local) = local else {
+            return Self::Commit(target);
+        };
+        let is_ahead = target.offset < local.committed.offset;
+        if is_ahead && !local.is_mirrored {
+            return Self::KeepLocal;
         }
-    }
-
-    /// Records that an offset of the source was committed here.
-    pub fn on_committed(&mut self, (group, partition): (&str, PartitionId), offset: Offset) {
-        self.copied
-            .entry(group.to_owned())
-            .or_default()
-            .insert(partition, offset);
-    }
-
-    /// Forgets the other groups.
-    pub fn retain_groups(&mut self, is_kept: impl Fn(&str) -> bool) {
-        self.copied.retain(|group, _| is_kept(group));
+        // The high watermark is lower for a while after a failover, and while a partition is copied again.
+        let awaits_records = is_ahead && local.committed.offset <= source.offset;
+        if local.is_mirrored && (awaits_records || local.committed == target) {
+            return Self::Unchanged;
+        }
+        Self::Commit(target)
     }
 }

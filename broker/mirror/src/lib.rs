@@ -3,7 +3,7 @@
 //! ```text
 //!  source leader ◄─ Fetch ── MirrorPartition ── batches ─► local leader ─► followers
 //!  source's topics, configs and ACLs ─► changes ─► the controller
-//!  source's committed offsets ─► OffsetSync ─► the local group coordinator
+//!  source's committed offsets ─► OffsetAction ─► the local group coordinator
 //! ```
 //!
 //! This crate is pure. It sends no request, writes no log and reads no clock.
@@ -20,7 +20,7 @@ mod progress;
 mod step;
 mod throttle;
 
-pub use group_offsets::{GROUP_PROTOCOLS, OffsetAction, OffsetSync};
+pub use group_offsets::{GROUP_PROTOCOLS, GroupOffset, LocalOffset, OffsetAction};
 pub use partition::MirrorPartition;
 pub use problem::Problem;
 pub use progress::Progress;

@@ -7,6 +7,8 @@ metadata::define_mutants! {
     MirrorSendsNoEpoch = "mirror_sends_no_epoch",
     /// A partition stops when a deposed leader of the source reports a shorter log.
     MirrorTrustsStaleLeader = "mirror_trusts_stale_leader",
+    /// A partition continues after a gap, however long it has not followed the source.
+    MirrorIgnoresTombstoneExpiry = "mirror_ignores_tombstone_expiry",
     /// A topic that the source has created again is taken for the old one.
     MirrorIgnoresTopicId = "mirror_ignores_topic_id",
 }

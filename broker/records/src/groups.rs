@@ -102,6 +102,7 @@ fn offset_to_wire(value: &OffsetValue) -> OffsetCommitValue {
         commit_timestamp: value.commit_timestamp_ms,
         expire_timestamp: value.expire_timestamp_ms.unwrap_or(NONE),
         topic_id: value.topic.map_or(ids::Uuid::ZERO, |topic| topic.0),
+        is_mirrored: value.is_mirrored,
     }
 }
 
@@ -113,6 +114,7 @@ fn offset_from_wire(value: OffsetCommitValue) -> OffsetValue {
         commit_timestamp_ms: value.commit_timestamp,
         expire_timestamp_ms: Some(value.expire_timestamp).filter(|time| *time != NONE),
         topic: Some(value.topic_id).filter(|id| !id.is_zero()).map(ids::TopicId),
+        is_mirrored: value.is_mirrored,
     }
 }
 
@@ -192,6 +194,7 @@ mod tests {
             commit_timestamp_ms: 1000,
             expire_timestamp_ms: None,
             topic: Some(TopicId(Uuid(9))),
+            is_mirrored: true,
         };
         let of = |value| Record::Offset {
             group: "g".into(),
@@ -205,6 +208,7 @@ mod tests {
         round_trip(of(Some(OffsetValue {
             leader_epoch: None,
             topic: None,
+            is_mirrored: false,
             expire_timestamp_ms: Some(9000),
             ..offset
         })));

@@ -43,7 +43,7 @@ impl CoordinatorServices for NodeServices {
     }
 
     fn next_producer_id(&self) -> Option<ProducerId> {
-        self.0.producer_ids.take().ok()
+        self.0.producer_ids.take(&self.0.published.load().image).ok()
     }
 
     fn send_markers(&self, marker_request: MarkerRequest, coordinator_handle: CoordinatorHandle) {

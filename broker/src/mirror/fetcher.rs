@@ -45,6 +45,7 @@ struct Fetcher {
     /// The partitions in the session.
     fetching: BTreeMap<PartitionId, (LeaderEpoch, StepId)>,
     locating: Vec<(Started, LeaderEpoch)>,
+    describing: Vec<Started>,
     writing: Vec<(Started, Write)>,
     /// The partitions whose step has ended.
     changed: BTreeSet<PartitionId>,
@@ -60,14 +61,16 @@ pub(super) async fn run(node: Arc<Node>, mirror: Arc<RunningMirror>, broker: Bro
         session: FetchSession::default(),
         fetching: BTreeMap::new(),
         locating: Vec::new(),
+        describing: Vec::new(),
         writing: Vec::new(),
         changed: BTreeSet::new(),
         scan_at: Moment::START,
     };
     loop {
         fetcher.collect_steps();
-        if !fetcher.writing.is_empty() || !fetcher.locating.is_empty() {
+        if !fetcher.writing.is_empty() || !fetcher.locating.is_empty() || !fetcher.describing.is_empty() {
             fetcher.write().await;
+            fetcher.describe().await;
             fetcher.locate().await;
         } else if fetcher.fetching.is_empty() {
             tokio::time::sleep(SCAN_INTERVAL).await;
@@ -147,6 +150,7 @@ impl Fetcher {
             Some((step_id, Step::ListOffsets(leader))) => {
                 self.locating.push((started(step_id), leader.epoch))
             }
+            Some((step_id, Step::DescribeTombstoneRetention)) => self.describing.push(started(step_id)),
             Some((step_id, Step::Write(write))) => self.writing.push((started(step_id), write)),
             _ => {}
         }
@@ -161,6 +165,27 @@ impl Fetcher {
                 state.on_written(it.step_id, result, now)
             });
             self.changed.insert(it.handle.id);
+        }
+    }
+
+    async fn describe(&mut self) {
+        let describing = std::mem::take(&mut self.describing);
+        if describing.is_empty() {
+            return;
+        }
+        let topics: Vec<&String> = describing
+            .iter()
+            .map(|started| &started.handle.name.topic)
+            .collect();
+        let results = queries::tombstone_retentions(&self.mirror.source, &topics).await;
+        let now = self.node.now();
+        for (started, result) in describing.iter().zip(results) {
+            self.mirror
+                .update(started.handle.id, started.leader_epoch, |state| match result {
+                    Ok(retention) => state.on_tombstone_retention(retention, now),
+                    Err(reason) => state.on_failed(started.step_id, Problem::Source(reason), now),
+                });
+            self.changed.insert(started.handle.id);
         }
     }
 

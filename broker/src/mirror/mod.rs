@@ -3,7 +3,7 @@
 //! ```text
 //!  supervisor ─► for each running mirror:
 //!                 router ─► one fetcher for each broker of the source ─► lanes
-//!                 sync   ─► topics (the controller), group_offsets (the local coordinators)
+//!                 sync   ─► topics (the controller), group_offsets ─► local_groups (the coordinators)
 //! ```
 //!
 //! `source` and `queries` send the requests, `state` is what the tasks share, and `report` describes it. `reserved`
@@ -12,6 +12,7 @@
 mod fetch_session;
 mod fetcher;
 mod group_offsets;
+mod local_groups;
 mod queries;
 pub mod report;
 pub mod reserved;

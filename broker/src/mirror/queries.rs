@@ -1,6 +1,7 @@
 //! The requests to a source cluster, other than Metadata and Fetch. All of them only read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use ids::{BrokerId, LeaderEpoch, Offset};
 use metadata::security::{Acl, Operation, PatternType, Permission, ResourceType};
@@ -112,6 +113,25 @@ pub(super) async fn topic_configs(
         }
     }
     Ok(described)
+}
+
+/// Returns the `delete.retention.ms` of each topic, in the order of the topics.
+pub(super) async fn tombstone_retentions(
+    source: &Source,
+    topics: &[&String],
+) -> Vec<Result<Duration, String>> {
+    let distinct = Vec::from_iter(BTreeSet::from_iter(topics.iter().copied()));
+    let described = topic_configs(source, &distinct).await;
+    let retention_of = |topic: &&String| {
+        let missing = "the response has no delete.retention.ms";
+        let configs = described.as_ref()?.get(*topic).ok_or(missing)?.as_ref()?;
+        let config = configs.iter().find(|config| config.key == "delete.retention.ms");
+        let millis = config
+            .and_then(|config| config.value.trim().parse().ok())
+            .ok_or(missing)?;
+        Ok(Duration::from_millis(millis))
+    };
+    topics.iter().map(retention_of).collect()
 }
 
 /// Lists all ACLs.

@@ -58,9 +58,20 @@ fn describe(node: &Node, image: &Image, name: &String, mirror: &Mirror, detail: 
             .collect();
         return report;
     }
-    let topics = image.mirrors.topics_of(name).map(|id| MirrorTopicReport {
-        name: image.topics[&id].name.clone(),
-        partitions: u32::try_from(image.topics[&id].partitions.len()).unwrap_or(u32::MAX),
+    let topics = image.mirrors.topics_of(name).map(|id| {
+        let offsets = image
+            .mirrors
+            .promotion_of(id)
+            .and_then(|promotion| promotion.get(&id));
+        MirrorTopicReport {
+            name: image.topics[&id].name.clone(),
+            partitions: u32::try_from(image.topics[&id].partitions.len()).unwrap_or(u32::MAX),
+            promotion_offsets: offsets
+                .into_iter()
+                .flatten()
+                .map(|offset| offset.map_or(-1, |known| known.0))
+                .collect(),
+        }
     });
     MirrorReport {
         partitions: partitions.collect(),
@@ -85,6 +96,7 @@ fn describe_partition(
         topic: handle.name.topic.clone(),
         partition: handle.name.partition,
         high_watermark: bounds.high_watermark.0,
+        log_start: bounds.log_start.0,
         is_writable: !handle.snapshot.load().assignment.is_mirror,
         has_open_transaction: bounds.last_stable < bounds.high_watermark,
         ..MirrorPartitionReport::default()
@@ -95,6 +107,7 @@ fn describe_partition(
         .get(&id)
         .copied()
         .filter(|_| !report.is_writable);
+    let mut stale_from = image.mirrors.stale.get(&id).copied();
     let partitions = running.map(|it| it.partitions.lock());
     if let Some(led) = partitions.as_ref().and_then(|all| all.get(&id)) {
         let progress = led.state.progress();
@@ -110,6 +123,18 @@ fn describe_partition(
             report.needs_operator = PROBLEM_AGE_MIN <= node.now().since(*since);
         }
         stop = stop.or(led.state.stop_cause());
+        stale_from = stale_from.or(led.state.stale_from());
+    }
+    report.stale_from = stale_from.map(|offset| offset.0);
+    if let Some(from) = stale_from
+        && !report.is_writable
+        && !report.needs_operator
+    {
+        report.problem = Some(format!(
+            "it may keep keys that the source has deleted, because the source had compacted offsets from {from} on \
+             when the mirror was behind by more than half of delete.retention.ms"
+        ));
+        report.needs_operator = true;
     }
     if let Some(cause) = stop {
         (report.problem, report.is_stopped, report.needs_operator) = (Some(cause.to_string()), true, true);

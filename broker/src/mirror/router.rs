@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use broker_core::replica::ServingState;
 use ids::{BrokerId, PartitionId};
+use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::mirror::{MirrorAction, StopCause};
 use mirror::MirrorPartition;
 use task::OwnedTask;
-use tracing::{debug, error};
+use tracing::{debug, error, warn};
 
 use super::state::{LedPartition, RunningMirror};
 use super::{fetcher, topics};
@@ -20,7 +21,7 @@ use crate::node::Node;
 const TICK: Duration = Duration::from_millis(100);
 /// A leader that has fallen silent fails no request, so only the metadata shows its successor.
 const METADATA_MAX_AGE: Duration = Duration::from_secs(2);
-/// The number of partitions that one command stops.
+/// The number of partitions that one command stops or marks.
 const STOPS_MAX: usize = 2_000;
 
 /// Runs until it is cancelled.
@@ -28,7 +29,8 @@ pub(super) async fn run(node: Arc<Node>, mirror: Arc<RunningMirror>) {
     tokio::join!(
         follow_leaders(&node, &mirror),
         refresh_metadata(&node, &mirror),
-        commit_stops(&node, &mirror)
+        commit_stops(&node, &mirror),
+        commit_stale_marks(&node, &mirror)
     );
 }
 
@@ -84,7 +86,10 @@ fn update_partitions(node: &Node, mirror: &RunningMirror, image: &Image) -> bool
         };
         let source_id = image.mirrors.topics[&id.topic].source_id;
         let kept = before.remove(&id).filter(|it| it.leader_epoch == leader_epoch);
-        let state = kept.map_or_else(|| MirrorPartition::new(source_id), |it| it.state);
+        let state = match kept {
+            Some(led) => led.state,
+            None => MirrorPartition::new(source_id, image.mirrors.copy_started_ms(id)),
+        };
         partitions.insert(
             id,
             LedPartition {
@@ -156,6 +161,34 @@ async fn commit_stops(node: &Node, mirror: &RunningMirror) {
             && let Err(why) = topics::send(node, mirror, MirrorAction::Stop(stops)).await
         {
             debug!(mirror = mirror.name, why, "cannot record stopped partitions");
+        }
+    }
+}
+
+/// A stale partition waits until the image shows its mark. Below the feature level, only its leader remembers it.
+async fn commit_stale_marks(node: &Node, mirror: &RunningMirror) {
+    let mut logged = BTreeSet::new();
+    loop {
+        tokio::time::sleep(5 * TICK).await;
+        let image = Arc::clone(&node.published.load().image);
+        let mut marks = Vec::new();
+        for (id, led) in mirror.partitions.lock().iter_mut() {
+            let Some(from) = led.state.stale_from() else {
+                continue;
+            };
+            if logged.insert((*id, led.leader_epoch)) {
+                warn!(mirror = mirror.name, partition = %led.handle.name, %from, "a partition may have missed tombstones; `millrace mirror status` shows the next step");
+            }
+            if image.mirrors.stale.contains_key(id) || !RequiredLevel::FOR_MIRROR_HISTORY.is_met(&image) {
+                led.state.on_stale_recorded();
+            } else if marks.len() < STOPS_MAX {
+                marks.push((*id, led.leader_epoch, from));
+            }
+        }
+        if !marks.is_empty()
+            && let Err(why) = topics::send(node, mirror, MirrorAction::MarkStale(marks)).await
+        {
+            debug!(mirror = mirror.name, why, "cannot record stale partitions");
         }
     }
 }

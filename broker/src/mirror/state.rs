@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicU64;
 use host::Clock;
 use ids::{LeaderEpoch, PartitionId, TopicId};
 use metadata::mirror::Mirror;
-use mirror::{MirrorPartition, OffsetSync, Throttle};
+use mirror::{MirrorPartition, Throttle};
 use parking_lot::Mutex;
 
 use super::source::Source;
@@ -25,7 +25,7 @@ pub struct RunningMirror {
     pub partitions: Mutex<BTreeMap<PartitionId, LedPartition>>,
     pub throttle: Mutex<Throttle>,
     /// It is locked for a whole round, so that an older round cannot overwrite the results of a newer one.
-    pub offset_sync: tokio::sync::Mutex<OffsetSync>,
+    pub round: tokio::sync::Mutex<()>,
     pub last_sync: Mutex<SyncResult>,
     pub fetched_bytes: AtomicU64,
 }
@@ -60,7 +60,7 @@ impl RunningMirror {
             source: Source::new(&mirror.settings, Some(mirror.source_cluster_id.clone()), clock),
             partitions: Mutex::default(),
             throttle: Mutex::new(Throttle::new(mirror.settings.throttle)),
-            offset_sync: tokio::sync::Mutex::default(),
+            round: tokio::sync::Mutex::default(),
             last_sync: Mutex::default(),
             fetched_bytes: AtomicU64::new(0),
             mirror: mirror.clone(),

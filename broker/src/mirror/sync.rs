@@ -45,7 +45,7 @@ pub(super) async fn run(node: Arc<Node>, mirror: Arc<RunningMirror>) {
 
 /// Runs one round.
 pub async fn run_once(node: &Arc<Node>, mirror: &RunningMirror, trigger: Trigger) -> SyncResult {
-    let mut offset_sync = mirror.offset_sync.lock().await;
+    let _round = mirror.round.lock().await;
     let mut problems = Vec::new();
     let is_responsible = responsible_broker(&node.published.load().image, &mirror.name) == Some(node.id);
     if is_responsible || trigger == Trigger::Request {
@@ -53,7 +53,7 @@ pub async fn run_once(node: &Arc<Node>, mirror: &RunningMirror, trigger: Trigger
             .await
             .unwrap_or_else(|reason| vec![reason]);
     }
-    let mut result = group_offsets::follow(node, mirror, &mut offset_sync)
+    let mut result = group_offsets::follow(node, mirror)
         .await
         .unwrap_or_else(|reason| SyncResult {
             problems: vec![reason],

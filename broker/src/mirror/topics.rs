@@ -7,7 +7,7 @@ use std::time::Duration;
 use metadata::image::Image;
 use metadata::mirror::{MirrorAction, MirrorCommand};
 use millrace_proto::v1;
-use mirror::changes::{self, DescribedTopic};
+use mirror::changes::{self, DescribedTopic, SourceAcls};
 
 use super::queries;
 use super::source::{SourceMetadata, check, topic_id};
@@ -33,16 +33,14 @@ pub(super) async fn follow(node: &Node, mirror: &RunningMirror) -> Result<Vec<St
     let topics = describe(mirror, &metadata, &names, &mut problems)
         .await
         .map_err(unreadable)?;
-    let acls = match settings.copies_acls {
-        true => Some(queries::acls(&mirror.source).await.map_err(unreadable)?),
-        false => None,
-    };
-    let differences = changes::compare(
-        &node.published.load().image,
-        &mirror.name,
-        &topics,
-        acls.as_deref(),
-    );
+    let mut acls = None;
+    if settings.copies_acls {
+        acls = Some(SourceAcls {
+            acls: queries::acls(&mirror.source).await.map_err(unreadable)?,
+            topics: metadata.topics.keys().cloned().collect(),
+        });
+    }
+    let differences = changes::compare(&node.published.load().image, &mirror.name, &topics, acls.as_ref());
     problems.extend(differences.conflicts.iter().map(|name| {
         format!(
             "this cluster has another topic {name}; delete it, or leave it out with `millrace mirror update`"

@@ -8,6 +8,7 @@ use std::time::Duration;
 use broker_core::producer_ids::{Effect, NoProducerIdAvailable, ProducerIdManager, ProducerIdsBlock};
 use host::Clock;
 use ids::{BrokerEpoch, BrokerId, Moment, ProducerId};
+use metadata::image::Image;
 use millrace_proto::v1;
 use parking_lot::Mutex;
 use tracing::warn;
@@ -48,8 +49,12 @@ impl ProducerIdPool {
     ///
     /// # Errors
     /// [`NoProducerIdAvailable`] until a block has arrived.
-    pub fn take(self: &Arc<Self>) -> Result<ProducerId, NoProducerIdAvailable> {
-        let (taken, effect) = self.ids.lock().generate(self.now());
+    pub fn take(self: &Arc<Self>, image: &Image) -> Result<ProducerId, NoProducerIdAvailable> {
+        let (taken, effect) = {
+            let mut ids = self.ids.lock();
+            ids.on_next_unallocated(image.next_producer_id);
+            ids.generate(self.now())
+        };
         self.apply_effect(effect);
         taken
     }

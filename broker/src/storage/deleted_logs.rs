@@ -1,7 +1,7 @@
 //! Deletes the logs of removed replicas. The renames of one metadata change share one sync per log directory.
 //!
-//! A log is deleted only when this process has replayed the committed record that removes its topic or its replica. A log
-//! that the metadata merely lacks is renamed and kept.
+//! A log is deleted only when this process has replayed the committed record that removes its topic or its replica, or has
+//! a mirror copy it again. A log that the metadata merely lacks is renamed and kept.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;

@@ -160,6 +160,10 @@ impl ProducerId {
     /// The first ID of mirrored producers. A cluster allocates only lower IDs, also after the gap of a rollback.
     pub const FIRST_MIRRORED: Self = Self(1 << 54);
 
+    /// Clusters count their IDs from zero, and none gets this far. One that has had a mirror continues above, at a
+    /// reading of its clock, so that its IDs differ from those of every other cluster.
+    pub const FIRST_UNIQUE: Self = Self(1 << 40);
+
     /// Returns the ID that a source's producer has in a mirror. It is an addition, so that the producers of a source and
     /// those that the source has mirrored itself stay apart.
     #[must_use]

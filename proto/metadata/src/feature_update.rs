@@ -177,7 +177,11 @@ pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeL
             lost.entry(requirement).or_default().push(enabled);
         }
     }
-    for record in snapshot_records(&rest) {
+    let mirror_history = image
+        .mirrors
+        .history()
+        .map(|(name, change)| Record::MirrorChanged(name.clone(), change));
+    for record in snapshot_records(&rest).chain(mirror_history) {
         if let Some(requirement) = RequiredLevel::for_record(&record)
             .iter()
             .find(|requirement| is_dropped(requirement))

@@ -23,7 +23,7 @@ fn topics_partitions_configs_log_starts_and_offsets_follow() {
         "{plan}"
     );
     assert!(
-        plan.contains("unclean.leader.election.enable=true would not follow"),
+        plan.contains(r#"unclean.leader.election.enable is "true" at the source and "false" here"#),
         "{plan}"
     );
     create_mirror(&source, &standby, " --exclude tmp.* --groups b.*");

@@ -1,5 +1,9 @@
 //! Mirrors from one Millrace cluster to another. `cargo show mirrors` mirrors from Apache Kafka.
 
+mod compaction;
 mod cutover;
+mod differences;
+mod offsets;
 mod selection;
 mod source_faults;
+mod way_back;

@@ -45,7 +45,7 @@ fn no_command_reports_success_for_topics_that_are_not_copied() {
     let again = run(&standby, "mirror promote m --json").success();
     let again: serde_json::Value = serde_json::from_str(&again).unwrap();
     assert_eq!(again["partitions"][0]["topic"], "orders");
-    assert!(again["partitions"][0]["high_watermark"].is_null(), "{again}");
+    assert_eq!(again["partitions"][0]["high_watermark"], 10);
 }
 
 #[test]

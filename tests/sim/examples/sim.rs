@@ -58,6 +58,9 @@ struct Arguments {
     /// Give every run a mirror.
     #[arg(long)]
     mirror: bool,
+    /// Give every run a mirror of a compacted topic.
+    #[arg(long)]
+    compacted_mirror: bool,
     /// Enable this mutant. Needs a build with the feature `mutants`.
     #[arg(long)]
     mutant: Option<String>,
@@ -109,6 +112,7 @@ fn parse_limits(arguments: &Arguments) -> Result<Constraints, String> {
     limits.tiered = arguments.tiered;
     limits.diskless = arguments.diskless;
     limits.mirror = arguments.mirror;
+    limits.compacted_mirror = arguments.compacted_mirror;
     limits.benign_faults = arguments.trouble;
     limits.safety_max = arguments.safety_ms.map(Duration::from_millis);
     let extras = arguments.without.iter().map(|name| {

@@ -102,6 +102,10 @@ pub const MIRROR_MARKS: &[Mark] = &[
     Mark::MirrorFoundTruncation,
     Mark::MirrorFoundNewTopic,
     Mark::MirrorMissedMarker,
+    Mark::MirrorMarkedStale,
+    Mark::MirrorRecopied,
+    Mark::DiscardedLogFound,
+    Mark::MirrorPromotedWithoutForce,
     Mark::MirrorLogStartMoved,
     Mark::MirroredTransactionAborted,
 ];

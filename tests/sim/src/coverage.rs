@@ -258,6 +258,14 @@ marks! {
     MirrorFoundNewTopic = "mirror_found_new_topic",
     /// A mirror stopped a partition, because its source had deleted a marker too early.
     MirrorMissedMarker = "mirror_missed_marker",
+    /// A mirror marked a partition that may have missed a tombstone.
+    MirrorMarkedStale = "mirror_marked_stale",
+    /// An operator had a partition copied again.
+    MirrorRecopied = "mirror_recopied",
+    /// A broker opened a log from before its partition was copied again.
+    DiscardedLogFound = "discarded_log_found",
+    /// A mirror of a compacted topic was promoted without force.
+    MirrorPromotedWithoutForce = "mirror_promoted_without_force",
     /// A log start offset followed the source's.
     MirrorLogStartMoved = "mirror_log_start_moved",
     /// A leader aborted a transaction that was open at a promotion.

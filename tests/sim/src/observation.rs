@@ -16,7 +16,7 @@ use ids::{
 use metadata::image::{Image, LogEndPosition};
 
 use crate::digest::Digest;
-use crate::mirror_source::SourceEvent;
+use crate::mirror_source::{KeyValues, SourceEvent};
 use crate::share_event::ShareEvent;
 use crate::store::TieringEvent;
 use crate::streams_event::StreamsEvent;
@@ -476,6 +476,13 @@ pub enum Observation {
     Share(ShareEvent),
     Tiering(TieringEvent),
     MirrorSource(SourceEvent),
+    /// At the end of a run, a replica's state and the source's, after a promotion without force.
+    PromotedState {
+        broker: BrokerId,
+        partition: PartitionId,
+        copy: KeyValues,
+        source: KeyValues,
+    },
     /// A process raised an alarm.
     Alarm {
         by: String,

@@ -142,6 +142,9 @@ pub fn replay_command(seed: u64, limits: &Constraints) -> String {
     if limits.tiered {
         command += " --tiered";
     }
+    if limits.compacted_mirror {
+        command += " --compacted-mirror";
+    }
     if limits.mirror {
         command += " --mirror";
     }

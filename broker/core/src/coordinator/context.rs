@@ -379,7 +379,7 @@ pub fn write_error_for(reason: ProduceRefusal) -> WriteError {
             WriteError::NotEnoughReplicas
         }
         ProduceRefusal::NotLeader { .. } | ProduceRefusal::LogOffline => WriteError::NotLeader,
-        ProduceRefusal::MirrorTopic => WriteError::Invalid,
+        ProduceRefusal::MirrorTopic | ProduceRefusal::ProducerOfSource => WriteError::Invalid,
     }
 }
 

@@ -70,6 +70,7 @@ fn offset_record(
             commit_timestamp_ms,
             expire_timestamp_ms,
             topic: offset.topic_id,
+            is_mirrored: offset.is_mirrored,
         }),
     }
 }
@@ -131,6 +132,19 @@ fn all_offsets(offsets: &BTreeMap<(TopicName, i32), OffsetValue>) -> Vec<Fetched
         }
     }
     topics
+}
+
+/// Returns the groups for which a mirror has committed offsets in these topics.
+pub(super) fn mirrored_groups<'a>(
+    groups: impl Iterator<Item = &'a Group>,
+    topics: &BTreeSet<TopicId>,
+) -> Vec<GroupId> {
+    let is_copy =
+        |value: &OffsetValue| value.is_mirrored && value.topic.is_some_and(|id| topics.contains(&id));
+    groups
+        .filter(|group| group.offsets.values().any(is_copy))
+        .map(|group| group.id.clone())
+        .collect()
 }
 
 /// Deletes offsets of topics that no member subscribes to (G-53), including in-flight commits.

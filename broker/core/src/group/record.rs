@@ -149,6 +149,8 @@ pub struct OffsetValue {
     pub expire_timestamp_ms: Option<i64>,
     /// The topic ID, which keeps a recreated topic from inheriting the offset.
     pub topic: Option<TopicId>,
+    /// A mirror has committed the offset, and no client since.
+    pub is_mirrored: bool,
 }
 
 /// Applies the value or the tombstone of a record to a map.

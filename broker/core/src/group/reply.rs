@@ -155,6 +155,7 @@ pub enum Reply {
     /// `None` if there is no classic group with this ID.
     Describe(Option<GroupDescription>),
     List(Vec<GroupListing>),
+    ListMirrored(Vec<GroupId>),
     Delete(Result<(), Refusal>),
     /// One result per offset, in request order.
     DeleteOffsets(Result<Vec<Result<(), Refusal>>, Refusal>),
@@ -189,7 +190,8 @@ impl Reply {
             | Self::Heartbeat(_)
             | Self::Fetch(_)
             | Self::Describe(_)
-            | Self::List(_)) => kept,
+            | Self::List(_)
+            | Self::ListMirrored(_)) => kept,
         }
     }
 }

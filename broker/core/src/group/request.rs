@@ -1,6 +1,7 @@
 //! The requests to a group shard: Kafka's requests without their wire format.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -40,6 +41,8 @@ pub enum Request {
     StreamsDescribe(GroupId),
     UpdateTopologyDescription(TopologyDescriptionUpdate),
     List,
+    /// Lists the groups for which a mirror has committed offsets in these topics.
+    ListMirrored(Arc<BTreeSet<TopicId>>),
     /// Deletes an empty group.
     Delete(GroupId),
     /// Deletes a group's offsets for these partitions.
@@ -71,7 +74,7 @@ impl Request {
             Self::ConsumerHeartbeat(heartbeat) => Some(&heartbeat.group),
             Self::ShareHeartbeat(heartbeat) => Some(&heartbeat.group),
             Self::StreamsHeartbeat(heartbeat) => Some(&heartbeat.group),
-            Self::CompleteTxn(_) | Self::List => None,
+            Self::CompleteTxn(_) | Self::List | Self::ListMirrored(_) => None,
         }
     }
 }
@@ -265,6 +268,8 @@ pub struct CommittedOffset {
     /// The leader epoch of the last consumed record.
     pub leader_epoch: Option<i32>,
     pub metadata: String,
+    /// A mirror has copied the offset from its source.
+    pub is_mirrored: bool,
 }
 
 /// The `require_stable` option of an OffsetFetch request.

@@ -188,6 +188,10 @@ impl Shard {
                 let written = self.groups.values().filter(|group| group.is_persisted);
                 ctx.reply(to, Reply::List(written.map(Group::listing).collect()));
             }
+            Request::ListMirrored(topics) => {
+                let groups = offsets::mirrored_groups(self.groups.values(), &topics);
+                ctx.reply(to, Reply::ListMirrored(groups));
+            }
             Request::Delete(name) => match self.groups.get_mut(&name) {
                 Some(group) => group.delete(&mut ctx, to),
                 None => ctx.reply(to, Reply::Delete(Err(Refusal::GroupNotFound))),

@@ -37,6 +37,10 @@ pub enum ProduceRefusal {
         "the topic belongs to a mirror and rejects writes; write to its source, or run `millrace mirror promote`"
     )]
     MirrorTopic,
+    #[error(
+        "the producer has its ID from before the mirror of this topic, probably from the source cluster; restart the producer"
+    )]
+    ProducerOfSource,
     /// The ISR is too small for acks=all.
     #[error("the ISR has {isr} replicas, but min.insync.replicas requires {required}")]
     NotEnoughReplicas {

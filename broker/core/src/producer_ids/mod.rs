@@ -72,6 +72,18 @@ impl ProducerIdManager {
         (taken, self.maybe_request_block(now))
     }
 
+    /// Drops the blocks that another cluster may have too, once the controller allocates unique IDs. Call it before
+    /// [`Self::generate`].
+    pub fn on_next_unallocated(&mut self, next: ProducerId) {
+        let is_outdated = |range: &IdRange| {
+            ProducerId::FIRST_UNIQUE <= next && ProducerId(range.next) < ProducerId::FIRST_UNIQUE
+        };
+        self.next.take_if(|range| is_outdated(range));
+        if is_outdated(&self.current) {
+            self.current = IdRange::default();
+        }
+    }
+
     /// Requests a block if one is needed. Call it at startup and when a retry is due.
     #[must_use]
     pub fn maybe_request_block(&mut self, now: Moment) -> Option<Effect> {

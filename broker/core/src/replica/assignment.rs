@@ -48,6 +48,10 @@ pub struct ReplicaAssignment {
     pub stored_log_start: Option<Offset>,
     /// Only a mirror may write to the partition.
     pub is_mirror: bool,
+    /// A mirror has copied the topic and was promoted, so its source's producers may try to write here.
+    pub is_promoted: bool,
+    /// The leader epoch in which a mirror last began to copy the partition again.
+    pub recopy_epoch: Option<LeaderEpoch>,
     /// The leader epochs from before the last metadata rollback are below this one.
     pub rollback_epoch: Option<LeaderEpoch>,
 }
@@ -85,6 +89,12 @@ impl ReplicaAssignment {
                 .is_diskless(partition.topic)
                 .then(|| image.remote.log(partition).start),
             is_mirror: image.mirrors.is_read_only(partition.topic),
+            is_promoted: image.mirrors.promotion_of(partition.topic).is_some(),
+            recopy_epoch: image
+                .mirrors
+                .recopies
+                .get(&partition)
+                .map(|recopy| recopy.leader_epoch),
             rollback_epoch: image.rollback.last.map(|last| last.floor.leader_epoch),
         })
     }
@@ -93,6 +103,12 @@ impl ReplicaAssignment {
     #[must_use]
     pub fn possibly_unclean_epoch(&self) -> Option<LeaderEpoch> {
         self.state.last_unclean_epoch.max(self.rollback_epoch)
+    }
+
+    /// Returns true if an operator has discarded the log whose last leader epoch this is.
+    #[must_use]
+    pub fn discards_log(&self, last_epoch: Option<LeaderEpoch>) -> bool {
+        last_epoch.is_some() && last_epoch < self.recopy_epoch
     }
 
     /// Returns true if the write-ahead log in the object store takes the place of followers.

@@ -1,6 +1,6 @@
 //! The rules of a replica whose topic belongs to a mirror.
 
-use ids::LeaderEpoch;
+use ids::{LeaderEpoch, ProducerId};
 
 use super::{Replica, Role};
 use crate::mutants::{self, Mutant};
@@ -16,6 +16,24 @@ impl Replica {
             true => Err(ProduceRefusal::MirrorTopic),
             false => Ok(()),
         }
+    }
+
+    /// Checks that an idempotent producer without transactions has its ID from this cluster. A producer of a promoted
+    /// mirror's source could share its ID with a local one, and its retries would be written twice. `has_state` tells
+    /// whether the log knows an ID.
+    ///
+    /// # Errors
+    /// The ID may be from another cluster.
+    pub fn check_producer_origin(
+        &self,
+        id: ProducerId,
+        has_state: impl FnOnce(ProducerId) -> bool,
+    ) -> Result<(), ProduceRefusal> {
+        let is_checked = matches!(self.role, Role::Leader(_)) && self.assignment().is_promoted;
+        if is_checked && (id < ProducerId::FIRST_UNIQUE || has_state(id.mirrored())) {
+            return Err(ProduceRefusal::ProducerOfSource);
+        }
+        Ok(())
     }
 
     /// Checks that batches which a mirror has fetched in this leader epoch may be appended.

@@ -20,7 +20,7 @@ use crate::replica::{MinIsr, ReplicaAssignment};
 pub enum ReplicaChange {
     /// The topic was deleted. Stop the replica and delete its log.
     Delete(PartitionId),
-    /// The replica was reassigned to other brokers. Stop it and delete its log.
+    /// The replica was reassigned to other brokers, or a mirror copies it again. Stop it and delete its log.
     Stop(PartitionId),
     /// The replica is new on this broker. Open or create its log, and assume its role.
     Create(ReplicaAssignment),
@@ -61,8 +61,8 @@ impl ReplicaChange {
     }
 }
 
-/// Returns the changes on this broker between `before` and `after`, in execution order and at most one per partition.
-/// `configured` is this broker's static `min.insync.replicas`.
+/// Returns the changes on this broker between `before` and `after`, in execution order. A partition has at most one,
+/// unless its log is replaced. `configured` is this broker's static `min.insync.replicas`.
 #[must_use]
 pub fn replica_changes(
     before: &Image,
@@ -94,8 +94,29 @@ pub fn replica_changes(
             change_for(before, after, partition, me, configured).or_else(unchanged)
         })
         .collect();
+    if delta.mirrors.is_some() {
+        replace_recopied_logs(&mut actions, before);
+    }
     actions.sort_by_key(|action| (action.rank(), action.partition()));
     actions
+}
+
+/// Gives an empty log to each replica that a mirror copies again.
+fn replace_recopied_logs(actions: &mut Vec<ReplicaChange>, before: &Image) {
+    let mut stops = Vec::new();
+    for action in actions.iter_mut() {
+        if let ReplicaChange::MakeLeader(assignment) | ReplicaChange::MakeFollower(assignment) = action
+            && assignment.discards_log(
+                before
+                    .partition(assignment.partition)
+                    .map(|state| state.leader_epoch),
+            )
+        {
+            stops.push(ReplicaChange::Stop(assignment.partition));
+            *action = ReplicaChange::Create(assignment.clone());
+        }
+    }
+    actions.extend(stops);
 }
 
 /// Returns the local partitions whose log configuration may have changed. Topic configs, and the broker configs that

@@ -64,6 +64,8 @@ impl Controller {
         ReplicaAssignment {
             stored_log_start: None,
             is_mirror: false,
+            is_promoted: false,
+            recopy_epoch: None,
             rollback_epoch: None,
             partition: PARTITION,
             me,

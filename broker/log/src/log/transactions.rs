@@ -67,6 +67,11 @@ impl Log {
         self.open_transactions().next()?.txn_first_offset
     }
 
+    /// Returns true if the log has state for this producer.
+    pub fn has_producer(&self, id: ProducerId) -> bool {
+        self.producers.contains(id)
+    }
+
     /// Returns the number of producers that the log has state for.
     pub fn producer_count(&self) -> usize {
         self.producers.len()

@@ -118,6 +118,10 @@ impl ProducerStateTable {
         self.ongoing_txns.iter().map(|(_, id)| (*id, &self.by_id[id]))
     }
 
+    pub(crate) fn contains(&self, id: ProducerId) -> bool {
+        self.by_id.contains_key(&id)
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.by_id.len()
     }

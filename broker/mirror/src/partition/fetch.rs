@@ -3,10 +3,11 @@
 use bytes::Bytes;
 use ids::{Moment, Offset};
 use metadata::mirror::StopCause;
-use wire::batch::{Batch, BatchError, BatchHeader, Batches};
+use wire::batch::{BatchError, BatchHeader, Batches};
 
 use super::MirrorPartition;
-use super::phase::{Phase, Position};
+use super::phase::{PendingWrite, Phase, Position};
+use crate::mutants::{self, Mutant};
 use crate::overlap::{self, Overlap};
 use crate::problem::Problem;
 use crate::step::{Fetched, StepId};
@@ -78,7 +79,7 @@ impl MirrorPartition {
             self.enter(Phase::Fetching(position));
         }
         let mut complete = Batches::new(batches.clone());
-        let (mut next, mut timestamp) = (position, -1);
+        let mut headers = Vec::new();
         match complete.next() {
             None => self.progress.on_success(),
             Some(Err(error)) => return self.fail(invalid_batch(&error, position.fetch_offset), now),
@@ -86,15 +87,32 @@ impl MirrorPartition {
                 return self.enter(Phase::Stopped(StopCause::Truncated(position.log_end)));
             }
             Some(Ok(first)) => {
-                let last: Batch = complete.by_ref().map_while(Result::ok).last().unwrap_or(first);
-                (next, timestamp) = (Position::after(&last.header), last.header.max_timestamp);
-                batches.truncate(batches.len() - complete.rest().len());
-                self.enter(Phase::Writing {
-                    log_end: position.log_end,
-                    batches,
-                    next,
-                });
+                headers.push(first.header);
+                headers.extend(complete.by_ref().map_while(Result::ok).map(|batch| batch.header));
             }
+        }
+        let source_end = self
+            .progress
+            .source
+            .map_or(Offset(i64::MAX), |source| source.high_watermark);
+        let gap = self
+            .gaps
+            .on_response(position.fetch_offset, &headers, source_end, now_ms);
+        let next = headers.last().map_or(position, Position::after);
+        let timestamp = headers.last().map_or(-1, |last| last.max_timestamp);
+        if !headers.is_empty() {
+            batches.truncate(batches.len() - complete.rest().len());
+            let write = PendingWrite {
+                log_end: position.log_end,
+                batches,
+                next,
+            };
+            self.enter(match gap {
+                Some(gap) if !mutants::is_selected(Mutant::MirrorIgnoresTombstoneExpiry) => {
+                    Phase::CheckingGap(write, gap)
+                }
+                _ => Phase::Writing(write),
+            });
         }
         let has_caught_up = self.progress.lag(next.fetch_offset) == Some(0);
         self.progress

@@ -1,25 +1,30 @@
 //! The state machine that mirrors one partition during one local leader epoch.
 //!
 //! ```text
-//!  Locating ─► Comparing ─► Fetching ◄─► Writing
-//!     ▲            │           │            │
-//!     └────────────┴───────────┴────────────┘  the offsets do not fit, or a write has failed
-//!                  └───────────┴─► Stopped     the source has other records
+//!                              ┌───────────────────────────┐
+//!                              ▼                           │
+//!  Locating ─► Comparing ─► Fetching ─► (CheckingGap) ─► Writing
+//!     ▲            │           │              │            │
+//!     └────────────┴───────────┴──────────────┴────────────┘  the offsets do not fit, or a step has failed
+//!                  └───────────┴──────────────┴─► Stopped     the source has other records, or may lack a marker
 //! ```
 //!
 //! It keeps nothing on disk. The local log is the only progress, so a new leader starts with `Locating`.
 
 mod fetch;
+mod gaps;
 mod phase;
 
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::time::Duration;
 
 use ids::{LeaderEpoch, Moment, Offset, TopicId};
 use metadata::mirror::StopCause;
 use partition_log::LogBounds;
 
-use self::phase::{Phase, Position};
+use self::gaps::{GapWatch, Risk};
+use self::phase::{PendingWrite, Phase, Position};
 use crate::mutants::{self, Mutant};
 use crate::overlap;
 use crate::problem::Problem;
@@ -44,12 +49,18 @@ pub struct MirrorPartition {
     uncommitted: VecDeque<(Offset, usize)>,
     /// A single response can be outdated or inconsistent, so these causes must be found twice.
     suspected: Option<StopCause>,
+    gaps: GapWatch,
+    /// The first gap that may have had a tombstone.
+    stale_from: Option<Offset>,
+    /// Nothing is written behind that gap until the metadata has it, because the next leader would not see it.
+    is_stale_recorded: bool,
 }
 
 impl MirrorPartition {
-    /// Creates the state of a new local leader. `source_id` is the topic ID that the source must have.
+    /// Creates the state of a new local leader. `source_id` is the topic ID that the source must have, and
+    /// `copy_started_ms` is from [`metadata::mirror::MirrorImage::copy_started_ms`].
     #[must_use]
-    pub fn new(source_id: Option<TopicId>) -> Self {
+    pub fn new(source_id: Option<TopicId>, copy_started_ms: Option<i64>) -> Self {
         Self {
             source_id,
             leader: None,
@@ -59,6 +70,9 @@ impl MirrorPartition {
             progress: Progress::default(),
             uncommitted: VecDeque::new(),
             suspected: None,
+            gaps: GapWatch::new(copy_started_ms),
+            stale_from: None,
+            is_stale_recorded: false,
         }
     }
 
@@ -77,7 +91,10 @@ impl MirrorPartition {
     /// Returns true if the local log is known to be a prefix of the source's.
     #[must_use]
     pub fn is_verified(&self) -> bool {
-        matches!(self.phase, Phase::Fetching(_) | Phase::Writing { .. })
+        matches!(
+            self.phase,
+            Phase::Fetching(_) | Phase::CheckingGap(..) | Phase::Writing(_)
+        )
     }
 
     /// Returns the reason why the partition cannot continue.
@@ -87,6 +104,22 @@ impl MirrorPartition {
             Phase::Stopped(cause) => Some(cause),
             _ => None,
         }
+    }
+
+    /// Returns the offset from which this leader may have missed a tombstone.
+    #[must_use]
+    pub fn stale_from(&self) -> Option<Offset> {
+        self.stale_from
+    }
+
+    /// Completes [`Step::MarkStale`].
+    pub fn on_stale_recorded(&mut self) {
+        self.is_stale_recorded = true;
+    }
+
+    /// Applies the result of [`Step::DescribeTombstoneRetention`].
+    pub fn on_tombstone_retention(&mut self, retention: Duration, now: Moment) {
+        self.gaps.on_retention(retention, now);
     }
 
     /// Returns true if the partition waits for [`Self::on_metadata`].
@@ -110,6 +143,8 @@ impl MirrorPartition {
             .is_some()
         {}
         self.check_open_transaction(local);
+        self.gaps.on_last_stable(local.last_stable);
+        let gap_step = self.check_gap(local, now);
         let leader = self.leader.filter(|_| !self.progress.is_backing_off(now));
         let step = match (&self.phase, leader) {
             (Phase::Stopped(cause), _) => Step::Stop(*cause),
@@ -129,9 +164,10 @@ impl MirrorPartition {
                     .last_epoch
                     .filter(|_| !mutants::is_selected(Mutant::MirrorSendsNoEpoch)),
             },
-            (Phase::Writing { log_end, batches, .. }, _) => Step::Write(Write {
-                log_end: *log_end,
-                batches: batches.clone(),
+            (Phase::CheckingGap(..), _) => gap_step,
+            (Phase::Writing(write), _) => Step::Write(Write {
+                log_end: write.log_end,
+                batches: write.batches.clone(),
                 awaits_followers: UNCOMMITTED_BYTES_MAX < self.uncommitted.iter().map(|(_, size)| size).sum(),
             }),
         };
@@ -189,6 +225,8 @@ impl MirrorPartition {
         let last = local.last_batch.filter(|it| !overlap::is_placeholder(it));
         self.progress
             .on_synced_until(last.map_or(-1, |it| it.max_timestamp), now.1);
+        let comparable = if start < local.offset { last } else { None };
+        self.gaps.on_located(comparable.as_ref(), now.1);
         if end < local.offset {
             if mutants::is_selected(Mutant::MirrorTrustsStaleLeader) {
                 return self.enter(Phase::Stopped(StopCause::Truncated(local.offset)));
@@ -206,23 +244,21 @@ impl MirrorPartition {
             fetch_offset: local.offset.max(start),
             last_epoch: None,
         };
-        self.enter(
-            match last.filter(|_| !mutants::is_selected(Mutant::MirrorSkipsComparison)) {
-                Some(last) if start < local.offset => Phase::Comparing {
-                    last,
-                    offset: start.max(Offset(last.base_offset)),
-                },
-                _ if local.offset < start && start == end => Phase::Writing {
-                    log_end: local.offset,
-                    batches: overlap::placeholder(end),
-                    next: Position {
-                        log_end: end,
-                        ..position
-                    },
-                },
-                _ => Phase::Fetching(position),
+        self.enter(match comparable {
+            Some(last) if !mutants::is_selected(Mutant::MirrorSkipsComparison) => Phase::Comparing {
+                last,
+                offset: start.max(Offset(last.base_offset)),
             },
-        );
+            _ if local.offset < start && start == end => Phase::Writing(PendingWrite {
+                log_end: local.offset,
+                batches: overlap::placeholder(end),
+                next: Position {
+                    log_end: end,
+                    ..position
+                },
+            }),
+            _ => Phase::Fetching(position),
+        });
     }
 
     /// Records the source's latest offset, which was listed for a promotion.
@@ -234,10 +270,10 @@ impl MirrorPartition {
 
     /// Applies the result of [`Step::Write`]: the new log end offset, or the reason why nothing was written.
     pub fn on_written(&mut self, step_id: StepId, result: Result<Offset, String>, now: Moment) {
-        let (true, Phase::Writing { batches, next, .. }) = (step_id == self.step_id, &self.phase) else {
-            return;
+        let (next, size) = match &self.phase {
+            Phase::Writing(write) if step_id == self.step_id => (write.next, write.batches.len()),
+            _ => return,
         };
-        let (next, size) = (*next, batches.len());
         match result {
             Ok(end) if end == next.log_end => {
                 self.uncommitted.push_back((end, size));
@@ -257,6 +293,24 @@ impl MirrorPartition {
         if step_id == self.step_id {
             self.fail(problem, now);
         }
+    }
+
+    /// Ends the check of a gap, or returns the step that it waits for. A missed marker stops the partition, because the
+    /// producer's next marker would end the open transaction with its own outcome.
+    fn check_gap(&mut self, local: LogBounds, now: Moment) -> Step {
+        let Phase::CheckingGap(write, gap) = &self.phase else {
+            return Step::Wait;
+        };
+        match self.gaps.risk(*gap, local, now) {
+            Risk::NeedsRetention => return Step::DescribeTombstoneRetention,
+            Risk::NeedsCommit => {}
+            Risk::Marker(first) => self.enter(Phase::Stopped(StopCause::MissedMarker(first))),
+            Risk::Tombstone if !self.is_stale_recorded => {
+                return Step::MarkStale(*self.stale_from.get_or_insert(gap.offset));
+            }
+            Risk::None | Risk::Tombstone => self.enter(Phase::Writing(write.clone())),
+        }
+        Step::Wait
     }
 
     /// A transaction that is open here although the source has ended it would block `read_committed` consumers, and a
@@ -281,7 +335,7 @@ impl MirrorPartition {
 
     fn fail(&mut self, problem: Problem, now: Moment) {
         // Fetched batches can be large, and a topic that was missing may return with other records.
-        if problem == Problem::Missing || matches!(self.phase, Phase::Writing { .. }) {
+        if problem == Problem::Missing || matches!(self.phase, Phase::CheckingGap(..) | Phase::Writing(_)) {
             self.enter(Phase::Locating);
         }
         self.progress.on_failure(problem, now);

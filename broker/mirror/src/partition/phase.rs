@@ -5,6 +5,8 @@ use ids::{LeaderEpoch, Offset};
 use metadata::mirror::StopCause;
 use wire::batch::BatchHeader;
 
+use super::gaps::Gap;
+
 #[derive(Debug)]
 pub(super) enum Phase {
     /// Nothing is known about the ends of the two logs.
@@ -15,12 +17,18 @@ pub(super) enum Phase {
         offset: Offset,
     },
     Fetching(Position),
-    Writing {
-        log_end: Offset,
-        batches: Bytes,
-        next: Position,
-    },
+    /// The fetched batches lack offsets, which may have had a tombstone or a transaction marker.
+    CheckingGap(PendingWrite, Gap),
+    Writing(PendingWrite),
     Stopped(StopCause),
+}
+
+/// Batches that continue the local log at `log_end`.
+#[derive(Clone, Debug)]
+pub(super) struct PendingWrite {
+    pub log_end: Offset,
+    pub batches: Bytes,
+    pub next: Position,
 }
 
 /// The point up to which the two logs agree.

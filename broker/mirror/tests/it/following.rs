@@ -3,19 +3,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ids::{Moment, Offset, PartitionId, PartitionIndex, TopicId, Uuid};
+use ids::{Moment, Offset};
 use metadata::security::{Acl, Operation, PatternType, Permission, ResourceType};
 use mirror::OffsetAction::{Commit, KeepLocal, Unchanged};
 use mirror::configs::{ConfigLevel, SourceConfig, config_changes};
-use mirror::{OffsetSync, Throttle, changes};
+use mirror::{GroupOffset, LocalOffset, OffsetAction, Throttle, changes};
 
-const KEY: (&str, PartitionId) = (
-    "billing",
-    PartitionId {
-        topic: TopicId(Uuid(5)),
-        index: PartitionIndex(0),
-    },
-);
+fn acl(resource_type: ResourceType, pattern_type: PatternType, name: &str) -> Acl {
+    Acl {
+        resource_type,
+        pattern_type,
+        name: name.to_owned(),
+        principal: "User:alice".to_owned(),
+        host: "*".to_owned(),
+        operation: Operation::Read,
+        permission: Permission::Allow,
+    }
+}
 
 fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
     pairs
@@ -98,38 +102,53 @@ fn only_the_acls_of_mirrored_topics_groups_and_transactions_are_copied() {
         (TransactionalId, Prefixed, "any", true),
         (Cluster, Literal, "kafka-cluster", false),
     ] {
-        let acl = Acl {
-            resource_type,
-            pattern_type,
-            name: name.to_owned(),
-            principal: "User:alice".to_owned(),
-            host: "*".to_owned(),
-            operation: Operation::Read,
-            permission: Permission::Allow,
-        };
-        assert_eq!(
-            changes::is_copied(&acl, &BTreeSet::from(["orders"])),
-            expected,
-            "{acl:?}"
-        );
+        let acls = [acl(resource_type, pattern_type, name)];
+        let copied = changes::copied_acls(&acls, &["orders"].into(), &["__consumer_offsets"].into());
+        assert_eq!(copied.contains(&acls[0]), expected, "{acls:?}");
     }
 }
 
 #[test]
+fn a_pattern_that_covers_a_local_topic_is_narrowed_to_the_mirrored_ones() {
+    use PatternType::{Literal, Prefixed};
+    let on_topic = |pattern_type, name| acl(ResourceType::Topic, pattern_type, name);
+    let copy =
+        |source: Acl| changes::copied_acls(&[source], &["orders", "refunds"].into(), &["ordinals"].into());
+
+    let both = BTreeSet::from([on_topic(Literal, "orders"), on_topic(Literal, "refunds")]);
+    assert_eq!(copy(on_topic(Literal, "*")), both);
+    assert_eq!(
+        copy(on_topic(Prefixed, "ord")),
+        [on_topic(Literal, "orders")].into()
+    );
+    assert_eq!(
+        copy(on_topic(Prefixed, "ref")),
+        [on_topic(Prefixed, "ref")].into()
+    );
+}
+
+#[test]
 fn a_committed_offset_never_passes_the_mirrored_records_or_rewinds_a_local_consumer() {
-    let mut sync = OffsetSync::default();
-    let decide = |sync: &mut OffsetSync, source, end, local: Option<i64>| {
-        sync.decide(KEY, Offset(source), Offset(end), local.map(Offset))
+    let at = |offset| GroupOffset {
+        offset: Offset(offset),
+        metadata: String::new(),
+    };
+    let decide = |source, end, is_mirrored| {
+        let local = LocalOffset {
+            committed: at(50),
+            is_mirrored,
+        };
+        OffsetAction::decide(&at(source), Offset(end), Some(&local))
     };
 
-    assert_eq!(decide(&mut sync, 90, 50, None), Commit(Offset(50)));
-    assert_eq!(decide(&mut sync, 40, 100, Some(50)), KeepLocal);
-    assert_eq!(decide(&mut sync, 90, 50, Some(50)), Unchanged);
+    assert_eq!(OffsetAction::decide(&at(90), Offset(50), None), Commit(at(50)));
+    assert_eq!(decide(40, 100, false), KeepLocal);
+    assert_eq!(decide(40, 100, true), Commit(at(40)));
+    assert_eq!(decide(90, 50, true), Unchanged);
     // A new local leader may report a high watermark that is too low.
-    assert_eq!(decide(&mut sync, 90, 45, Some(50)), KeepLocal);
-    // The offset 50 came from the source, so it follows a reset there.
-    assert_eq!(decide(&mut sync, 40, 100, Some(50)), Commit(Offset(40)));
-    assert_eq!(decide(&mut sync, 40, 100, Some(60)), KeepLocal);
+    assert_eq!(decide(90, 45, true), Unchanged);
+    // An earlier release did not mark the offsets that it copied.
+    assert_eq!(decide(50, 100, false), Commit(at(50)));
 }
 
 #[test]

@@ -32,7 +32,7 @@ fn bounds(end: i64) -> LogBounds {
 
 /// Returns a new leader whose log ends with `last` at offset 3, and which is about to fetch that batch again.
 fn comparing(last: &Batch) -> (MirrorPartition, StepId) {
-    let mut partition = MirrorPartition::new(None);
+    let mut partition = MirrorPartition::new(None, None);
     let leader = Some(SourceLeader {
         broker: BrokerId(1),
         epoch: LeaderEpoch(4),

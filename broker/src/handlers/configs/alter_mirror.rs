@@ -1,5 +1,6 @@
 //! Changes a mirror. The command is a tagged field of IncrementalAlterConfigs, and the response has one result for it.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use metadata::mirror::{MirrorAction, MirrorCommand, MirrorSettings};
@@ -61,6 +62,16 @@ async fn alter(ctx: &RequestContext, encoded: &[u8]) -> Result<(), (ErrorCode, S
             .await
             .map_err(|reason| (ErrorCode::INVALID_REQUEST, reason))?;
     }
+    if let MirrorAction::Recopy(partitions) = &command.action {
+        check_source_has(&ctx.node, &command.mirror, partitions)
+            .await
+            .map_err(|reason| {
+                (
+                    ErrorCode::INVALID_REQUEST,
+                    format!("nothing was deleted: {reason}"),
+                )
+            })?;
+    }
     let request = v1::AlterMirrorRequest {
         caller: Some(ctx.caller()),
         command: command.encode(),
@@ -71,6 +82,31 @@ async fn alter(ctx: &RequestContext, encoded: &[u8]) -> Result<(), (ErrorCode, S
         return Err((code_for_refusal(&refusal), refusal.message));
     }
     ctx.wait_until_visible(reply.visible_at, TIMEOUT_MS).await;
+    Ok(())
+}
+
+/// The local records may be the only ones left, so they are deleted only if the source serves the same partitions.
+async fn check_source_has(node: &Node, mirror: &str, partitions: &[(String, i32)]) -> Result<(), String> {
+    let running = node.mirrors.lock().get(mirror).cloned();
+    let running = running.ok_or_else(|| format!("mirror {mirror} is not running"))?;
+    let topics: BTreeSet<String> = partitions.iter().map(|(topic, _)| topic.clone()).collect();
+    let metadata = running.source.metadata(Some(topics.into_iter().collect())).await;
+    let metadata = metadata.map_err(|reason| format!("cannot describe the source: {reason}"))?;
+    let image = node.published.load().image.clone();
+    for (topic, index) in partitions {
+        let found = metadata
+            .partition(topic, *index)
+            .filter(|found| found.leader.is_some());
+        let found = found.ok_or_else(|| format!("the source does not serve {topic}-{index}"))?;
+        let origin = image
+            .topic_by_name(topic)
+            .and_then(|local| image.mirrors.topics.get(&local.id));
+        if origin.is_some_and(|origin| origin.source_id.is_some() && origin.source_id != found.topic_id) {
+            return Err(format!(
+                "the source has created topic {topic} again; `millrace topic delete {topic}` copies the new one"
+            ));
+        }
+    }
     Ok(())
 }
 

@@ -140,6 +140,7 @@ fn resolve(
         offset: partition.committed_offset,
         leader_epoch: Some(partition.committed_leader_epoch).filter(|epoch| 0 <= *epoch),
         metadata: partition.committed_metadata.clone().unwrap_or_default(),
+        is_mirrored: false,
     })
 }
 

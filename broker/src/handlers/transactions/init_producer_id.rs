@@ -47,7 +47,7 @@ fn idempotent(
     let id = ctx
         .node
         .producer_ids
-        .take()
+        .take(&ctx.node.published.load().image)
         .map_err(|_| ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)?;
     Ok(ProducerIdAndEpoch { id, epoch: 0 })
 }

@@ -115,6 +115,12 @@ impl LocalPartition {
     ) -> Result<LeaderEpoch, ProduceRefusal> {
         let is_duplicate = || options.origin == AppendOrigin::Client && self.log.is_duplicate(batch);
         self.replica.check_writable()?;
+        // The coordinator rejects a transactional producer that it does not know.
+        if 0 <= batch.header.producer_id && !batch.header.attributes.is_transactional() {
+            let producer = ids::ProducerId(batch.header.producer_id);
+            self.replica
+                .check_producer_origin(producer, |id| self.log.has_producer(id))?;
+        }
         self.replica
             .check_wal_backlog(shared.wal.is_backlogged(), is_duplicate)?;
         match options.leader_epoch {

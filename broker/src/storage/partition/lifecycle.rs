@@ -10,7 +10,7 @@ use broker_core::fetch::WakeReason;
 use broker_core::replica::{Replica, ReplicaAssignment};
 use ids::{DirectoryId, PartitionId};
 use metadata::image::Image;
-use partition_log::{Log, LogFault, SyncJob, SyncReceipt, TopicPartition};
+use partition_log::{Log, LogConfig, LogFault, OpenReport, SyncJob, SyncReceipt, TopicPartition};
 use tracing::{info, warn};
 
 use super::super::delayed_fetch::DelayedFetches;
@@ -18,7 +18,7 @@ use super::super::deleted_logs::RemovedLog;
 use super::super::dirs::{CheckpointOffsets, DirIndex};
 use super::super::event::LaneHandle;
 use super::super::partition_handle::{PartitionHandle, ReplicaSnapshot};
-use super::super::shared::{LaneContext, LogConfigs};
+use super::super::shared::{LaneContext, LogConfigs, PendingDeletion};
 use super::LocalPartition;
 use super::tiering::defer_leadership;
 use crate::convert;
@@ -51,10 +51,8 @@ impl LocalPartition {
             topic,
             partition: id.index.0,
         };
-        let (config, assigned) = (configs.get(shared, id), assigned_directory(&assignment));
-        let opened = shared
-            .dirs
-            .open_log(&name, id.topic, assigned, config, shared.wall());
+        let assigned = assigned_directory(&assignment);
+        let opened = open_log(shared, &name, &assignment, configs.get(shared, id));
         let (log, dir, report) =
             opened.map_err(|fault| report_open_failure(shared, id, (&name, assigned), &fault))?;
         let now = shared.now();
@@ -162,6 +160,30 @@ impl LocalPartition {
         // Also after a failed close: the recovery point says how much of the log is durable.
         self.checkpoint_offsets(shared)
     }
+}
+
+/// Opens a log, or replaces it if the metadata has the record with which an operator discarded it.
+fn open_log(
+    shared: &LaneContext,
+    name: &TopicPartition,
+    assignment: &ReplicaAssignment,
+    config: LogConfig,
+) -> Result<(Log, DirIndex, OpenReport), LogFault> {
+    let topic = assignment.partition.topic;
+    let assigned = assigned_directory(assignment);
+    let open = |config| shared.dirs.open_log(name, topic, assigned, config, shared.wall());
+    let (log, dir, report) = open(config)?;
+    if !assignment.discards_log(log.latest_epoch()) {
+        return Ok((log, dir, report));
+    }
+    let config = log.config().clone();
+    drop(log);
+    if let Some((dir, path)) = shared.dirs.delete(name, topic)? {
+        shared.dirs.sync(dir)?;
+        shared.remove_later(config.file_delete_delay, PendingDeletion::Partition(dir, path));
+        info!(partition = %name, "log deleted, because its mirror copies it again");
+    }
+    open(config)
 }
 
 fn new_handle(

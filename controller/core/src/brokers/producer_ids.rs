@@ -2,6 +2,7 @@
 
 use ids::{BrokerEpoch, BrokerId, ProducerId};
 use metadata::record::Record;
+use metadata::rollback::Counters;
 
 use crate::command::Reply;
 use crate::decision::{Decision, DecisionContext, check_broker_epoch};
@@ -38,5 +39,19 @@ pub fn allocate(
             first,
             count: BLOCK_SIZE,
         })
+    })
+}
+
+/// Returns the record that moves the allocation to IDs that no other cluster has, unless it is there already. The
+/// producers of a mirror's source may keep their IDs and write to this cluster.
+pub fn skip_to_unique_ids(context: &DecisionContext<'_>) -> Option<Record> {
+    if ProducerId::FIRST_UNIQUE <= context.image.next_producer_id {
+        return None;
+    }
+    let by_clock = Counters::default().raised(context.wall_time_ms)?.next_producer_id;
+    Some(Record::ProducerIdsAllocated {
+        broker: BrokerId(0),
+        broker_epoch: BrokerEpoch(0),
+        next: by_clock.max(ProducerId::FIRST_UNIQUE),
     })
 }

@@ -1,12 +1,13 @@
-//! Creates, reconfigures, pauses, promotes and deletes mirrors.
+//! Creates, reconfigures, pauses and deletes mirrors.
 
 use std::sync::Arc;
 
 use metadata::image::Image;
 use metadata::mirror::{Mirror, MirrorChange, MirrorCommand, MirrorSettings, MirrorState};
 use metadata::record::Record;
-use metadata::security::Permission;
+use metadata::security::{Acl, PatternType, Permission, ResourceType, WILDCARD};
 
+use crate::brokers::producer_ids::skip_to_unique_ids;
 use crate::command::{DeleteTopics, Reply, TopicRef};
 use crate::decision::{Decision, DecisionContext};
 use crate::refusal::Refusal;
@@ -45,7 +46,11 @@ pub(super) fn create(
         None if MIRRORS_MAX <= mirrors.len() => Err(Refusal::PolicyViolation(format!(
             "a cluster can have {MIRRORS_MAX} mirrors; delete one, or add the topics to an existing mirror"
         ))),
-        None => Ok(change(name, MirrorChange::Set(mirror))),
+        None => {
+            let mut decision = change(name, MirrorChange::Set(mirror));
+            decision.records.extend(skip_to_unique_ids(context));
+            Ok(decision)
+        }
     }
 }
 
@@ -71,24 +76,13 @@ pub(super) fn update(
     ))
 }
 
-/// A promotion is this one record. Each leader then aborts the mirrored transactions that are open in its log.
+/// Pauses or resumes a mirror.
 pub(super) fn set_state(name: &str, mirror: &Mirror, state: MirrorState) -> Result<Decision, Refusal> {
     if mirror.state == state {
         return Ok(Decision::new(Reply::Done));
     }
     check_not_promoted(name, mirror)?;
-    if state != MirrorState::Promoted {
-        return Ok(change(name, MirrorChange::StateSet(state)));
-    }
-    let settings = Arc::new(mirror.settings.without_secrets());
-    Ok(change(
-        name,
-        MirrorChange::Set(Mirror {
-            settings,
-            state,
-            ..mirror.clone()
-        }),
-    ))
+    Ok(change(name, MirrorChange::StateSet(state)))
 }
 
 pub(super) fn delete(
@@ -104,12 +98,11 @@ pub(super) fn delete(
     let topics: Vec<TopicRef> = owned.map(TopicRef::Id).collect();
     let mut decision = change(name, MirrorChange::Deleted);
     if mirrors.by_name[name].state != MirrorState::Promoted {
-        // A later mirror would take these for an operator's, and keep them after the source has revoked them. A denial
-        // stays, because it may also protect local topics and groups.
-        let granted = mirrors
+        // A later mirror would take these for an operator's, and keep them after the source has revoked them.
+        let copied = mirrors
             .acls_of(name)
-            .filter(|acl| acl.permission == Permission::Allow && context.image.security.acls.contains(acl));
-        decision.records.extend(granted.cloned().map(Record::AclRemoved));
+            .filter(|acl| context.image.security.acls.contains(acl) && !may_protect_others(acl));
+        decision.records.extend(copied.cloned().map(Record::AclRemoved));
     }
     if topics.is_empty() {
         return Ok(decision);
@@ -137,6 +130,14 @@ pub(super) fn delete(
     }
     decision.records.extend(deletion.records);
     Ok(decision)
+}
+
+/// Returns true for a denial that is not limited to one topic of the mirror.
+fn may_protect_others(acl: &Acl) -> bool {
+    let names_one_topic = acl.resource_type == ResourceType::Topic
+        && acl.pattern_type == PatternType::Literal
+        && acl.name != WILDCARD;
+    acl.permission != Permission::Allow && !names_one_topic
 }
 
 /// Returns the records that pause every running mirror. The lost metadata of a rollback may have promoted it, and its topics

@@ -1,6 +1,7 @@
 //! Applies what brokers have found at the source of a mirror: its topics, configs and ACLs, and partitions that must stop.
 
-use ids::{LeaderEpoch, PartitionId};
+use ids::{LeaderEpoch, Offset, PartitionId};
+use metadata::feature::RequiredLevel;
 use metadata::image::{Image, Topic};
 use metadata::mirror::{MirrorChange, MirrorState, SourceChanges, SourceTopic, StopCause};
 use metadata::record::{ConfigResource, Record};
@@ -52,27 +53,50 @@ pub(super) fn apply(
     Ok(decision.with_reason(format!("mirror {name} follows its source")))
 }
 
-/// Stops partitions. A deposed leader is ignored, because the records that it compared may never have been committed.
+/// Stops partitions.
 pub(super) fn stop(
     image: &Image,
     name: &str,
     partitions: &[(PartitionId, LeaderEpoch, StopCause)],
 ) -> Decision {
-    let is_current = |id: PartitionId, epoch: LeaderEpoch| {
-        image
-            .mirrors
-            .owner_of(id.topic)
-            .is_some_and(|(owner, _)| owner == name)
-            && image.partition(id).is_some_and(|it| it.leader_epoch == epoch)
-            && !image.mirrors.stopped.contains_key(&id)
-    };
-    let current = partitions.iter().filter(|(id, epoch, _)| is_current(*id, *epoch));
-    Decision {
-        records: current
-            .map(|(id, _, cause)| record(name, MirrorChange::PartitionStopped(*id, *cause)))
-            .collect(),
-        ..Decision::new(Reply::Done)
+    let mut decision = Decision::new(Reply::Done);
+    for (id, epoch, cause) in partitions {
+        if is_current_leader(image, name, *id, *epoch) && !image.mirrors.stopped.contains_key(id) {
+            decision
+                .records
+                .push(record(name, MirrorChange::PartitionStopped(*id, *cause)));
+        }
     }
+    decision
+}
+
+/// Records that partitions may have missed tombstones.
+pub(super) fn mark_stale(
+    image: &Image,
+    name: &str,
+    partitions: &[(PartitionId, LeaderEpoch, Offset)],
+) -> Decision {
+    let mut decision = Decision::new(Reply::Done);
+    for (id, epoch, from) in partitions {
+        if is_current_leader(image, name, *id, *epoch) && !image.mirrors.stale.contains_key(id) {
+            decision
+                .records
+                .push(record(name, MirrorChange::PartitionStale(*id, *from)));
+        }
+    }
+    decision
+}
+
+/// A deposed leader is ignored, because the records that it compared may never have been committed.
+fn is_current_leader(image: &Image, name: &str, id: PartitionId, epoch: LeaderEpoch) -> bool {
+    let is_owner = image
+        .mirrors
+        .owner_of(id.topic)
+        .is_some_and(|(owner, _)| owner == name);
+    is_owner
+        && image
+            .partition(id)
+            .is_some_and(|state| state.leader_epoch == epoch)
 }
 
 /// A mirror removes only the ACLs that it has added, and never takes over one that an operator has created.
@@ -143,6 +167,9 @@ impl Follower<'_> {
         else {
             unreachable!("brokers have no mutation quota");
         };
+        let created_ms = RequiredLevel::FOR_MIRROR_HISTORY
+            .is_met(self.context.image)
+            .then_some(self.context.wall_time_ms);
         for created in results {
             let source_id = new.iter().find(|it| it.name == created.name).and_then(|it| it.id);
             match created.result {
@@ -151,6 +178,7 @@ impl Follower<'_> {
                     MirrorChange::TopicAdded {
                         topic: it.topic,
                         source_id,
+                        created_ms,
                     },
                 )),
                 Err(refusal) => self.failures.push((created.name, refusal)),

@@ -1,10 +1,12 @@
-//! Decides the commands for mirrors: an operator's in `admin`, and those of brokers in `follow`.
+//! Decides the commands for mirrors: an operator's in `admin`, `promote` and `recopy`, and those of brokers in `follow`.
 
 mod admin;
 mod follow;
+mod promote;
+mod recopy;
 
 use metadata::feature::RequiredLevel;
-use metadata::mirror::{MirrorAction, MirrorCommand};
+use metadata::mirror::{MirrorAction, MirrorCommand, MirrorState, Promotion};
 use metadata::security::Operation;
 
 use crate::decision::{Decision, DecisionContext};
@@ -42,6 +44,15 @@ pub fn alter(
     }
     match &command.action {
         MirrorAction::Update(settings) => admin::update(context, name, mirror, settings),
+        MirrorAction::SetState(MirrorState::Promoted) => {
+            let promotion = Promotion {
+                is_forced: true,
+                ..Promotion::default()
+            };
+            promote::promote(context, name, mirror, &promotion)
+        }
+        MirrorAction::Promote(promotion) => promote::promote(context, name, mirror, promotion),
+        MirrorAction::Recopy(partitions) => recopy::recopy(context, name, mirror, partitions),
         MirrorAction::SetState(state) => admin::set_state(name, mirror, *state),
         MirrorAction::Delete { deletes_topics } => admin::delete(context, name, *deletes_topics),
         MirrorAction::Follow(changes) if context.requester.is_none() => {
@@ -49,6 +60,9 @@ pub fn alter(
         }
         MirrorAction::Stop(partitions) if context.requester.is_none() => {
             Ok(follow::stop(context.image, name, partitions))
+        }
+        MirrorAction::MarkStale(partitions) if context.requester.is_none() => {
+            Ok(follow::mark_stale(context.image, name, partitions))
         }
         _ => Err(Refusal::InvalidRequest(
             "only brokers may report the state of a source".to_owned(),

@@ -6,7 +6,8 @@ use ids::{LeaderEpoch, TopicId, Uuid};
 use metadata::config::Secret;
 use metadata::image::Image;
 use metadata::mirror::{
-    MirrorAction, MirrorCommand, MirrorSettings, MirrorState, SourceChanges, SourceTopic, StopCause,
+    MirrorAction, MirrorCommand, MirrorSettings, MirrorState, Promotion, SourceChanges, SourceTopic,
+    StopCause,
 };
 use metadata::snapshot::{SnapshotHeader, snapshot_records};
 
@@ -135,7 +136,7 @@ fn a_promotion_drops_the_secrets_and_a_mirror_blocks_even_an_unsafe_downgrade() 
     };
     assert!(has_password(&cluster) && !format!("{:?}", cluster.image()).contains("horse"));
     assert!(format!("{:?}", downgrade(&mut cluster)).contains("mirror"));
-    assert_eq!(cluster.image().features["millrace.version"], 8);
+    assert_eq!(cluster.image().features["millrace.version"], 9);
 
     alter(&mut cluster, MirrorAction::SetState(MirrorState::Promoted)).unwrap();
 
@@ -156,4 +157,36 @@ fn a_promotion_drops_the_secrets_and_a_mirror_blocks_even_an_unsafe_downgrade() 
         ),
         (4, 1)
     );
+}
+
+#[test]
+fn a_stale_partition_blocks_a_promotion_without_force_until_it_is_copied_again() {
+    let mut cluster = cluster();
+    let id = first_partition(cluster.image(), "orders");
+    let epoch = state(&cluster, "orders").leader_epoch;
+    let mark = MirrorAction::MarkStale(vec![(id, epoch, ids::Offset(5))]);
+    let promote = |offset| {
+        let offsets = [("orders".to_owned(), vec![Some(ids::Offset(offset))])].into();
+        MirrorAction::Promote(Promotion {
+            is_forced: false,
+            offsets,
+        })
+    };
+
+    alter(&mut cluster, mark.clone()).unwrap();
+    alter(&mut cluster, promote(7)).unwrap_err();
+    alter(&mut cluster, MirrorAction::Recopy(vec![("orders".to_owned(), 1)])).unwrap_err();
+    alter(&mut cluster, MirrorAction::Recopy(vec![("orders".to_owned(), 0)])).unwrap();
+    // The leader of the deleted log repeats its request.
+    alter(&mut cluster, mark).unwrap();
+    alter(&mut cluster, promote(8)).unwrap();
+    alter(&mut cluster, promote(9)).unwrap();
+
+    let mirrors = &cluster.image().mirrors;
+    assert_eq!(
+        mirrors.recopies[&id].leader_epoch,
+        state(&cluster, "orders").leader_epoch
+    );
+    assert!(epoch < mirrors.recopies[&id].leader_epoch);
+    assert_eq!(mirrors.promotions["m"][&id.topic], [Some(ids::Offset(8))]);
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cli_io::error::CliError;
-use metadata::mirror::{Mirror, MirrorAction, MirrorCommand, MirrorState};
+use metadata::mirror::{Mirror, MirrorAction, MirrorCommand, MirrorState, StopCause};
 use millrace_proto::v1::{MirrorPartitionReport, MirrorReport};
 use serde::Serialize;
 use wire::messages::{DescribeQuorumRequest, IncrementalAlterConfigsRequest};
@@ -49,7 +49,10 @@ pub struct MirrorView {
 pub struct MirroredPartition {
     pub topic: String,
     pub partition: i32,
+    pub log_start: Option<i64>,
     pub high_watermark: Option<i64>,
+    /// The high watermark at the promotion.
+    pub promoted_at: Option<i64>,
     pub source_start: Option<i64>,
     /// The source's high watermark.
     pub source_end: Option<i64>,
@@ -59,26 +62,36 @@ pub struct MirroredPartition {
     pub problem: Option<String>,
     /// The problem is permanent.
     pub stopped: bool,
+    /// The partition may have missed a tombstone at or after this offset.
+    pub stale_from: Option<i64>,
     pub writable: bool,
     pub open_transaction: bool,
 }
 
 impl MirroredPartition {
-    fn from_report(it: MirrorPartitionReport) -> Self {
+    fn from_report(report: MirrorPartitionReport) -> Self {
         Self {
-            topic: it.topic,
-            partition: it.partition,
-            high_watermark: Some(it.high_watermark),
-            source_start: it.source_end.map(|_| it.source_start),
-            source_end: it.source_end,
+            topic: report.topic,
+            partition: report.partition,
+            log_start: Some(report.log_start),
+            high_watermark: Some(report.high_watermark),
+            promoted_at: None,
+            source_start: report.source_end.map(|_| report.source_start),
+            source_end: report.source_end,
             // A partition that has not compared its log with the source's may have other records.
-            lag_records: it.lag.filter(|lag| it.is_verified || 0 < *lag),
-            lag_ms: it.lag_ms,
-            problem: it.problem,
-            stopped: it.is_stopped,
-            writable: it.is_writable,
-            open_transaction: it.has_open_transaction,
+            lag_records: report.lag.filter(|lag| report.is_verified || 0 < *lag),
+            lag_ms: report.lag_ms,
+            problem: report.problem,
+            stopped: report.is_stopped,
+            stale_from: report.stale_from,
+            writable: report.is_writable,
+            open_transaction: report.has_open_transaction,
         }
+    }
+
+    /// Returns true if only a new copy can make the partition equal to the source's.
+    pub fn needs_recopy(&self) -> bool {
+        self.stopped || self.stale_from.is_some()
     }
 
     /// Returns `TOPIC-PARTITION`.
@@ -141,37 +154,41 @@ impl MirrorView {
     /// Returns the problems of the partitions. Those with the same cause share a line.
     pub fn partition_problems(&self) -> Vec<String> {
         let mut by_cause: BTreeMap<(&String, bool), Vec<&MirroredPartition>> = BTreeMap::new();
-        for (problem, it) in self
-            .partitions
-            .iter()
-            .filter_map(|it| Some((it.problem.as_ref()?, it)))
-        {
-            by_cause.entry((problem, it.stopped)).or_default().push(it);
-        }
-        let describe = |((cause, is_stopped), all): ((&String, bool), Vec<&MirroredPartition>)| {
-            let more = if all.len() == 1 {
-                String::new()
-            } else {
-                format!(" and {} more", all.len() - 1)
-            };
-            match is_stopped {
-                true => format!(
-                    "{}{more} stopped: {cause}; {}",
-                    all[0].name(),
-                    next_step_after_stop(&self.name, &all[0].topic)
-                ),
-                false => format!("{}{more}: {cause}", all[0].name()),
+        for partition in &self.partitions {
+            if let Some(problem) = &partition.problem {
+                by_cause
+                    .entry((problem, partition.stopped))
+                    .or_default()
+                    .push(partition);
             }
-        };
-        by_cause.into_iter().map(describe).collect()
+        }
+        let mut lines = Vec::new();
+        for ((cause, is_stopped), all) in by_cause {
+            let mut line = all[0].name();
+            if 1 < all.len() {
+                line += &format!(" and {} more", all.len() - 1);
+            }
+            if is_stopped {
+                line += " stopped";
+            }
+            line += &format!(": {cause}");
+            if all[0].needs_recopy() {
+                line += &format!("; {}", advise_recopy(&self.name, &all[0].topic, cause));
+            }
+            lines.push(line);
+        }
+        lines
     }
 }
 
-/// Returns the remedy for a stopped partition.
-pub fn next_step_after_stop(mirror: &str, topic: &str) -> String {
-    format!(
-        "`millrace topic delete {topic}` copies it again, and `millrace mirror promote {mirror} --force` keeps its records"
-    )
+/// Returns the remedy for a stopped or stale partition.
+pub fn advise_recopy(mirror: &str, topic: &str, cause: &str) -> String {
+    let copy = if cause == StopCause::Recreated.to_string() {
+        format!("millrace topic delete {topic}")
+    } else {
+        format!("millrace mirror recopy {mirror}")
+    };
+    format!("`{copy}` copies it again, and `millrace mirror promote {mirror} --force` keeps its records")
 }
 
 /// Returns the problems in one broker's report that need an operator.
@@ -186,16 +203,17 @@ pub fn problems_in(report: &MirrorReport) -> impl Iterator<Item = MirrorProblem>
     let partitions = report
         .partitions
         .iter()
-        .filter(|it| it.needs_operator)
-        .filter_map(move |it| {
-            let next = if it.is_stopped {
-                next_step_after_stop(&report.name, &it.topic)
+        .filter(|partition| partition.needs_operator)
+        .filter_map(move |partition| {
+            let cause = partition.problem.as_ref()?;
+            let next = if partition.is_stopped || partition.stale_from.is_some() {
+                advise_recopy(&report.name, &partition.topic, cause)
             } else {
                 status()
             };
             Some(problem(
-                Some((it.topic.clone(), it.partition)),
-                it.problem.as_ref()?,
+                Some((partition.topic.clone(), partition.partition)),
+                cause,
                 next,
             ))
         });
@@ -323,7 +341,12 @@ fn merge(
         mirror,
     };
     let mut partitions = BTreeMap::new();
-    for topic in reports.iter().flat_map(|it| &it.topics) {
+    let mut promotion_offsets = BTreeMap::new();
+    for topic in reports.iter().flat_map(|report| &report.topics) {
+        let known = (0..)
+            .zip(&topic.promotion_offsets)
+            .filter(|(_, offset)| 0 <= **offset);
+        promotion_offsets.extend(known.map(|(index, offset)| ((topic.name.clone(), index), *offset)));
         let indexes = 0..i32::try_from(topic.partitions).unwrap_or(0);
         partitions.extend(indexes.map(|index| ((topic.name.clone(), index), None)));
     }
@@ -352,6 +375,9 @@ fn merge(
         .into_iter()
         .map(|(key, report)| report.map_or_else(|| unreported(key), MirroredPartition::from_report));
     view.partitions = merged.collect();
+    for partition in &mut view.partitions {
+        partition.promoted_at = promotion_offsets.remove(&(partition.topic.clone(), partition.partition));
+    }
     for list in [
         &mut view.problems,
         &mut view.active_source_groups,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ids::{Offset, PartitionId, TopicId};
+use ids::{LeaderEpoch, Offset, PartitionId, TopicId};
 use prost::{Message, Oneof};
 
 use super::encoded::RecordType;
@@ -13,7 +13,7 @@ use super::fields::FieldReader;
 use super::messages;
 use super::security::{decode_acl, encode_acl};
 use crate::config::Secret;
-use crate::mirror::{Mirror, MirrorChange, MirrorSettings, MirrorState, StopCause};
+use crate::mirror::{Mirror, MirrorChange, MirrorSettings, MirrorState, PromotionOffsets, Recopy, StopCause};
 use crate::record::Record;
 
 pub(super) const FIELDS: FieldReader = FieldReader {
@@ -27,7 +27,7 @@ const STATES: [MirrorState; 3] = [MirrorState::Running, MirrorState::Paused, Mir
 pub(super) struct MirrorChanged {
     #[prost(string, tag = "1")]
     mirror: String,
-    #[prost(oneof = "Change", tags = "2, 3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "Change", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
     change: Option<Change>,
 }
 
@@ -47,6 +47,49 @@ enum Change {
     AclAdded(messages::Acl),
     #[prost(message, tag = "8")]
     AclRemoved(messages::Acl),
+    #[prost(message, tag = "9")]
+    PartitionStale(Stale),
+    #[prost(message, tag = "10")]
+    PartitionRecopied(StoredRecopy),
+    #[prost(message, tag = "11")]
+    PromotionRecorded(StoredPromotion),
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Stale {
+    #[prost(bytes = "bytes", tag = "1")]
+    topic: Bytes,
+    #[prost(int32, tag = "2")]
+    index: i32,
+    #[prost(int64, tag = "3")]
+    from: i64,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct StoredRecopy {
+    #[prost(bytes = "bytes", tag = "1")]
+    topic: Bytes,
+    #[prost(int32, tag = "2")]
+    index: i32,
+    #[prost(int32, tag = "3")]
+    leader_epoch: i32,
+    #[prost(int64, tag = "4")]
+    started_ms: i64,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct StoredPromotion {
+    #[prost(message, repeated, tag = "1")]
+    topics: Vec<PromotedTopic>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct PromotedTopic {
+    #[prost(bytes = "bytes", tag = "1")]
+    topic: Bytes,
+    /// A negative offset is unknown.
+    #[prost(sint64, repeated, tag = "2")]
+    offsets: Vec<i64>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -87,6 +130,8 @@ struct Topic {
     topic: Bytes,
     #[prost(bytes = "bytes", optional, tag = "2")]
     source_id: Option<Bytes>,
+    #[prost(int64, optional, tag = "3")]
+    created_ms: Option<i64>,
 }
 
 /// Without either offset, the topic was recreated.
@@ -107,11 +152,24 @@ pub(super) fn encode_change(mirror: &str, change: &MirrorChange) -> MirrorChange
         MirrorChange::Set(mirror) => Change::Set(encode_mirror(mirror)),
         MirrorChange::StateSet(state) => Change::StateSet(encode_state(*state)),
         MirrorChange::Deleted => Change::Deleted(true),
-        MirrorChange::TopicAdded { topic, source_id } => Change::TopicAdded(Topic {
+        MirrorChange::TopicAdded {
+            topic,
+            source_id,
+            created_ms,
+        } => Change::TopicAdded(Topic {
             topic: encode_topic_id(*topic),
             source_id: source_id.map(encode_topic_id),
+            created_ms: *created_ms,
         }),
         MirrorChange::PartitionStopped(id, cause) => Change::PartitionStopped(encode_stop(*id, *cause)),
+        MirrorChange::PartitionStale(id, from) => Change::PartitionStale(encode_stale(*id, *from)),
+        MirrorChange::PartitionRecopied(id, recopy) => Change::PartitionRecopied(StoredRecopy {
+            topic: encode_topic_id(id.topic),
+            index: id.index.0,
+            leader_epoch: recopy.leader_epoch.0,
+            started_ms: recopy.started_ms,
+        }),
+        MirrorChange::PromotionRecorded(offsets) => Change::PromotionRecorded(encode_promotion(offsets)),
         MirrorChange::AclAdded(acl) => Change::AclAdded(encode_acl(acl)),
         MirrorChange::AclRemoved(acl) => Change::AclRemoved(encode_acl(acl)),
     };
@@ -126,10 +184,25 @@ pub(super) fn decode_change(stored: MirrorChanged) -> Result<Record, DecodeError
         Change::Set(mirror) => MirrorChange::Set(decode_mirror(mirror)?),
         Change::StateSet(state) => MirrorChange::StateSet(decode_state(state)?),
         Change::Deleted(_) => MirrorChange::Deleted,
-        Change::TopicAdded(it) => MirrorChange::TopicAdded {
-            topic: FIELDS.topic(&it.topic)?,
-            source_id: it.source_id.map(|id| FIELDS.topic(&id)).transpose()?,
+        Change::TopicAdded(added) => MirrorChange::TopicAdded {
+            topic: FIELDS.topic(&added.topic)?,
+            source_id: added.source_id.map(|id| FIELDS.topic(&id)).transpose()?,
+            created_ms: added.created_ms,
         },
+        Change::PartitionStale(stale) => {
+            let (id, from) = decode_stale(&stale)?;
+            MirrorChange::PartitionStale(id, from)
+        }
+        Change::PartitionRecopied(stored) => {
+            let recopy = Recopy {
+                leader_epoch: LeaderEpoch(stored.leader_epoch),
+                started_ms: stored.started_ms,
+            };
+            MirrorChange::PartitionRecopied(FIELDS.partition(&stored.topic, stored.index)?, recopy)
+        }
+        Change::PromotionRecorded(stored) => {
+            MirrorChange::PromotionRecorded(Arc::new(decode_promotion(&stored)?))
+        }
         Change::PartitionStopped(stop) => {
             let (id, cause) = decode_stop(&stop)?;
             MirrorChange::PartitionStopped(id, cause)
@@ -254,4 +327,46 @@ pub(super) fn decode_stop(stop: &Stop) -> Result<(PartitionId, StopCause), Decod
         (None, None) => StopCause::Recreated,
     };
     Ok((FIELDS.partition(&stop.topic, stop.index)?, cause))
+}
+
+pub(super) fn encode_stale(id: PartitionId, from: Offset) -> Stale {
+    Stale {
+        topic: encode_topic_id(id.topic),
+        index: id.index.0,
+        from: from.0,
+    }
+}
+
+pub(super) fn decode_stale(stale: &Stale) -> Result<(PartitionId, Offset), DecodeError> {
+    Ok((FIELDS.partition(&stale.topic, stale.index)?, Offset(stale.from)))
+}
+
+fn encode_promotion(offsets: &PromotionOffsets) -> StoredPromotion {
+    let topics = offsets.iter().map(|(topic, offsets)| PromotedTopic {
+        topic: encode_topic_id(*topic),
+        offsets: encode_offsets(offsets),
+    });
+    StoredPromotion {
+        topics: topics.collect(),
+    }
+}
+
+fn decode_promotion(stored: &StoredPromotion) -> Result<PromotionOffsets, DecodeError> {
+    let decode =
+        |promoted: &PromotedTopic| Ok((FIELDS.topic(&promoted.topic)?, decode_offsets(&promoted.offsets)));
+    stored.topics.iter().map(decode).collect()
+}
+
+pub(super) fn encode_offsets(offsets: &[Option<Offset>]) -> Vec<i64> {
+    offsets
+        .iter()
+        .map(|offset| offset.map_or(-1, |known| known.0))
+        .collect()
+}
+
+pub(super) fn decode_offsets(numbers: &[i64]) -> Vec<Option<Offset>> {
+    numbers
+        .iter()
+        .map(|number| (0 <= *number).then_some(Offset(*number)))
+        .collect()
 }

@@ -7,11 +7,11 @@ use prost::{Message, Oneof};
 use super::error::{DecodeError, check_size, malformed};
 use super::messages;
 use super::mirror::{
-    FIELDS, Settings, Stop, decode_settings, decode_state, decode_stop, encode_settings, encode_state,
-    encode_stop, encode_topic_id,
+    FIELDS, Settings, Stale, Stop, decode_offsets, decode_settings, decode_stale, decode_state, decode_stop,
+    encode_offsets, encode_settings, encode_stale, encode_state, encode_stop, encode_topic_id,
 };
 use super::security::{decode_acl, encode_acl};
-use crate::mirror::{MirrorAction, MirrorCommand, SourceChanges, SourceTopic};
+use crate::mirror::{MirrorAction, MirrorCommand, MirrorState, Promotion, SourceChanges, SourceTopic};
 
 #[derive(Clone, PartialEq, Message)]
 struct Command {
@@ -19,8 +19,11 @@ struct Command {
     mirror: String,
     #[prost(string, tag = "2")]
     source_cluster_id: String,
-    #[prost(oneof = "Action", tags = "3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "Action", tags = "3, 4, 5, 6, 7, 8, 10, 11")]
     action: Option<Action>,
+    /// It accompanies `SetState`, so that an older release still promotes the mirror.
+    #[prost(message, optional, tag = "9")]
+    promotion: Option<PromotionDetails>,
 }
 
 #[derive(Clone, PartialEq, Oneof)]
@@ -38,6 +41,54 @@ enum Action {
     Follow(Changes),
     #[prost(message, tag = "8")]
     Stop(Stops),
+    #[prost(message, tag = "10")]
+    MarkStale(StaleMarks),
+    #[prost(message, tag = "11")]
+    Recopy(NamedPartitions),
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct PromotionDetails {
+    #[prost(bool, tag = "1")]
+    is_forced: bool,
+    #[prost(message, repeated, tag = "2")]
+    topics: Vec<TopicOffsets>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct TopicOffsets {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(sint64, repeated, tag = "2")]
+    offsets: Vec<i64>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct StaleMarks {
+    #[prost(message, repeated, tag = "1")]
+    partitions: Vec<StaleMark>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct StaleMark {
+    #[prost(message, required, tag = "1")]
+    stale: Stale,
+    #[prost(int32, tag = "2")]
+    leader_epoch: i32,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct NamedPartitions {
+    #[prost(message, repeated, tag = "1")]
+    partitions: Vec<NamedPartition>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct NamedPartition {
+    #[prost(string, tag = "1")]
+    topic: String,
+    #[prost(int32, tag = "2")]
+    index: i32,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -90,7 +141,30 @@ impl MirrorCommand {
     /// Encodes the command.
     #[must_use]
     pub fn encode(&self) -> Bytes {
+        let mut promotion = None;
         let action = match &self.action {
+            MirrorAction::Promote(details) => {
+                promotion = Some(encode_promotion(details));
+                Action::SetState(encode_state(MirrorState::Promoted))
+            }
+            MirrorAction::Recopy(named) => {
+                let partitions = named
+                    .iter()
+                    .cloned()
+                    .map(|(topic, index)| NamedPartition { topic, index });
+                Action::Recopy(NamedPartitions {
+                    partitions: partitions.collect(),
+                })
+            }
+            MirrorAction::MarkStale(marks) => {
+                let partitions = marks.iter().map(|(id, epoch, from)| StaleMark {
+                    stale: encode_stale(*id, *from),
+                    leader_epoch: epoch.0,
+                });
+                Action::MarkStale(StaleMarks {
+                    partitions: partitions.collect(),
+                })
+            }
             MirrorAction::Create(settings) => Action::Create(encode_settings(settings)),
             MirrorAction::Update(settings) => Action::Update(encode_settings(settings)),
             MirrorAction::SetState(state) => Action::SetState(encode_state(*state)),
@@ -110,6 +184,7 @@ impl MirrorCommand {
             mirror: self.mirror.clone(),
             source_cluster_id: self.source_cluster_id.clone(),
             action: Some(action),
+            promotion,
         };
         command.encode_to_vec().into()
     }
@@ -124,7 +199,20 @@ impl MirrorCommand {
         let action = match command.action.ok_or(FIELDS.invalid("action"))? {
             Action::Create(settings) => MirrorAction::Create(decode_settings(settings)),
             Action::Update(settings) => MirrorAction::Update(decode_settings(settings)),
-            Action::SetState(state) => MirrorAction::SetState(decode_state(state)?),
+            Action::SetState(state) => match (decode_state(state)?, command.promotion) {
+                (MirrorState::Promoted, Some(details)) => MirrorAction::Promote(decode_promotion(details)),
+                (state, _) => MirrorAction::SetState(state),
+            },
+            Action::Recopy(named) => {
+                let partitions = named.partitions.into_iter();
+                MirrorAction::Recopy(partitions.map(|named| (named.topic, named.index)).collect())
+            }
+            Action::MarkStale(marks) => {
+                let decode = |mark: &StaleMark| {
+                    decode_stale(&mark.stale).map(|(id, from)| (id, LeaderEpoch(mark.leader_epoch), from))
+                };
+                MirrorAction::MarkStale(marks.partitions.iter().map(decode).collect::<Result<_, _>>()?)
+            }
             Action::Delete(deletes_topics) => MirrorAction::Delete { deletes_topics },
             Action::Follow(changes) => MirrorAction::Follow(decode_changes(changes)?),
             Action::Stop(stops) => {
@@ -139,6 +227,27 @@ impl MirrorCommand {
             source_cluster_id: command.source_cluster_id,
             action,
         })
+    }
+}
+
+fn encode_promotion(promotion: &Promotion) -> PromotionDetails {
+    let topics = promotion.offsets.iter().map(|(name, offsets)| TopicOffsets {
+        name: name.clone(),
+        offsets: encode_offsets(offsets),
+    });
+    PromotionDetails {
+        is_forced: promotion.is_forced,
+        topics: topics.collect(),
+    }
+}
+
+fn decode_promotion(details: PromotionDetails) -> Promotion {
+    let topics = details.topics.into_iter();
+    Promotion {
+        is_forced: details.is_forced,
+        offsets: topics
+            .map(|topic| (topic.name, decode_offsets(&topic.offsets)))
+            .collect(),
     }
 }
 
@@ -193,7 +302,7 @@ mod tests {
     use ids::{Offset, PartitionId, PartitionIndex, TopicId, Uuid};
 
     use super::*;
-    use crate::mirror::{MirrorSettings, MirrorState, StopCause};
+    use crate::mirror::{MirrorSettings, StopCause};
 
     fn commands() -> Vec<MirrorCommand> {
         let topic = TopicId(Uuid(77));
@@ -222,6 +331,12 @@ mod tests {
                 deletes_topics: false,
             },
             MirrorAction::Follow(changes),
+            MirrorAction::Promote(Promotion {
+                is_forced: true,
+                offsets: [("orders".to_owned(), vec![Some(Offset(0)), None])].into(),
+            }),
+            MirrorAction::Recopy(vec![("orders".to_owned(), 2)]),
+            MirrorAction::MarkStale(vec![(partition, LeaderEpoch(3), Offset(9))]),
             MirrorAction::Stop(vec![(
                 partition,
                 LeaderEpoch(3),
@@ -245,7 +360,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn a_damaged_command_is_rejected_or_decodes_to_a_valid_one(which in 0_usize..6, at in 0_usize..64, flip in 1_u8..=255) {
+        fn a_damaged_command_is_rejected_or_decodes_to_a_valid_one(which in 0_usize..9, at in 0_usize..64, flip in 1_u8..=255) {
             let mut bytes = commands()[which].encode().to_vec();
             let at = at % bytes.len();
             bytes[at] ^= flip;

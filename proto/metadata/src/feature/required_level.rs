@@ -5,6 +5,7 @@ use ids::PartitionId;
 
 use super::levels::{METADATA_VERSION, MILLRACE_VERSION, TRANSACTION_VERSION};
 use crate::image::Image;
+use crate::mirror::MirrorChange;
 use crate::record::Record;
 use crate::remote::RemoteLog;
 use crate::security::{HostKind, SecurityImage};
@@ -45,12 +46,17 @@ const MIRRORS: RequiredLevel = required_level("mirrors", MILLRACE_VERSION, 7);
 const LAST_KNOWN_ELR: RequiredLevel = required_level("last known ELRs", MILLRACE_VERSION, 8);
 const KEPT_PRODUCERS: RequiredLevel =
     required_level("producers of empty diskless partitions", MILLRACE_VERSION, 8);
+const MIRROR_HISTORY: RequiredLevel = required_level(
+    "promotion offsets, stale partitions and recopied partitions of mirrors",
+    MILLRACE_VERSION,
+    9,
+);
 const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
 const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
     /// All requirements.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         ACLS,
         QUOTAS,
         CREDENTIALS,
@@ -63,6 +69,7 @@ impl RequiredLevel {
         MIRRORS,
         LAST_KNOWN_ELR,
         KEPT_PRODUCERS,
+        MIRROR_HISTORY,
         CORDONS,
         CIDR_ACLS,
     ];
@@ -81,6 +88,8 @@ impl RequiredLevel {
     pub const FOR_DISKLESS: Self = DISKLESS;
     /// The requirement of mirrors.
     pub const FOR_MIRRORS: Self = MIRRORS;
+    /// The requirement of the promotion offsets of a mirror, and of its stale and recopied partitions.
+    pub const FOR_MIRROR_HISTORY: Self = MIRROR_HISTORY;
     /// The requirement of [`crate::image::Partition::last_known_elr`].
     pub const FOR_LAST_KNOWN_ELR: Self = LAST_KNOWN_ELR;
     /// The requirement of a pointer that keeps its manifest although the remote log has no records.
@@ -109,6 +118,12 @@ impl RequiredLevel {
             Record::RemoteLogsChanged(logs) if any_keeps_only_producers(logs) => &[TIERING, KEPT_PRODUCERS],
             Record::RemoteLogsChanged(_) | Record::ObjectStoreSet(_) => &[TIERING],
             Record::WalChanged(_) => &[DISKLESS],
+            Record::MirrorChanged(
+                _,
+                MirrorChange::PartitionStale(..)
+                | MirrorChange::PartitionRecopied(..)
+                | MirrorChange::PromotionRecorded(_),
+            ) => &[MIRROR_HISTORY],
             Record::MirrorChanged(..) => &[MIRRORS],
             Record::NoOp
             | Record::TermsListed(_)

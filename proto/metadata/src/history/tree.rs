@@ -286,13 +286,17 @@ impl<'a> LeafCollector<'a> {
         for (id, origin) in &image.mirrors.topics {
             self.put(topic_path(id).join("mirror"), &origin.mirror);
         }
+        let partition_path = |id: &PartitionId| topic_path(&id.topic).join("partitions").join(id.index);
         for (id, cause) in &image.mirrors.stopped {
+            self.put(partition_path(id).join("mirror-stopped"), cause);
+        }
+        for (id, from) in &image.mirrors.stale {
+            self.put(partition_path(id).join("mirror-stale-from"), from);
+        }
+        for (id, recopy) in &image.mirrors.recopies {
             self.put(
-                topic_path(&id.topic)
-                    .join("partitions")
-                    .join(id.index)
-                    .join("mirror-stopped"),
-                cause,
+                partition_path(id).join("mirror-recopied-in-epoch"),
+                recopy.leader_epoch,
             );
         }
     }

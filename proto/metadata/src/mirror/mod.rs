@@ -6,6 +6,10 @@ mod command;
 mod settings;
 mod state;
 
-pub use command::{MirrorAction, MirrorCommand, SourceChanges, SourceTopic};
+pub use command::{
+    MirrorAction, MirrorCommand, Promotion, RECOPY_PARTITIONS_MAX, SourceChanges, SourceTopic,
+};
 pub use settings::{MirrorSettings, Selection};
-pub use state::{Mirror, MirrorChange, MirrorImage, MirrorState, MirrorTopic, StopCause};
+pub use state::{
+    Mirror, MirrorChange, MirrorImage, MirrorState, MirrorTopic, PromotionOffsets, Recopy, StopCause,
+};

@@ -5,12 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use regex::Regex;
 
 use crate::secret::Secret;
+use crate::tiering::INTERNAL_TOPICS;
 
 const BOOTSTRAP: &str = "bootstrap.servers";
 /// The client keys that anyone who may describe the cluster can see.
 const PUBLIC_CLIENT_KEYS: [&str; 3] = [BOOTSTRAP, "security.protocol", "sasl.mechanism"];
-/// The topics of coordinators. Their records refer to the source's partitions, producer IDs and leader epochs.
-const INTERNAL_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
 
 /// What an operator configures.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,6 +38,18 @@ impl MirrorSettings {
         self.client.get(BOOTSTRAP).map_or("", Secret::reveal)
     }
 
+    /// Returns the source's `security.protocol` in upper case, or `None` for PLAINTEXT.
+    #[must_use]
+    pub fn security_protocol(&self) -> Option<String> {
+        let protocol = self
+            .client
+            .get("security.protocol")?
+            .reveal()
+            .trim()
+            .to_ascii_uppercase();
+        (protocol != "PLAINTEXT").then_some(protocol)
+    }
+
     /// Returns true if the value of this client key may be shown.
     #[must_use]
     pub fn is_public_client_key(key: &str) -> bool {
@@ -61,6 +72,7 @@ impl MirrorSettings {
         if self.topics.is_empty() && self.include.is_none() {
             return Err("a mirror needs topic names or a pattern".to_owned());
         }
+        // Their records refer to the source's partitions, producer IDs and leader epochs.
         if let Some(name) = INTERNAL_TOPICS.iter().find(|name| self.topics.contains(**name)) {
             return Err(format!(
                 "{name} cannot be mirrored; committed offsets follow by themselves"

@@ -1,9 +1,10 @@
 //! The state of mirrors in the image, and its changes.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use ids::{Offset, PartitionId, TopicId};
+use ids::{LeaderEpoch, Offset, PartitionId, TopicId};
 use imbl::OrdMap;
 
 use super::settings::MirrorSettings;
@@ -17,8 +18,27 @@ pub struct MirrorImage {
     pub topics: OrdMap<TopicId, MirrorTopic>,
     /// The partitions that cannot continue.
     pub stopped: OrdMap<PartitionId, StopCause>,
+    /// The partitions that may have missed a tombstone at or after an offset, and so may keep keys that the source has
+    /// deleted. They continue to follow.
+    pub stale: OrdMap<PartitionId, Offset>,
+    /// The last time that an operator had a partition copied again.
+    pub recopies: OrdMap<PartitionId, Recopy>,
+    /// By the name of the mirror. A promotion below `millrace.version` 9 has no entry.
+    pub promotions: OrdMap<String, Arc<PromotionOffsets>>,
     /// The ACLs that mirrors have created, each with the name of its mirror. Only these follow a removal at the source.
     pub acls: OrdMap<Acl, String>,
+}
+
+/// The high watermarks of each topic at a promotion, by partition index. `None` if the partition had no leader.
+pub type PromotionOffsets = BTreeMap<TopicId, Vec<Option<Offset>>>;
+
+/// A new start of one partition's copy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Recopy {
+    /// A replica deletes a log that was last written before this leader epoch.
+    pub leader_epoch: LeaderEpoch,
+    /// In ms since 1970.
+    pub started_ms: i64,
 }
 
 /// One mirror.
@@ -58,6 +78,8 @@ pub struct MirrorTopic {
     pub mirror: String,
     /// `None` if the source has no topic IDs.
     pub source_id: Option<TopicId>,
+    /// In ms since 1970. `None` for a topic that was created below `millrace.version` 9.
+    pub created_ms: Option<i64>,
 }
 
 /// The reason why a partition cannot continue.
@@ -67,7 +89,7 @@ pub enum StopCause {
     Truncated(Offset),
     /// The source has another topic with the same name.
     Recreated,
-    /// The source has deleted the marker of the transaction that is open at this offset, before it was mirrored.
+    /// The source may have deleted the marker of the transaction that is open at this offset, before it was mirrored.
     MissedMarker(Offset),
 }
 
@@ -81,7 +103,7 @@ impl fmt::Display for StopCause {
             Self::Recreated => f.write_str("the source deleted the topic and created it again"),
             Self::MissedMarker(first) => write!(
                 f,
-                "the source deleted the marker of the transaction at offset {first} before it was mirrored"
+                "the source may have deleted the marker of the transaction at offset {first} before it was mirrored"
             ),
         }
     }
@@ -98,8 +120,13 @@ pub enum MirrorChange {
     TopicAdded {
         topic: TopicId,
         source_id: Option<TopicId>,
+        created_ms: Option<i64>,
     },
     PartitionStopped(PartitionId, StopCause),
+    PartitionStale(PartitionId, Offset),
+    /// The partition is no longer stopped or stale.
+    PartitionRecopied(PartitionId, Recopy),
+    PromotionRecorded(Arc<PromotionOffsets>),
     AclAdded(Acl),
     AclRemoved(Acl),
 }
@@ -138,40 +165,85 @@ impl MirrorImage {
             .map(|(acl, _)| acl)
     }
 
+    /// Returns a time at which the partition had none of its present records, in ms since 1970.
+    #[must_use]
+    pub fn copy_started_ms(&self, id: PartitionId) -> Option<i64> {
+        match self.recopies.get(&id) {
+            Some(recopy) => Some(recopy.started_ms),
+            None => self.topics.get(&id.topic)?.created_ms,
+        }
+    }
+
+    /// Returns the recorded promotion of the mirror that has created a topic.
+    #[must_use]
+    pub fn promotion_of(&self, topic: TopicId) -> Option<&PromotionOffsets> {
+        let offsets = self.promotions.get(&self.topics.get(&topic)?.mirror)?;
+        Some(offsets)
+    }
+
     /// Returns the changes that rebuild this state, each with the name of its mirror.
     pub(crate) fn snapshot(&self) -> impl Iterator<Item = (&String, MirrorChange)> {
         let mirrors = self
             .by_name
             .iter()
-            .map(|(name, it)| (name, MirrorChange::Set(it.clone())));
-        let topics = self.topics.iter().map(|(topic, it)| {
-            let (topic, source_id) = (*topic, it.source_id);
-            (&it.mirror, MirrorChange::TopicAdded { topic, source_id })
+            .map(|(name, mirror)| (name, MirrorChange::Set(mirror.clone())));
+        let topics = self.topics.iter().map(|(topic, origin)| {
+            let change = MirrorChange::TopicAdded {
+                topic: *topic,
+                source_id: origin.source_id,
+                created_ms: origin.created_ms,
+            };
+            (&origin.mirror, change)
         });
-        let stopped = self.stopped.iter().map(|(id, cause)| {
-            (
-                &self.topics[&id.topic].mirror,
-                MirrorChange::PartitionStopped(*id, *cause),
-            )
-        });
+        let stopped = self
+            .stopped
+            .iter()
+            .map(|(id, cause)| (self.mirror_of(*id), MirrorChange::PartitionStopped(*id, *cause)));
         let acls = self
             .acls
             .iter()
             .map(|(acl, name)| (name, MirrorChange::AclAdded(acl.clone())));
-        mirrors.chain(topics).chain(stopped).chain(acls)
+        // A recopy clears a stop, so the history comes first.
+        mirrors
+            .chain(topics)
+            .chain(self.history())
+            .chain(stopped)
+            .chain(acls)
+    }
+
+    /// Returns the part of the snapshot that needs `millrace.version` 9.
+    pub(crate) fn history(&self) -> impl Iterator<Item = (&String, MirrorChange)> {
+        let recopies = self
+            .recopies
+            .iter()
+            .map(|(id, recopy)| (self.mirror_of(*id), MirrorChange::PartitionRecopied(*id, *recopy)));
+        let stale = self
+            .stale
+            .iter()
+            .map(|(id, from)| (self.mirror_of(*id), MirrorChange::PartitionStale(*id, *from)));
+        let promotions = self
+            .promotions
+            .iter()
+            .map(|(name, offsets)| (name, MirrorChange::PromotionRecorded(Arc::clone(offsets))));
+        recopies.chain(stale).chain(promotions)
+    }
+
+    fn mirror_of(&self, id: PartitionId) -> &String {
+        &self.topics[&id.topic].mirror
     }
 
     pub(crate) fn remove_topic(&mut self, topic: TopicId) {
         if self.topics.remove(&topic).is_some() {
-            let stopped: Vec<_> = self
-                .stopped
-                .keys()
-                .copied()
-                .filter(|id| id.topic == topic)
-                .collect();
-            for id in stopped {
-                self.stopped.remove(&id);
-            }
+            remove_partitions(&mut self.stopped, topic);
+            remove_partitions(&mut self.stale, topic);
+            remove_partitions(&mut self.recopies, topic);
         }
+    }
+}
+
+fn remove_partitions<T: Clone>(map: &mut OrdMap<PartitionId, T>, topic: TopicId) {
+    let removed: Vec<PartitionId> = map.keys().copied().filter(|id| id.topic == topic).collect();
+    for id in removed {
+        map.remove(&id);
     }
 }

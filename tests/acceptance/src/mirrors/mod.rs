@@ -4,6 +4,8 @@ mod from_kafka;
 mod groups;
 mod load;
 mod lost_source;
+mod manual;
+mod running_producers;
 mod speed;
 
 use interop::kafka;
@@ -16,6 +18,8 @@ pub fn run_suite(report: &mut Report) {
     report.check("from Apache Kafka 3.9", || {
         from_kafka::briefly(kafka::jars_of("3.9.1")?)
     });
+    report.check("the manual's page", manual::follow_page);
+    report.check("running producers", running_producers::move_address);
     report.check("lost source", lost_source::force_promotion);
     report.check("speed: catch-up", speed::catch_up);
     report.check("speed: lag", speed::lag);

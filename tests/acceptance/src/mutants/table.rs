@@ -376,6 +376,11 @@ pub const ALL: &[Mutant] = &[
     by_mirror_sim("mirror_skips_comparison", MIRROR_HISTORY),
     by_mirror_sim("mirror_sends_no_epoch", "convergence after healing"),
     by_mirror_sim("mirror_trusts_stale_leader", MIRROR_HISTORY),
+    by_sim_with(
+        "mirror_ignores_tombstone_expiry",
+        "--compacted-mirror --only crash,hand-over --without groups",
+        "a promoted mirror has the state of its source",
+    ),
     by_mirror_sim("mirror_ignores_topic_id", "convergence after healing"),
     by_mirror_sim("mirrored_transactions_stay_open", "convergence after healing"),
     by_sim_with(

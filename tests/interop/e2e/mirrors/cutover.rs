@@ -55,27 +55,25 @@ fn transactions_survive_a_failover_and_the_promotion_aborts_open_ones() {
         promoted.contains("open transactions are aborted in:\n  orders-0"),
         "{promoted}"
     );
-    // A local producer may have the same ID as one of the source, with a lower epoch.
+    // A local producer never has the same ID as one of the source.
     let same_id = Batch::new(&[b"same-id"]).with_producer(theirs.identity.producer_id, 0, 0);
     let mut leader = queries::leader(&standby.bootstrap(), "orders", 0).unwrap();
     assert_eq!(
         leader.produce("orders", 0, -1, &same_id.bytes()).unwrap().error,
-        0
+        ErrorCode::POLICY_VIOLATION.0
     );
-    // The first ID that this cluster allocates may be that ID too, and its first batch would then be a duplicate.
-    TxnProducer::start(&standby.bootstrap(), "first", TxnVersion::Second).unwrap();
     let mut ours = TxnProducer::start(&standby.bootstrap(), "app", TxnVersion::Second).unwrap();
     assert_ne!(ours.identity.producer_id, theirs.identity.producer_id);
     ours.write(ORDERS, &["ours"]).unwrap();
     ours.complete(TxnResult::Commit).unwrap();
     assert_eq!(
         committed_values(&standby),
-        "0 1 2 3 4 5 6 7 8 9 committed 10 11 same-id ours"
+        "0 1 2 3 4 5 6 7 8 9 committed 10 11 ours"
     );
 
     run(&standby, "mirror resume m").expect_exit(1, "is promoted");
     run(&standby, "mirror delete m").success();
-    assert_eq!(try_write(&standby, "orders", "late"), (0, 21));
+    assert_eq!(try_write(&standby, "orders", "late"), (0, 20));
 }
 
 #[test]

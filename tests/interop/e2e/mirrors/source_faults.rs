@@ -58,11 +58,11 @@ fn a_truncated_partition_and_a_new_topic_stop_until_they_are_copied_again() {
         http_probe::value(&metrics.body, "millrace_broker_mirror_problems")
     })
     .unwrap();
-    run(&standby, "mirror promote m").expect_exit(1, "millrace topic delete orders");
+    run(&standby, "mirror promote m").expect_exit(1, "millrace mirror recopy m");
 
-    for name in ["orders", "refunds"] {
-        run(&standby, &format!("topic delete {name}")).success();
-    }
+    run(&standby, "mirror recopy m --execute").expect_exit(1, "millrace topic delete refunds");
+    run(&standby, "topic delete refunds").success();
+    run(&standby, "mirror recopy m --execute").success();
     catch_up(&standby);
     assert_same(&source, &standby, "orders", 10);
     assert_same(&source, &standby, "refunds", 7);

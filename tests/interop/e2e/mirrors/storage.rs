@@ -25,6 +25,10 @@ fn a_diskless_mirror_starts_at_the_sources_log_start_and_continues_on_an_empty_b
 
     replace_brokers(&mut standby.cluster).unwrap();
     write(&source, "orders", 20..25);
+    catch_up(&standby.cluster);
+    run(&standby.cluster, "mirror recopy m orders-0 --execute").success();
+    catch_up(&standby.cluster);
+    replace_brokers(&mut standby.cluster).unwrap();
 
     run(
         &standby.cluster,

@@ -148,5 +148,6 @@ fn known_offset(
         offset: *offset,
         leader_epoch: None,
         metadata: commit.clone(),
+        is_mirrored: false,
     })
 }

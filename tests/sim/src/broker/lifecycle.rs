@@ -236,19 +236,11 @@ impl Broker {
     }
 
     fn checkpoint(&mut self, dir: DirIndex) -> Result<(), LogFault> {
-        let offsets_of = |offset: fn(&Log) -> ids::Offset| -> Vec<(TopicPartition, ids::Offset)> {
-            let named = self
-                .partitions
-                .iter()
-                .filter(|(partition, local)| local.dir == dir && self.owns_log_dir(**partition));
-            named
-                .map(|(_, local)| (local.name.clone(), offset(&local.log)))
-                .collect()
-        };
-        let points = offsets_of(Log::recovery_point);
-        let starts = offsets_of(Log::log_start);
-        let cleaned = offsets_of(Log::first_dirty_offset);
-        let high_watermarks = offsets_of(|log| log.bounds().high_watermark);
+        let points = self.checkpoint_entries(dir, Log::recovery_point, LogDir::recovery_point);
+        let starts = self.checkpoint_entries(dir, Log::log_start, LogDir::log_start);
+        let cleaned = self.checkpoint_entries(dir, Log::first_dirty_offset, LogDir::first_dirty_offset);
+        let high_watermarks =
+            self.checkpoint_entries(dir, |log| log.bounds().high_watermark, LogDir::high_watermark);
         self.dirs
             .write_checkpoint(dir, LogDir::write_recovery_points, &points)?;
         self.dirs
@@ -257,6 +249,26 @@ impl Broker {
             .write_checkpoint(dir, LogDir::write_cleaner_offsets, &cleaned)?;
         self.dirs
             .write_checkpoint(dir, LogDir::write_high_watermarks, &high_watermarks)
+    }
+
+    /// A log that this process has not opened keeps its entry.
+    fn checkpoint_entries(
+        &self,
+        dir: DirIndex,
+        current: fn(&Log) -> ids::Offset,
+        stored: fn(&LogDir, &TopicPartition) -> Option<ids::Offset>,
+    ) -> Vec<(TopicPartition, ids::Offset)> {
+        let open = self
+            .partitions
+            .iter()
+            .filter(|(partition, local)| local.dir == dir && self.owns_log_dir(**partition))
+            .map(|(_, local)| (local.name.clone(), current(&local.log)));
+        let unopened = self
+            .dirs
+            .partitions_in(dir)
+            .filter(|name| !self.owners.contains(name))
+            .filter_map(|name| Some((name.clone(), stored(self.dirs.log_dir(dir), name)?)));
+        open.chain(unopened).collect()
     }
 
     /// Handles a disk fault. A full disk stays online; an I/O error takes its directory offline.

@@ -6,7 +6,7 @@ use broker_core::offsets::LogStart;
 use broker_core::replica::Role;
 use controller_core::command::Command;
 use ids::{LeaderEpoch, Offset, PartitionId};
-use metadata::mirror::{MirrorAction, MirrorCommand, MirrorState, StopCause};
+use metadata::mirror::{MirrorAction, MirrorCommand, MirrorState};
 use mirror::{LocalEnd, MirrorPartition, Step, Write};
 use partition_log::{AppendError, FirstBatch};
 use remote_log::Appended;
@@ -38,7 +38,10 @@ impl Broker {
             let mut leader = leader.unwrap_or_else(|| MirroredLeader {
                 epoch,
                 number: self.next_id(),
-                state: MirrorPartition::new(self.applied.mirrors.topics[&id.topic].source_id),
+                state: MirrorPartition::new(
+                    self.applied.mirrors.topics[&id.topic].source_id,
+                    self.applied.mirrors.copy_started_ms(id),
+                ),
                 has_task: false,
             });
             if !leader.has_task
@@ -105,7 +108,18 @@ impl Broker {
             Step::Write(write) if write.awaits_followers && bounds.high_watermark < write.log_end => None,
             Step::Write(write) => Some(MirrorTask::Write(step_id, write)),
             Step::Stop(cause) => {
-                self.request_stop((id, leader.epoch, cause), out);
+                self.send_mirror_action(MirrorAction::Stop(vec![(id, leader.epoch, cause)]), out);
+                None
+            }
+            Step::DescribeTombstoneRetention => {
+                Some(MirrorTask::TombstoneRetention(source.tombstone_retention()))
+            }
+            Step::MarkStale(_) if self.applied.mirrors.stale.contains_key(&id) => {
+                leader.state.on_stale_recorded();
+                None
+            }
+            Step::MarkStale(from) => {
+                self.send_mirror_action(MirrorAction::MarkStale(vec![(id, leader.epoch, from)]), out);
                 None
             }
         }
@@ -136,6 +150,7 @@ impl Broker {
             MirrorTask::Fetched(step_id, Ok(fetched)) => {
                 state.on_fetched(step_id, fetched, (now, at.wall_ms))
             }
+            MirrorTask::TombstoneRetention(retention) => state.on_tombstone_retention(retention, now),
             MirrorTask::Write(step_id, write) => {
                 let result = self.append_mirrored(at, (id, leader.epoch), &write, out);
                 state.on_written(step_id, result, now);
@@ -225,16 +240,16 @@ impl Broker {
         }
     }
 
-    fn request_stop(&mut self, stop: (PartitionId, LeaderEpoch, StopCause), out: &mut Vec<Output>) {
+    fn send_mirror_action(&mut self, action: MirrorAction, out: &mut Vec<Output>) {
         let Some(active) = self.active else { return };
         let command = Box::new(MirrorCommand {
             mirror: MIRROR.to_owned(),
             source_cluster_id: String::new(),
-            action: MirrorAction::Stop(vec![stop]),
+            action,
         });
         let command = Box::new(Command::AlterMirror { command, entropy: 0 });
         let request = NodeRequest::Command(command, Some(Box::new(self.lineage())));
-        self.send_request(controller::node(active), request, InFlight::StopMirror, out);
+        self.send_request(controller::node(active), request, InFlight::MirrorAction, out);
     }
 
     fn abort_mirrored_transactions(&mut self, at: SimTime, id: PartitionId, out: &mut Vec<Output>) {

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::rc::Rc;
+use std::time::Duration;
 
 use ids::{LeaderEpoch, Offset, PartitionId};
 use mirror::{Fetched, MirrorPartition, Problem, SourcePartition, StepId, Write};
@@ -46,5 +47,6 @@ pub(super) enum MirrorTask {
     Metadata(Option<SourcePartition>),
     Offsets(StepId, Result<Range<Offset>, Problem>),
     Fetched(StepId, Result<Fetched, Problem>),
+    TombstoneRetention(Duration),
     Write(StepId, Write),
 }

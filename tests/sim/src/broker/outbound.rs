@@ -142,7 +142,7 @@ impl Broker {
             // A late or duplicate response.
             (None, _) => {}
             // The report is repeated until the metadata has it.
-            (Some(InFlight::AssignDirectories | InFlight::StopMirror), _) => {}
+            (Some(InFlight::AssignDirectories | InFlight::MirrorAction), _) => {}
             (Some(InFlight::Probe(neighbour, sent_at)), reply) => {
                 self.on_probe_response(at, (neighbour, sent_at), reply.as_ref(), out);
             }

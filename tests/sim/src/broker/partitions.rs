@@ -101,7 +101,7 @@ impl Broker {
         let assigned = assigned.unwrap_or(DirectoryId::UNASSIGNED);
         let existing = self.dirs.dir_of(&name);
         let dir = existing.unwrap_or_else(|| self.dirs.choose(assigned));
-        let (mut log, dir) = match self.open_log(at, &name, partition, (assigned, config), out) {
+        let (mut log, dir) = match self.open_log(at, &name, &assignment, (assigned, config), out) {
             Ok(opened) => opened,
             Err(LogFault::DiskFull { .. }) => {
                 out.push(Output::Mark(Mark::DiskFull));
@@ -188,11 +188,12 @@ impl Broker {
         &mut self,
         at: SimTime,
         name: &TopicPartition,
-        partition: PartitionId,
+        assignment: &ReplicaAssignment,
         (assigned, config): (DirectoryId, LogConfig),
         out: &mut Vec<Output>,
     ) -> Result<(Log, DirIndex), LogFault> {
-        let (topic, wall) = (partition.topic, Self::wall(at));
+        let topic = assignment.partition.topic;
+        let wall = Self::wall(at);
         if self.owners.is_owned_by_other(name, topic) {
             // The next process removes the files.
             self.dirs.rename_log(name, LogDir::delete_partition)?;
@@ -203,6 +204,11 @@ impl Broker {
             }
             let found = log.topic_id();
             match log_ownership::classify_existing_log(found, log.log_end().0 == 0, topic) {
+                ExistingLog::SameTopic if assignment.discards_log(log.latest_epoch()) => {
+                    out.push(Output::Mark(Mark::DiscardedLogFound));
+                    drop(log);
+                    self.dirs.delete(name)?;
+                }
                 ExistingLog::SameTopic => {
                     // Later appends to a log that lost its tail are not durable yet.
                     self.dirs

@@ -26,7 +26,7 @@ pub(super) enum InFlight {
     AlterPartition(Vec<IsrProposal>),
     ProducerIds,
     AssignDirectories,
-    StopMirror,
+    MirrorAction,
     /// A witness probe, with the time that it was sent.
     Probe(Neighbour, Duration),
     /// A verification for a request that will write with this guard.

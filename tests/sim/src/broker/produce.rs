@@ -265,6 +265,8 @@ impl Broker {
             RequestBody::ShareFetch(request) => self.on_share_fetch(at, handle, *request, out),
             RequestBody::InitProducerId => {
                 let now = self.now(at);
+                let next_unallocated = self.image().next_producer_id;
+                self.producer_ids.on_next_unallocated(next_unallocated);
                 let (id, effect) = self.producer_ids.generate(now);
                 if effect.is_some() {
                     self.request_producer_ids(at, out);
@@ -579,7 +581,9 @@ fn produce_error(refusal: &ProduceRefusal, out: &mut Vec<Output>) -> ClientError
     match refusal {
         ProduceRefusal::NotLeader { .. } => ClientError::NotLeader,
         ProduceRefusal::LogOffline => ClientError::Retriable("the log is offline"),
-        ProduceRefusal::MirrorTopic => ClientError::Refused(refusal.to_string()),
+        ProduceRefusal::MirrorTopic | ProduceRefusal::ProducerOfSource => {
+            ClientError::Refused(refusal.to_string())
+        }
         ProduceRefusal::WalBacklog => {
             out.push(Output::Mark(Mark::WalBacklogged));
             ClientError::Retriable("too many records wait for the object store")

@@ -186,6 +186,7 @@ impl Broker {
             offset: 0,
             leader_epoch: None,
             metadata: txn_offset.commit,
+            is_mirrored: false,
         };
         let commit = OffsetCommit {
             group: txn_offset.group.as_str().into(),

@@ -41,6 +41,11 @@ impl IntactRecordsAreKept {
         let Some(leader_end) = self.leader_ends.get(&(partition, leader_epoch)) else {
             return Ok(());
         };
+        // A follower may still obey a deposed leader. The records that a successor has are not lost.
+        let successors = self
+            .leader_ends
+            .range((partition, leader_epoch)..=(partition, LeaderEpoch(i32::MAX)));
+        let leader_end = successors.map(|(_, end)| end).max().unwrap_or(leader_end);
         let is_lost = |(offset, epoch): &&(Offset, LeaderEpoch)| {
             leader_end <= offset
                 && *epoch < leader_epoch
@@ -135,6 +140,10 @@ impl Invariant for IntactRecordsAreKept {
 
     fn source(&self) -> &'static str {
         "disks.md, backup.md"
+    }
+
+    fn is_void_after_recopy(&self) -> bool {
+        true
     }
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {

@@ -15,6 +15,11 @@ pub trait Invariant {
         false
     }
 
+    /// Returns true if the property cannot hold once an operator has had a mirror discard a partition's records.
+    fn is_void_after_recopy(&self) -> bool {
+        self.is_void_after_unclean_election()
+    }
+
     /// Checks the next observation.
     ///
     /// # Errors

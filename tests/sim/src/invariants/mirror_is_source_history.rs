@@ -115,7 +115,7 @@ impl MirrorIsSourceHistory {
             match image.mirrors.stopped.get(&id) {
                 Some(StopCause::Truncated(_)) if source.is_truncated => {}
                 Some(StopCause::Recreated) if self.is_recreated => {}
-                Some(StopCause::MissedMarker(_)) if copy.has_gap => {}
+                Some(StopCause::MissedMarker(_)) if copy.has_gap || !source.deleted.is_empty() => {}
                 Some(cause) => return Err(format!("{id} has stopped without a reason: {cause}")),
                 None => {}
             }

@@ -44,6 +44,7 @@ mod one_leader_per_epoch;
 mod one_owner_per_partition;
 mod owners;
 mod pointers_resolve;
+mod promoted_mirror_has_source_state;
 mod published_between_batches;
 mod published_monotonic;
 mod remote_commits_fenced;
@@ -119,5 +120,6 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<wal_end_is_final::WalEndIsFinal>::default(),
         Box::<wal_within_limits::WalWithinLimits>::default(),
         Box::<mirror_is_source_history::MirrorIsSourceHistory>::default(),
+        Box::<promoted_mirror_has_source_state::PromotedMirrorHasSourceState>::default(),
     ]
 }

@@ -29,6 +29,11 @@ impl NewestImage {
         }
     }
 
+    /// Returns true if an operator has had a mirror copy the partition again since `before`.
+    pub fn was_recopied(&self, before: &Image, partition: PartitionId) -> bool {
+        before.mirrors.recopies.get(&partition) != self.image.mirrors.recopies.get(&partition)
+    }
+
     /// Returns true if a rollback may have lost write-ahead logs of a partition, whether or not the controllers have noticed.
     pub fn has_lost_wals(&self, partition: PartitionId) -> bool {
         self.image.wal.released_below(partition) < self.rolled_back_to || self.image.has_lost_wals(partition)

@@ -55,8 +55,9 @@ impl Invariant for RemoteCommitsFenced {
                 .or_default()
                 .iter()
                 .any(|it| (Some(it.0), it.1) == (epoch, log));
-            // The controller itself empties the pointer when tiering is turned off.
+            // The controller itself empties the pointer when tiering is turned off, and for a recopy.
             if !is_requested
+                && !self.newest.was_recopied(&before, id)
                 && log
                     != (RemoteLog {
                         version,

@@ -165,6 +165,7 @@ impl Invariant for RemoteLogIsCommitted {
             if (is.start < was.start || is.end < was.end)
                 && image.is_tiered(id.topic)
                 && !self.newest.is_rolled_back(&before, id)
+                && !self.newest.was_recopied(&before, id)
             {
                 return Err(format!("{id} goes back from {was:?} to {is:?}"));
             }

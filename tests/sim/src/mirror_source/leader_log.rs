@@ -92,7 +92,7 @@ impl LeaderLog {
         open.last().map(|it| Offset(it.base_offset))
     }
 
-    fn last_stable(&self) -> Offset {
+    pub(super) fn last_stable(&self) -> Offset {
         let open = TRANSACTIONAL_PRODUCERS.map(|id| self.open_transaction(id));
         open.into_iter()
             .flatten()

@@ -2,6 +2,8 @@
 //!
 //! It responds as Kafka's brokers do. It must not know anything about the mirror.
 
+mod cleaner;
+mod contents;
 mod event;
 mod leader_log;
 mod partition;
@@ -13,6 +15,8 @@ use std::time::Duration;
 use ids::{PartitionIndex, TopicId, Uuid};
 use mirror::{Problem, SourceLeader, SourcePartition};
 
+use self::cleaner::Cleaner;
+pub use self::contents::{KeyValues, committed_state};
 pub use self::event::{BatchId, SourceEvent};
 pub use self::leader_log::LeaderLog;
 use self::partition::{LossKind, Partition};
@@ -55,17 +59,31 @@ impl Source {
         }
         for index in self.partition_count()..self.plan.partitions - i32::from(now < GROWS_AT) {
             let loss = *self.rng.pick(&[LossKind::Truncation, LossKind::Deletion]);
-            self.partitions.push(Partition::new(PartitionIndex(index), loss));
+            let cleaner = self
+                .plan
+                .is_compacted
+                .then(|| Cleaner::new(self.tombstone_retention()));
+            self.partitions
+                .push(Partition::new(PartitionIndex(index), loss, cleaner));
         }
         for partition in &mut self.partitions {
             if partition.is_shorter_than_before() || (!is_healed && self.rng.per_mille(600)) {
                 events.push(partition.write(&mut self.rng, wall_ms));
+            }
+            if !is_healed && self.plan.is_compacted && self.rng.per_mille(400) {
+                events.extend(partition.clean(now));
             }
             if !is_healed && self.rng.per_mille(self.plan.faults_per_mille) {
                 events.extend(partition.inject_fault(&mut self.rng, now));
             }
         }
         events
+    }
+
+    /// Returns the topic's `delete.retention.ms`.
+    #[must_use]
+    pub fn tombstone_retention(&self) -> Duration {
+        self.plan.tombstone_retention()
     }
 
     /// Returns the number of partitions.

@@ -8,9 +8,13 @@ use mirror::SourceLeader;
 use wire::batch::{Batch, BatchBuilder, Batches, EndTxnMarker, HEADER_SIZE, ProducerState};
 use wire::codec::Codec;
 
+use super::cleaner::Cleaner;
 use super::event::{BatchId, SourceEvent};
 use super::leader_log::{LeaderLog, TRANSACTIONAL_PRODUCERS};
 use crate::rng::Rng;
+
+/// Few enough that keys are overwritten, and enough that a deleted one may stay deleted.
+const KEYS: u64 = 10;
 
 /// The way in which a partition loses records. No consumer can notice a truncation whose records were then deleted, so a
 /// partition has only one of the two.
@@ -30,11 +34,13 @@ pub(super) struct Partition {
     highest_end: Offset,
     /// The last batch, even if it was deleted.
     last_written: Option<BatchId>,
+    /// Set if the records have keys. Such a partition is never truncated.
+    cleaner: Option<Cleaner>,
 }
 
 impl Partition {
     /// Creates an empty partition.
-    pub fn new(index: PartitionIndex, loss: LossKind) -> Self {
+    pub fn new(index: PartitionIndex, loss: LossKind, cleaner: Option<Cleaner>) -> Self {
         Self {
             index,
             loss,
@@ -43,6 +49,7 @@ impl Partition {
             unreachable_until: Duration::ZERO,
             highest_end: Offset::ZERO,
             last_written: None,
+            cleaner,
         }
     }
 
@@ -89,7 +96,7 @@ impl Partition {
                 };
                 marker.to_batch(wall_ms)
             }
-            _ => data_batch(producer, rng, wall_ms),
+            _ => data_batch(producer, self.cleaner.is_some(), rng, wall_ms),
         };
         batch.header.base_offset = self.log.offsets.end.0;
         batch.header.partition_leader_epoch = self.log.leader().epoch.0;
@@ -109,8 +116,12 @@ impl Partition {
     /// Injects an outage, a failover, or a loss of records.
     pub fn inject_fault(&mut self, rng: &mut Rng, now: Duration) -> Option<SourceEvent> {
         let until = now + rng.duration(Duration::from_millis(100), Duration::from_secs(3));
+        let is_keyed = self.cleaner.is_some();
         match (rng.below(10), self.loss) {
             (0..=1, _) => self.unreachable_until = until,
+            (2..=3, LossKind::Deletion) if is_keyed => return Some(self.delete_records(rng)),
+            // As in a real cluster, a deposed leader responds for much less than `delete.retention.ms`.
+            _ if is_keyed => self.elect(self.log.clone(), now + (until - now) / 4),
             (2, LossKind::Truncation) => return self.truncate(rng, until),
             (2..=3, LossKind::Deletion) => return Some(self.delete_records(rng)),
             (4..=6, LossKind::Deletion) => return Some(self.compact(rng)),
@@ -154,6 +165,15 @@ impl Partition {
         self.remove(|it| it.header.producer_id < 0 && it.header.last_offset() < last && rng.per_mille(600))
     }
 
+    /// Compacts by key.
+    pub fn clean(&mut self, now: Duration) -> Option<SourceEvent> {
+        let removed = self
+            .cleaner
+            .as_mut()?
+            .clean(&self.log.batches, self.log.last_stable(), now);
+        (!removed.is_empty()).then(|| self.remove(|batch| removed.contains(&batch.header.base_offset)))
+    }
+
     fn remove(&mut self, mut is_removed: impl FnMut(&Batch) -> bool) -> SourceEvent {
         let removed = self.log.batches.extract_if(.., |batch| is_removed(batch));
         SourceEvent::Deleted {
@@ -164,7 +184,7 @@ impl Partition {
     }
 }
 
-fn data_batch(producer: Option<i64>, rng: &mut Rng, wall_ms: i64) -> Batch {
+fn data_batch(producer: Option<i64>, is_keyed: bool, rng: &mut Rng, wall_ms: i64) -> Batch {
     let mut builder = BatchBuilder::new(Codec::None);
     if let Some(id) = producer {
         builder = builder.transactional().producer(ProducerState {
@@ -173,8 +193,19 @@ fn data_batch(producer: Option<i64>, rng: &mut Rng, wall_ms: i64) -> Batch {
             base_sequence: 0,
         });
     }
-    for _ in 0..rng.between(1, 3) {
-        builder.append(wall_ms, None, Some(rng.next_u64().to_string().as_bytes()), &[]);
+    if is_keyed {
+        let key = rng.below(KEYS).to_string();
+        let value = rng.per_mille(700).then(|| rng.next_u64().to_string());
+        builder.append(
+            wall_ms,
+            Some(key.as_bytes()),
+            value.as_deref().map(str::as_bytes),
+            &[],
+        );
+    } else {
+        for _ in 0..rng.between(1, 3) {
+            builder.append(wall_ms, None, Some(rng.next_u64().to_string().as_bytes()), &[]);
+        }
     }
     let batch = Batches::new(builder.build()).next();
     batch.and_then(Result::ok).expect("the builder writes one batch")

@@ -39,6 +39,8 @@ const FIRST_TIERED_SEED: u64 = 1000;
 const FIRST_DISKLESS_SEED: u64 = 15_900_000;
 /// The same for mirrors.
 const FIRST_MIRROR_SEED: u64 = 20_108_000;
+/// The same for mirrors of compacted topics.
+const FIRST_COMPACTED_MIRROR_SEED: u64 = 20_170_000;
 /// The same for streams groups.
 const FIRST_STREAMS_SEED: u64 = 20_110_300;
 /// The same for crashes of all brokers.
@@ -120,6 +122,8 @@ pub struct Constraints {
     pub diskless: bool,
     /// Give every run a mirror.
     pub mirror: bool,
+    /// Give every run a mirror of a compacted topic.
+    pub compacted_mirror: bool,
 }
 
 /// The plan of a whole run.
@@ -293,9 +297,17 @@ impl Plan {
     fn add_mirror(&mut self, limits: &Constraints) {
         let is_selected =
             FIRST_MIRROR_SEED <= self.seed && Rng::new(self.seed, "with a mirror").per_mille(250);
-        if (limits.mirror || is_selected) && !self.unclean && !limits.without.contains(&Extension::Mirror) {
-            self.mirror = Some(MirrorPlan::generate(self.seed, self.safety));
+        let is_wanted = limits.mirror || limits.compacted_mirror || is_selected;
+        if !is_wanted || self.unclean || limits.without.contains(&Extension::Mirror) {
+            return;
         }
+        let is_compacted = FIRST_COMPACTED_MIRROR_SEED <= self.seed
+            && Rng::new(self.seed, "a compacted source").per_mille(500);
+        self.mirror = Some(if limits.compacted_mirror || is_compacted {
+            MirrorPlan::generate_compacted(self.seed)
+        } else {
+            MirrorPlan::generate(self.seed, self.safety)
+        });
     }
 
     /// Makes some or all topics diskless. Unlike tiered topics, they can be compacted or internal.

@@ -492,6 +492,7 @@ impl World {
         self.track_levels(&before, image);
         self.track_adoption(&before, image);
         self.track_unclean(&before, image);
+        self.track_recopies(&before, image);
         self.track_pointers(&before, image);
         self.track_diskless(&before, image);
         if before

@@ -264,6 +264,7 @@ impl World {
         });
         self.finish_txn_clients();
         self.finish_share_group();
+        self.finish_mirror();
         let processes = self.brokers.values().filter_map(|slot| slot.process.as_ref());
         let kept = processes.flat_map(|process| {
             process

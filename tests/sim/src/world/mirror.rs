@@ -9,7 +9,8 @@ use metadata::config::Secret;
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::mirror::{
-    MirrorAction, MirrorCommand, MirrorSettings, MirrorState, SourceChanges, SourceTopic, StopCause,
+    MirrorAction, MirrorCommand, MirrorSettings, MirrorState, Promotion, SourceChanges, SourceTopic,
+    StopCause,
 };
 use partition_log::{Log, mirrored_header};
 use wire::batch::Batch;
@@ -17,13 +18,12 @@ use wire::batch::Batch;
 use super::{World, WorldEvent};
 use crate::coverage::Mark;
 use crate::message::{MIRROR, MIRRORED};
-use crate::mirror_source::Source;
+use crate::mirror_source::{Source, committed_state};
 use crate::observation::Observation;
 use crate::plan::MirrorPlan;
 use crate::setup;
 
 const STEP_INTERVAL: Duration = Duration::from_millis(150);
-const PAUSE: Duration = Duration::from_secs(2);
 
 impl World {
     pub(super) fn step_mirror(&mut self) {
@@ -42,6 +42,9 @@ impl World {
                 StopCause::Recreated => Mark::MirrorFoundNewTopic,
                 StopCause::MissedMarker(_) => Mark::MirrorMissedMarker,
             });
+        }
+        if !self.latest_image.mirrors.stale.is_empty() {
+            self.coverage.hit(Mark::MirrorMarkedStale);
         }
         let action = self.next_mirror_action(&plan, &links.source.borrow());
         let active = self.active().filter(|_| self.unaccepted_rollback.is_none());
@@ -67,11 +70,19 @@ impl World {
             );
             settings.topics.insert(MIRRORED.to_owned());
             settings.replication_factor = i32::try_from(self.plan.replication).ok();
-            return (RequiredLevel::FOR_MIRRORS.is_met(image)).then_some(MirrorAction::Create(settings));
+            let level = if plan.is_compacted {
+                RequiredLevel::FOR_MIRROR_HISTORY
+            } else {
+                RequiredLevel::FOR_MIRRORS
+            };
+            return level.is_met(image).then_some(MirrorAction::Create(settings));
         };
+        if plan.is_compacted && mirror.state == MirrorState::Promoted {
+            return None;
+        }
         let state = match (plan.promoted_at, plan.paused_at) {
             (Some(at), _) if at <= self.now => MirrorState::Promoted,
-            (_, Some(at)) if (at..at + PAUSE).contains(&self.now) => MirrorState::Paused,
+            (_, Some(at)) if (at..at + plan.pause).contains(&self.now) => MirrorState::Paused,
             _ => MirrorState::Running,
         };
         if mirror.state != state {
@@ -93,7 +104,120 @@ impl World {
             topics,
             ..SourceChanges::default()
         };
-        (is_outdated && state == MirrorState::Running).then_some(MirrorAction::Follow(changes))
+        if state != MirrorState::Running {
+            None
+        } else if is_outdated {
+            Some(MirrorAction::Follow(changes))
+        } else if plan.is_compacted {
+            self.recopy_or_promote(plan, source)
+        } else {
+            None
+        }
+    }
+
+    /// Does what `millrace mirror recopy` and then `millrace mirror promote` do.
+    fn recopy_or_promote(&self, plan: &MirrorPlan, source: &Source) -> Option<MirrorAction> {
+        let image = &self.latest_image;
+        let mirrors = &image.mirrors;
+        let partitions = self.mirror_partitions();
+        // A rollback can lose the mark of a stale partition.
+        let rollback_epoch = image.rollback.last.map(|last| last.floor.leader_epoch);
+        let is_doubtful = |id: &PartitionId| {
+            let predates_rollback = mirrors.recopies.get(id).map(|recopy| recopy.leader_epoch)
+                < rollback_epoch
+                && image.partition(*id).map(|state| state.leader_epoch) >= rollback_epoch;
+            mirrors.stopped.contains_key(id) || mirrors.stale.contains_key(id) || predates_rollback
+        };
+        let doubtful: Vec<_> = partitions
+            .iter()
+            .filter(|id| is_doubtful(id))
+            .map(|id| (MIRRORED.to_owned(), id.index.0))
+            .collect();
+        if !doubtful.is_empty() {
+            return plan.recopies.then_some(MirrorAction::Recopy(doubtful));
+        }
+        let has_caught_up = |id: &PartitionId| {
+            let leader = self.serving_leader_log(*id);
+            leader.is_some_and(|log| {
+                log.bounds().high_watermark == log.log_end()
+                    && self.difference_from_source(*id, log, source).is_none()
+            })
+        };
+        (self.healed && partitions.iter().all(has_caught_up))
+            .then(|| MirrorAction::Promote(Promotion::default()))
+    }
+
+    fn mirror_partitions(&self) -> Vec<PartitionId> {
+        // After a rollback, the topic may have been adopted without its mirror.
+        let image = &self.latest_image;
+        let Some(topic) = image
+            .topic_by_name(MIRRORED)
+            .filter(|topic| image.mirrors.topics.contains_key(&topic.id))
+        else {
+            return Vec::new();
+        };
+        topic
+            .partitions
+            .keys()
+            .map(|&index| PartitionId {
+                topic: topic.id,
+                index,
+            })
+            .collect()
+    }
+
+    /// Returns the leader's log, unless it is from before the last recopy.
+    fn serving_leader_log(&self, id: PartitionId) -> Option<&Log> {
+        let log = self.log_of(self.latest_image.partition(id)?.leader?, id)?;
+        let recopy = self.latest_image.mirrors.recopies.get(&id);
+        (recopy.map(|recopy| recopy.leader_epoch) <= log.latest_epoch()).then_some(log)
+    }
+
+    pub(super) fn track_recopies(&mut self, before: &Image, after: &Image) {
+        if before.mirrors.recopies != after.mirrors.recopies {
+            self.coverage.hit(Mark::MirrorRecopied);
+            self.invariants
+                .retain(|invariant| !invariant.is_void_after_recopy());
+        }
+    }
+
+    /// Reports the state of every replica, if the mirror was promoted without force.
+    pub(super) fn finish_mirror(&mut self) {
+        let image = self.latest_image.clone();
+        let is_promoted = image.mirrors.promotions.contains_key(MIRROR);
+        let Some(links) = self.mirror.clone() else {
+            return;
+        };
+        if !is_promoted || self.plan.mirror.is_none_or(|plan| !plan.is_compacted) {
+            return;
+        }
+        self.coverage.hit(Mark::MirrorPromotedWithoutForce);
+        let source = links.source.borrow();
+        for partition in self.mirror_partitions() {
+            for &broker in image
+                .partition(partition)
+                .iter()
+                .flat_map(|state| &state.replicas)
+            {
+                let logs = self
+                    .log_of(broker, partition)
+                    .zip(source.current_log(partition.index));
+                let (log, theirs) = logs.expect("the cluster has converged");
+                // The topic's own retention may have deleted more than the source's.
+                let start = if self.plan.tiering.is_some() {
+                    log.log_start().max(self.retained_from(partition))
+                } else {
+                    Offset::ZERO
+                };
+                let observation = Observation::PromotedState {
+                    broker,
+                    partition,
+                    copy: committed_state(&self.served_batches(partition, log), log.log_start().max(start)),
+                    source: committed_state(&theirs.batches, start),
+                };
+                self.observe(&observation);
+            }
+        }
     }
 
     pub(super) fn track_remote_batches(&mut self, id: PartitionId, batches: &[Batch]) {

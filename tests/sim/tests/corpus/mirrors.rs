@@ -29,6 +29,16 @@ fn mirrors_survive_faults_on_both_sides_and_reach_every_mark() {
         };
         coverage.merge(&assert_passes_as_given(seed, &limits).coverage);
     }
+    for seed in 1..=12 {
+        let limits = Constraints {
+            without: [Extension::Groups].into_iter().collect(),
+            compacted_mirror: true,
+            tiered: seed % 4 == 0,
+            diskless: seed % 4 == 1,
+            ..Constraints::default()
+        };
+        coverage.merge(&assert_passes_as_given(seed, &limits).coverage);
+    }
     for mark in corpus::MIRROR_MARKS {
         assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
     }

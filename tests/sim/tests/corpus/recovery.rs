@@ -171,3 +171,15 @@ fn a_consumer_may_pass_expired_records_in_an_accepted_gap() {
 fn joined_coordinator_writes_fit_into_a_segment() {
     assert_passes_with_all_faults(20_155_037);
 }
+
+/// A simulated broker that waited for the acceptance of a rollback dropped the high watermarks of its unopened logs.
+#[test]
+fn a_broker_keeps_the_checkpoints_of_logs_that_it_has_not_opened() {
+    assert_passes_with_all_faults(20_158_835);
+}
+
+/// A follower obeyed a leader that was deposed at once, and truncated records that its successor had committed.
+#[test]
+fn a_follower_of_a_deposed_leader_may_truncate_what_the_successor_has() {
+    assert_passes_with_all_faults(20_159_706);
+}

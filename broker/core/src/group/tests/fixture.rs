@@ -373,6 +373,7 @@ pub fn commit(partition: i32, offset: i64) -> OffsetCommit {
             offset,
             leader_epoch: None,
             metadata: String::new(),
+            is_mirrored: false,
         }],
     }
 }

@@ -110,6 +110,7 @@ impl LeaderState {
         self.assignment.registrations.clone_from(&new.registrations);
         self.assignment.min_isr = new.min_isr;
         self.assignment.is_mirror = new.is_mirror;
+        self.assignment.is_promoted = new.is_promoted;
         if self.assignment.stored_log_start < new.stored_log_start {
             self.assignment.stored_log_start = new.stored_log_start;
             effects.extend(self.complete_delete_records());

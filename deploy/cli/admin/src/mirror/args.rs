@@ -46,8 +46,12 @@ pub enum MirrorCommand {
     Resume(MirrorArgs),
     /// Read both clusters and compare the checksums of their records. Exits with 3 if they differ.
     Verify(VerifyArgs),
+    /// Delete the records of some partitions here, and copy them again. The other partitions continue.
+    Recopy(RecopyArgs),
     /// Wait for zero lag and a quiet source, copy the committed offsets, and make the topics writable. This is final.
     Promote(PromoteArgs),
+    /// Go back after a promotion: write the records since then to the source, and set its groups to the same records.
+    CopyBack(CopyBackArgs),
     /// Delete a mirror. The topics of a promoted mirror stay.
     Delete {
         /// The mirror.
@@ -188,12 +192,43 @@ pub struct VerifyArgs {
     pub topic: Vec<CommaList<String>>,
 }
 
+/// Options of `mirror recopy`.
+#[derive(Debug, Args)]
+pub struct RecopyArgs {
+    /// The mirror.
+    #[command(flatten)]
+    pub mirror: MirrorArgs,
+    /// The partitions, such as orders-0 [default: those that are stopped or may have missed a tombstone]
+    #[arg(value_name = "TOPIC-PARTITION")]
+    pub partitions: Vec<CommaList<String>>,
+    /// Delete the records. Without this, the command only shows how many there are.
+    #[arg(long)]
+    pub execute: bool,
+}
+
+/// Options of `mirror copy-back`.
+#[derive(Debug, Args)]
+pub struct CopyBackArgs {
+    /// The mirror.
+    #[command(flatten)]
+    pub mirror: MirrorArgs,
+    /// The source cluster. Its principal needs Read and Write on the topics, and Read on the groups.
+    #[command(flatten)]
+    pub source: SourceArgs,
+    /// Write to the source. Without this, the command only shows what it would write.
+    #[arg(long)]
+    pub execute: bool,
+}
+
 /// Options of `mirror promote`.
 #[derive(Debug, Args)]
 pub struct PromoteArgs {
     /// The mirror.
     #[command(flatten)]
     pub mirror: MirrorArgs,
+    /// The source cluster, for the list of differences. Brokers never return its credentials.
+    #[command(flatten)]
+    pub source: SourceArgs,
     /// Promote at once, as for a source that is lost, and list what may be missing.
     #[arg(long)]
     pub force: bool,

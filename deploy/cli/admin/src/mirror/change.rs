@@ -70,12 +70,9 @@ pub(super) async fn update(args: &UpdateArgs, style: Style) -> Result<(), CliErr
         &args.settings.source,
     );
     // The client keys are replaced as a whole, and an address alone must not turn TLS off.
-    let protocol = settings
-        .client
-        .get("security.protocol")
-        .map(|it| it.reveal().trim().to_ascii_uppercase());
-    if let Some(protocol) =
-        protocol.filter(|it| it != "PLAINTEXT" && source.is_given() && source.source_config.is_none())
+    if let Some(protocol) = settings.security_protocol()
+        && source.is_given()
+        && source.source_config.is_none()
     {
         return Err(CliError::Usage(vec![format!(
             "the source uses {protocol}, so --source needs --source-config too"

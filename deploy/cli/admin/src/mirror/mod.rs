@@ -2,8 +2,12 @@
 
 mod args;
 mod change;
+mod copy_back;
+mod differences;
 mod plan;
 mod promote;
+mod reader;
+mod recopy;
 mod source;
 mod status;
 mod verify;
@@ -48,6 +52,8 @@ async fn execute(command: &MirrorCommand, style: Style) -> Result<(), CliError> 
             .await
         }
         MirrorCommand::Verify(args) => verify::run(args, style).await,
+        MirrorCommand::Recopy(args) => recopy::run(args, style).await,
+        MirrorCommand::CopyBack(args) => copy_back::run(args, style).await,
         MirrorCommand::Promote(args) => promote::run(args, style).await,
         MirrorCommand::Delete {
             mirror,

@@ -8,28 +8,30 @@ use cli_client::fan_out::BrokerFanOut;
 use cli_client::fetch::{FETCH_VERSION, FetchLimits, fetch_request};
 use cli_client::offsets::{self, IsolationLevel, OffsetSpec};
 use cli_client::options::BootstrapArgs;
-use cli_client::{Cluster, acls, groups, mirrors, quotas, sizes, users};
+use cli_client::{Cluster, acls, groups, mirrors, sizes};
 use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::{format_bytes, pluralize, table};
 use cli_io::terminal::{Style, print, print_json};
 use metadata::feature::RequiredLevel;
 use metadata::mirror::MirrorSettings;
+use metadata::remote::REMOTE_STORAGE_ENABLE;
 use metadata::security::AclFilter;
 use mirror::configs::{ConfigLevel, SourceConfig, config_changes};
 use serde::Serialize;
 use wire::batch::{BatchError, BatchHeader};
 use wire::messages::ApiVersionsRequest;
-use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
-use wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use wire::messages::create_topics::{
+    CreatableTopic, CreatableTopicConfig, CreatableTopicConfigs, CreateTopicsRequest,
+};
 use wire::{ApiKey, ErrorCode};
 
 use super::args::{SettingsArgs, connect};
 use super::change::new_settings;
+use super::differences::{self, Configs, Difference, summarize};
 use super::source::at_source;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
-const TOPIC_RESOURCE: i8 = 2;
 /// The topics in one request that validates their creation.
 const VALIDATED_TOPICS_MAX: usize = 100;
 const ONE_BATCH: FetchLimits = FetchLimits {
@@ -43,8 +45,9 @@ struct Plan {
     topics: Vec<PlannedTopic>,
     /// The number of groups whose offsets would follow.
     groups: usize,
-    /// What does not follow, or differs afterwards.
+    /// What does not follow, or differs afterwards. It includes the text of each difference.
     warnings: Vec<String>,
+    differences: Vec<Difference>,
     /// What keeps the mirror from copying everything that is selected.
     blockers: Vec<String>,
 }
@@ -74,13 +77,19 @@ pub(super) async fn run(
         .add_topics(&mut source.cluster, &settings)
         .await
         .map_err(at_source)?;
-    let copies = plan
+    let creatable = plan
         .check_configs(&mut source.cluster, &topics, &settings)
         .await
         .map_err(at_source)?;
-    plan.check_creation(&mut local.cluster, &copies).await?;
+    let copies = plan.check_creation(&mut local.cluster, &creatable).await?;
     plan.check_groups(&mut source, &settings).await;
-    plan.check_security(&mut source.cluster, &settings).await;
+    plan.check_acls(&mut source.cluster, &mut local.cluster, &settings)
+        .await;
+    plan.differences = differences::list(&mut source, &mut local, &settings, &copies)
+        .await
+        .map_err(at_source)?;
+    plan.warnings
+        .extend(plan.differences.iter().map(Difference::render));
     plan.check_this_cluster(&mut local.cluster, &topics, &settings)
         .await?;
     match style {
@@ -110,14 +119,6 @@ impl Plan {
         }
         let selection = settings.selection().map_err(CliError::Failed)?;
         let mut topics = describe::describe_all_topics(source.any()).await?;
-        let names = topics.iter().map(|topic| topic.name.clone());
-        let skipped: Vec<String> = names.filter(|name| selection.skips_as_internal(name)).collect();
-        if !skipped.is_empty() {
-            self.warnings.push(format!(
-                "{}: --include skips names that start with two underscores; add them with --topic",
-                skipped.join(", ")
-            ));
-        }
         topics.retain(|it| selection.has_topic(&it.name));
         if topics.is_empty() {
             self.warnings.push(mirrors::EMPTY_SELECTION.to_owned());
@@ -201,58 +202,42 @@ impl Plan {
         topics: &[TopicView],
         settings: &MirrorSettings,
     ) -> Result<Vec<CreatableTopic>, CliError> {
-        let resources = topics.iter().map(|it| DescribeConfigsResource {
-            resource_type: TOPIC_RESOURCE,
-            resource_name: it.name.clone(),
-            configuration_keys: None,
-        });
-        let request = DescribeConfigsRequest {
-            resources: resources.collect(),
-            ..Default::default()
-        };
-        let mut by_warning: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        let names: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
         let mut copies = Vec::new();
-        for result in source.any().call(4, &request).await?.1.results {
-            if result.error_code.is_error() {
+        let mut tiered = Vec::new();
+        for (name, described) in differences::describe_topics(source, &names).await? {
+            let configs = described.unwrap_or_else(|code| {
                 self.blockers.push(format!(
-                    "cannot read the configs of topic {}: {}; it needs DescribeConfigs",
-                    result.resource_name, result.error_code
+                    "cannot read the configs of topic {name}: {code}; it needs DescribeConfigs"
                 ));
-            }
-            let configs = result.configs.into_iter().filter_map(|it| {
-                Some(SourceConfig {
-                    key: it.name,
-                    value: it.value?,
-                    level: ConfigLevel::from_number(it.config_source),
-                })
+                Vec::new()
             });
-            let configs: Vec<SourceConfig> = configs.collect();
-            copies.push(copy_of(&result.resource_name, &configs, settings));
-            for warning in configs
+            copies.push(copy_of(&name, &configs, settings));
+            if configs
                 .iter()
-                .filter(|it| !settings.topic_configs.contains_key(&it.key))
-                .filter_map(config_warning)
+                .any(|config| config.key == REMOTE_STORAGE_ENABLE && config.value == "true")
             {
-                by_warning
-                    .entry(warning)
-                    .or_default()
-                    .push(result.resource_name.clone());
+                tiered.push(name);
             }
         }
-        self.warnings.extend(
-            by_warning
-                .into_iter()
-                .map(|(warning, names)| format!("{}: {warning}", summarize(&names))),
-        );
+        if !tiered.is_empty() && !settings.topic_configs.contains_key(REMOTE_STORAGE_ENABLE) {
+            self.warnings.push(format!(
+                "{}: tiered at the source, so there is more to copy than its size; it all stays on disk here without \
+                 --topic-config {REMOTE_STORAGE_ENABLE}=true",
+                summarize(&tiered)
+            ));
+        }
         Ok(copies)
     }
 
-    /// The source's configs and those of `--topic-config` may be valid alone, but not together.
+    /// The source's configs and those of `--topic-config` may be valid alone, but not together. Returns the effective
+    /// configs that each copy would have.
     async fn check_creation(
         &mut self,
         local: &mut Cluster,
         copies: &[CreatableTopic],
-    ) -> Result<(), CliError> {
+    ) -> Result<BTreeMap<String, Option<Configs>>, CliError> {
+        let mut effective = BTreeMap::new();
         let mut unchecked = Vec::new();
         for topics in copies.chunks(VALIDATED_TOPICS_MAX) {
             let request = CreateTopicsRequest {
@@ -261,6 +246,8 @@ impl Plan {
                 validate_only: true,
             };
             for result in local.any().call(7, &request).await?.1.topics {
+                let configs = result.configs.filter(|configs| !configs.is_empty());
+                effective.insert(result.name.clone(), configs.map(effective_configs));
                 match result.error_code {
                     // `check_this_cluster` reports a name that is taken.
                     ErrorCode::NONE | ErrorCode::TOPIC_ALREADY_EXISTS => {}
@@ -281,7 +268,7 @@ impl Plan {
                 summarize(&unchecked)
             ));
         }
-        Ok(())
+        Ok(effective)
     }
 
     async fn check_groups(&mut self, source: &mut BrokerFanOut, settings: &MirrorSettings) {
@@ -294,68 +281,24 @@ impl Plan {
         if let Ok(selection) = settings.selection() {
             listed.retain(|it| selection.has_group(&it.group));
         }
-        let named = |protocol: &str| {
-            Vec::from_iter(
-                listed
-                    .iter()
-                    .filter(|it| it.protocol_type == protocol)
-                    .map(|it| it.group.clone()),
-            )
-        };
-        self.groups = mirror::GROUP_PROTOCOLS.iter().map(|it| named(it).len()).sum();
-        if !listed.is_empty() {
-            self.warnings.push(
-                "the configs of groups, such as share.isolation.level, do not follow; set them with `millrace config set group:NAME`"
-                    .to_owned(),
-            );
-        }
-        let shared = named("share");
-        self.warnings.extend((!shared.is_empty()).then(|| {
-            format!("{}: the delivery state of share groups does not follow; set their start offsets after the promotion", summarize(&shared))
-        }));
+        listed.retain(|listing| mirror::GROUP_PROTOCOLS.contains(&listing.protocol_type.as_str()));
+        self.groups = listed.len();
     }
 
-    /// The principal may be unable to describe these, and a mirror does not need that.
-    async fn check_security(&mut self, source: &mut Cluster, settings: &MirrorSettings) {
+    async fn check_acls(&mut self, source: &mut Cluster, local: &mut Cluster, settings: &MirrorSettings) {
+        if !settings.copies_acls {
+            return;
+        }
         match acls::describe_if_enabled(source.any(), &AclFilter::default()).await {
-            Err(error) if settings.copies_acls => self.blockers.push(format!("--acls: {error}")),
-            Ok(None) if settings.copies_acls => self
+            Err(error) => self.blockers.push(format!("--acls: {error}")),
+            Ok(None) => self
                 .blockers
                 .push("--acls: the source has no authorizer".to_owned()),
-            Ok(None) => {}
-            Ok(Some(found)) => {
-                let topics: BTreeSet<&str> = self.topics.iter().map(|it| it.topic.as_str()).collect();
-                let left = found
-                    .acls
-                    .iter()
-                    .filter(|acl| !settings.copies_acls || !mirror::changes::is_copied(acl, &topics))
-                    .count();
-                let reason = if settings.copies_acls {
-                    "they are about the cluster or other topics"
-                } else {
-                    "see --acls"
-                };
-                self.warnings.extend(
-                    (0 < left).then(|| format!("{} would not follow; {reason}", pluralize(left, "ACL"))),
-                );
-            }
-            Err(error) => self.warnings.push(format!(
-                "could not check for ACLs, which would not follow: {error}"
-            )),
+            Ok(Some(_)) => {}
         }
-        let users = users::describe(source.any()).await.map(|all| all.len());
-        let quotas = quotas::describe(source.any()).await.map(|all| all.len());
-        for (count, what, command) in [(users, "SCRAM user", "user"), (quotas, "quota", "quota")] {
-            match count {
-                Ok(0) => {}
-                Ok(count) => self.warnings.push(format!(
-                    "{} would not follow; create them with `millrace {command}`",
-                    pluralize(count, what)
-                )),
-                Err(error) => self.warnings.push(format!(
-                    "could not check for {what}s, which would not follow: {error}"
-                )),
-            }
+        if let Ok(None) = acls::describe_if_enabled(local.any(), &AclFilter::default()).await {
+            self.blockers
+                .push("--acls: this cluster has no authorizer".to_owned());
         }
     }
 
@@ -456,23 +399,13 @@ fn copy_of(name: &str, source: &[SourceConfig], settings: &MirrorSettings) -> Cr
     }
 }
 
-fn config_warning(config: &SourceConfig) -> Option<String> {
-    let SourceConfig { key, value, level } = config;
-    match (config.follows(), *level) {
-        (true, _) if !config.is_supported() => Some(format!("Millrace does not support {key}={value}")),
-        (false, ConfigLevel::Topic) if key == "remote.storage.enable" && value == "true" => Some(format!(
-            "tiered at the source, so there is more to copy than its size; it all stays on disk here without --topic-config {key}=true"
-        )),
-        (false, ConfigLevel::Topic) => {
-            Some(format!("{key}={value} would not follow; --topic-config sets it"))
-        }
-        _ => None,
-    }
-}
-
-fn summarize(names: &[String]) -> String {
-    match names {
-        [first, second, _, _, ..] => format!("{first}, {second} and {} more", names.len() - 2),
-        few => few.join(", "),
-    }
+fn effective_configs(configs: Vec<CreatableTopicConfigs>) -> Configs {
+    let known = configs.into_iter().filter_map(|config| {
+        Some(SourceConfig {
+            key: config.name,
+            value: config.value?,
+            level: ConfigLevel::from_number(config.config_source),
+        })
+    });
+    known.collect()
 }

@@ -1,5 +1,6 @@
 //! `millrace mirror promote`.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cli_client::fan_out::BrokerFanOut;
@@ -10,16 +11,19 @@ use cli_io::terminal::table::pluralize;
 use cli_io::terminal::times::format_time;
 use cli_io::terminal::{Style, eprint, print, print_json};
 use host::{Clock as _, OsClock};
-use ids::Moment;
+use ids::{Moment, Offset};
 use metadata::mirror::{MirrorAction, MirrorState};
 use serde::Serialize;
 
 use super::args::{PromoteArgs, connect};
+use super::differences::{self, Difference, Kind};
+use super::source::check_cluster_id;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A forced promotion waits this long for the last committed offsets of a source that may be gone.
 const FORCED_SYNC_TIMEOUT: Duration = Duration::from_secs(3);
 const WRITABLE_TIMEOUT: Duration = Duration::from_secs(30);
+const COMPARISON_TIMEOUT: Duration = Duration::from_secs(60);
 const LISTED_MAX: usize = 20;
 
 /// The result of the command.
@@ -32,12 +36,16 @@ struct Promotion {
     /// The partitions in which open transactions are aborted.
     aborted_transactions_in: Vec<String>,
     active_source_groups: Vec<String>,
-    /// The state just before the promotion. A repeated promotion has no offsets.
+    differences: Vec<Difference>,
+    /// The state just before the promotion. A repeated promotion has the high watermarks of the first.
     partitions: Vec<MirroredPartition>,
 }
 
 pub(super) async fn run(args: &PromoteArgs, style: Style) -> Result<(), CliError> {
-    let (name, mut brokers) = (&args.mirror.name, connect(&args.mirror.bootstrap).await?);
+    let name = &args.mirror.name;
+    // A mistake in the file must show before the promotion.
+    args.source.conn_config("")?;
+    let mut brokers = connect(&args.mirror.bootstrap).await?;
     let mut view = mirrors::describe_one(&mut brokers, name, false).await?;
     let mut may_be_missing = Vec::new();
     if view.mirror.state != MirrorState::Promoted && args.force {
@@ -53,18 +61,15 @@ pub(super) async fn run(args: &PromoteArgs, style: Style) -> Result<(), CliError
     } else {
         // The present offsets would be taken for those of the promotion.
         for partition in &mut view.partitions {
-            partition.high_watermark = None;
+            partition.high_watermark = partition.promoted_at;
         }
     }
     if !args.dry_run {
-        mirrors::alter(
-            brokers.cluster.any(),
-            name,
-            MirrorAction::SetState(MirrorState::Promoted),
-        )
-        .await?;
+        mirrors::alter(brokers.cluster.any(), name, promote_action(&view, args.force)).await?;
         wait_until_writable(&mut brokers, name).await?;
     }
+    // The topics are writable already, so the comparison adds nothing to the downtime.
+    let differences = list_differences(&mut brokers, &view, args).await;
     let open = view
         .partitions
         .iter()
@@ -74,6 +79,7 @@ pub(super) async fn run(args: &PromoteArgs, style: Style) -> Result<(), CliError
         promoted: !args.dry_run,
         may_be_missing,
         aborted_transactions_in: open.map(MirroredPartition::name).collect(),
+        differences,
         active_source_groups: view.active_source_groups,
         partitions: view.partitions,
     };
@@ -82,6 +88,78 @@ pub(super) async fn run(args: &PromoteArgs, style: Style) -> Result<(), CliError
         Style::Text => promotion.render().iter().for_each(|line| print(line)),
     }
     Ok(())
+}
+
+fn promote_action(view: &MirrorView, is_forced: bool) -> MirrorAction {
+    let mut offsets = BTreeMap::new();
+    for partitions in view.topics() {
+        let ends = partitions
+            .iter()
+            .map(|partition| partition.high_watermark.map(Offset));
+        offsets.insert(partitions[0].topic.clone(), ends.collect());
+    }
+    MirrorAction::Promote(metadata::mirror::Promotion { is_forced, offsets })
+}
+
+/// A source that cannot be reached does not fail the promotion.
+async fn list_differences(
+    brokers: &mut BrokerFanOut,
+    view: &MirrorView,
+    args: &PromoteArgs,
+) -> Vec<Difference> {
+    let timeout = if args.force {
+        FORCED_SYNC_TIMEOUT
+    } else {
+        COMPARISON_TIMEOUT
+    };
+    let compared = tokio::time::timeout(timeout, compare_clusters(brokers, view, args)).await;
+    let compared =
+        compared.unwrap_or_else(|_| Err(CliError::Failed("the source does not respond in time".to_owned())));
+    let mut differences = compared.unwrap_or_else(|error| {
+        let reason = format!(
+            "{error}; `millrace mirror promote {} --source-config FILE` lists them at any time",
+            view.name
+        );
+        vec![Difference::unchecked(
+            "configs, groups, ACLs, users and quotas",
+            reason,
+        )]
+    });
+    if !view.local_groups.is_empty() {
+        differences.push(Difference {
+            kind: Kind::Group,
+            names: view.local_groups.clone(),
+            description: "the group is active here, and keeps its own offsets instead of the source's"
+                .to_owned(),
+        });
+    }
+    differences
+}
+
+async fn compare_clusters(
+    brokers: &mut BrokerFanOut,
+    view: &MirrorView,
+    args: &PromoteArgs,
+) -> Result<Vec<Difference>, CliError> {
+    let settings = &view.mirror.settings;
+    if let Some(protocol) = settings.security_protocol()
+        && args.source.source_config.is_none()
+    {
+        return Err(CliError::Failed(format!("the source uses {protocol}")));
+    }
+    let mut source =
+        BrokerFanOut::connect(&args.source.conn_config(&view.source)?, COMPARISON_TIMEOUT).await?;
+    check_cluster_id(&mut source.cluster, view).await?;
+    let topics: Vec<String> = view
+        .topics()
+        .map(|partitions| partitions[0].topic.clone())
+        .collect();
+    let described = differences::describe_topics(&mut brokers.cluster, &topics).await?;
+    let copies = described
+        .into_iter()
+        .map(|(name, configs)| (name, configs.ok()))
+        .collect();
+    differences::list(&mut source, brokers, settings, &copies).await
 }
 
 /// Returns a view without lag that equals one from at least the quiet period before.
@@ -128,17 +206,17 @@ async fn wait_until_ready(brokers: &mut BrokerFanOut, args: &PromoteArgs) -> Res
 
 fn check_can_catch_up(view: &MirrorView) -> Result<(), CliError> {
     let name = &view.name;
-    let reason = match view.partitions.iter().find(|it| it.stopped) {
+    let reason = match view.partitions.iter().find(|partition| partition.needs_recopy()) {
         _ if view.mirror.state != MirrorState::Running => format!(
             "it is {}; `millrace mirror resume {name}` continues a paused mirror",
             view.state
         ),
-        Some(it) => format!(
-            "{} stopped: {}; {}",
-            it.name(),
-            it.problem.as_deref().unwrap_or_default(),
-            mirrors::next_step_after_stop(name, &it.topic)
-        ),
+        Some(partition) => {
+            let cause = partition.problem.as_deref().unwrap_or_default();
+            let state = if partition.stopped { " stopped" } else { "" };
+            let advice = mirrors::advise_recopy(name, &partition.topic, cause);
+            format!("{}{state}: {cause}; {advice}", partition.name())
+        }
         None if view.selects_nothing() => mirrors::EMPTY_SELECTION.to_owned(),
         None => return Ok(()),
     };
@@ -189,29 +267,28 @@ fn losses(view: &MirrorView, now_ms: i64) -> Vec<String> {
     let uncertain = view
         .partitions
         .iter()
-        .filter(|it| !is_synced || it.problem.is_some() || it.lag_records != Some(0));
-    let describe = |it: &MirroredPartition| {
-        let from = it
+        .filter(|partition| !is_synced || partition.problem.is_some() || partition.lag_records != Some(0));
+    let describe = |partition: &MirroredPartition| {
+        let from = partition
             .high_watermark
             .map_or_else(|| "its log end".to_owned(), |end| format!("offset {end}"));
-        let known = it
+        let known = partition
             .lag_records
             .filter(|lag| 0 < *lag)
             .map(|lag| format!(", at least {lag}"));
-        let since = it.lag_ms.map(|lag| {
+        let since = partition.lag_ms.map(|lag| {
             format!(
                 ", written after {}",
                 format_time(now_ms.saturating_sub_unsigned(lag))
             )
         });
-        let stop = it
-            .problem
-            .as_ref()
-            .filter(|_| it.stopped)
-            .map(|cause| format!(" ({cause})"));
+        let stop = match &partition.problem {
+            Some(cause) if partition.needs_recopy() => Some(format!(" ({cause})")),
+            _ => None,
+        };
         format!(
             "{}: records from {from} on{}",
-            it.name(),
+            partition.name(),
             String::from_iter([known, since, stop].into_iter().flatten())
         )
     };
@@ -254,6 +331,7 @@ impl Promotion {
             ),
             false => format!("mirror {} would be promoted, with {partitions}", self.name),
         }];
+        let differences = self.differences.iter().map(Difference::render).collect();
         let lists = [
             ("may be missing", &self.may_be_missing),
             ("open transactions are aborted in", &self.aborted_transactions_in),
@@ -261,6 +339,7 @@ impl Promotion {
                 "these groups still have members at the source, whose further commits are not copied",
                 &self.active_source_groups,
             ),
+            ("differences from the source", &differences),
         ];
         for (heading, items) in lists.into_iter().filter(|(_, items)| !items.is_empty()) {
             lines.push(format!("{heading}:"));

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
+use cli_client::Cluster;
 use cli_client::connection_config::ConnectionConfig;
+use cli_client::mirrors::MirrorView;
 use cli_client::options::config_from_file;
 use cli_io::config_files::local_sources;
 use cli_io::error::CliError;
@@ -99,4 +101,16 @@ impl SourceArgs {
 /// Says which of the two clusters an error is about.
 pub(super) fn at_source(error: impl Display) -> CliError {
     CliError::Failed(format!("the source: {error}"))
+}
+
+/// Checks that this is the cluster from which a mirror copies.
+pub(super) async fn check_cluster_id(source: &mut Cluster, view: &MirrorView) -> Result<(), CliError> {
+    let found = source.metadata(&[]).await?.cluster_id.unwrap_or_default();
+    if found != view.source_cluster_id {
+        return Err(CliError::Failed(format!(
+            "it has cluster ID {found:?}, but the mirror copies from {:?}",
+            view.source_cluster_id
+        )));
+    }
+    Ok(())
 }

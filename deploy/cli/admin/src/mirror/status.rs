@@ -65,6 +65,10 @@ fn render(view: &MirrorView, lists_partitions: bool) -> Vec<String> {
             topic_table(view)
         });
     }
+    if view.mirror.state == MirrorState::Promoted && lists_partitions {
+        lines.push(String::new());
+        lines.extend(promotion_table(view));
+    }
     if !view.local_groups.is_empty() {
         lines.push(format!(
             "these groups are active here, and keep their own offsets: {}",
@@ -133,6 +137,19 @@ fn partition_table(view: &MirrorView) -> Vec<String> {
         &["partition", "end", "source end", "lag", "seconds", "copied"],
         &Vec::from_iter(view.partitions.iter().map(row)),
     )
+}
+
+fn promotion_table(view: &MirrorView) -> Vec<String> {
+    let row = |partition: &MirroredPartition| {
+        vec![
+            partition.name(),
+            or_dash(partition.promoted_at),
+            or_dash(partition.high_watermark),
+            or_dash(partition.stale_from),
+        ]
+    };
+    let rows: Vec<_> = view.partitions.iter().map(row).collect();
+    table(&["partition", "promoted at", "end", "stale from"], &rows)
 }
 
 fn lag_cells(partitions: &[MirroredPartition]) -> Vec<String> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::config::Secret;
-use crate::mirror::{Mirror, MirrorChange, MirrorSettings, MirrorState, StopCause};
+use crate::mirror::{Mirror, MirrorChange, MirrorSettings, MirrorState, Recopy, StopCause};
 
 pub(super) fn records() -> Vec<(Record, &'static str)> {
     let settings = MirrorSettings {
@@ -38,6 +38,7 @@ pub(super) fn records() -> Vec<(Record, &'static str)> {
             MirrorChange::TopicAdded {
                 topic: topic(),
                 source_id: Some(TopicId(Uuid(7))),
+                created_ms: None,
             },
             "08f20710011a290a016d2a240a1000112233445566778899aabbccddeeff121000000000000000000000\
              000000000007",
@@ -53,6 +54,32 @@ pub(super) fn records() -> Vec<(Record, &'static str)> {
         (
             MirrorChange::PartitionStopped(partition(), StopCause::MissedMarker(Offset(5))),
             "08f20710011a1b0a016d32160a1000112233445566778899aabbccddeeff10032005",
+        ),
+        (
+            MirrorChange::TopicAdded {
+                topic: topic(),
+                source_id: None,
+                created_ms: Some(6),
+            },
+            "08f20710011a190a016d2a140a1000112233445566778899aabbccddeeff1806",
+        ),
+        (
+            MirrorChange::PartitionStale(partition(), Offset(5)),
+            "08f20710011a1b0a016d4a160a1000112233445566778899aabbccddeeff10031805",
+        ),
+        (
+            MirrorChange::PartitionRecopied(
+                partition(),
+                Recopy {
+                    leader_epoch: LeaderEpoch(4),
+                    started_ms: 6,
+                },
+            ),
+            "08f20710011a1d0a016d52180a1000112233445566778899aabbccddeeff100318042006",
+        ),
+        (
+            MirrorChange::PromotionRecorded(Arc::new([(topic(), vec![Some(Offset(5)), None])].into())),
+            "08f20710011a1d0a016d5a180a160a1000112233445566778899aabbccddeeff12020a01",
         ),
     ];
     let record = |(change, bytes)| (Record::MirrorChanged("m".to_owned(), change), bytes);

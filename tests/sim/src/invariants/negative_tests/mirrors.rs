@@ -97,3 +97,25 @@ fn a_stop_without_its_cause_is_rejected() {
     assert_eq!(rejected_by(&history(StopCause::Truncated(Offset(5)))), INVARIANT);
     assert!(rejected_by(&history(StopCause::Recreated)).is_empty());
 }
+
+#[test]
+fn a_key_that_only_the_promoted_copy_has_is_rejected() {
+    let history = |copy: &[&str]| {
+        let state = |keys: &[&str]| {
+            keys.iter()
+                .map(|key| ((*key).to_owned(), String::new()))
+                .collect()
+        };
+        [Observation::PromotedState {
+            broker: BrokerId(1),
+            partition: PARTITION,
+            copy: state(copy),
+            source: state(&["bob"]),
+        }]
+    };
+    assert_eq!(
+        rejected_by(&history(&["ann", "bob"])),
+        ["a promoted mirror has the state of its source"]
+    );
+    assert!(rejected_by(&history(&["bob"])).is_empty());
+}

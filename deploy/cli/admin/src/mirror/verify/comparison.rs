@@ -9,13 +9,12 @@ use std::ops::Range;
 
 use cli_io::error::CliError;
 use partition_log::mirrored_header;
-use wire::batch::{BatchError, BatchHeader, TimestampType};
+use wire::batch::{BatchError, BatchHeader};
 
-use super::reader::{BatchReader, ReadBatch};
+use crate::mirror::reader::{BatchReader, DECOMPRESSED_BYTES_MAX, ReadBatch, timestamp_of};
 
 /// The ranges that a result lists.
 const DIFFERENCES_MAX: usize = 10;
-const DECOMPRESSED_BYTES_MAX: usize = 1 << 30;
 
 /// The checksums of one record.
 #[derive(Clone, Copy)]
@@ -152,10 +151,7 @@ fn digests(read: Option<&ReadBatch>) -> Result<BTreeMap<i64, Digest>, BatchError
     let (header, body) = (&batch.header, batch.body(DECOMPRESSED_BYTES_MAX)?);
     for record in batch.records(&body) {
         let record = record?;
-        let timestamp = match header.attributes.timestamp_type() {
-            TimestampType::CreateTime => header.base_timestamp.wrapping_add(record.timestamp_delta),
-            TimestampType::LogAppendTime => header.max_timestamp,
-        };
+        let timestamp = timestamp_of(header, &record);
         let headers: Vec<_> = record.headers.map(|it| (it.key, it.value)).collect();
         let digest = Digest {
             content: hash((timestamp, record.key, record.value, headers, is_aborted)),

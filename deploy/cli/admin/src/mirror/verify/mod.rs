@@ -1,7 +1,6 @@
 //! `millrace mirror verify`: reads the offsets that both clusters have, and compares them batch by batch.
 
 mod comparison;
-mod reader;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -20,9 +19,9 @@ use futures::future::try_join_all;
 use serde::Serialize;
 
 use self::comparison::Comparison;
-use self::reader::BatchReader;
 use super::args::{VerifyArgs, connect};
-use super::source::at_source;
+use super::reader::BatchReader;
+use super::source::{at_source, check_cluster_id};
 
 /// The number of partitions that are read at once.
 const WORKERS: usize = 4;
@@ -117,13 +116,7 @@ async fn missing_copies(
     only: &[String],
 ) -> Result<Vec<String>, CliError> {
     let mut source = Cluster::connect(source).await?;
-    let found = source.metadata(&[]).await?.cluster_id.unwrap_or_default();
-    if found != view.source_cluster_id {
-        return Err(CliError::Failed(format!(
-            "it has cluster ID {found:?}, but the mirror copies from {:?}",
-            view.source_cluster_id
-        )));
-    }
+    check_cluster_id(&mut source, view).await?;
     let selection = view.mirror.settings.selection().map_err(CliError::Failed)?;
     let copied: BTreeMap<&String, usize> = view.topics().map(|all| (&all[0].topic, all.len())).collect();
     let mut missing = Vec::new();

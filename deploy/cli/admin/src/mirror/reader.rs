@@ -12,7 +12,7 @@ use cli_client::{Cluster, TopicLeaders};
 use cli_io::error::CliError;
 use cli_records::consume::aborted::AbortedTransactions;
 use wire::ErrorCode;
-use wire::batch::{Batch, Batches};
+use wire::batch::{Batch, BatchHeader, Batches, Record, TimestampType};
 
 const LIMITS: FetchLimits = FetchLimits {
     max_wait_ms: 500,
@@ -21,6 +21,16 @@ const LIMITS: FetchLimits = FetchLimits {
 };
 /// Long enough for a failover.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(super) const DECOMPRESSED_BYTES_MAX: usize = 1 << 30;
+
+/// Returns the timestamp that a consumer sees.
+pub(super) fn timestamp_of(header: &BatchHeader, record: &Record<'_>) -> i64 {
+    match header.attributes.timestamp_type() {
+        TimestampType::CreateTime => header.base_timestamp.wrapping_add(record.timestamp_delta),
+        TimestampType::LogAppendTime => header.max_timestamp,
+    }
+}
 
 /// A batch, and true if its transaction was aborted.
 pub(super) type ReadBatch = (Batch, bool);

@@ -1,0 +1,162 @@
+//! Compares the effective configs of topics and groups.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cli_client::Cluster;
+use cli_io::error::CliError;
+use mirror::configs::{ConfigLevel, SourceConfig};
+use wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use wire::{ApiKey, ErrorCode};
+
+use super::{Comparison, Kind};
+
+const TOPIC_RESOURCE: i8 = 2;
+const GROUP_RESOURCE: i8 = 32;
+const RESOURCES_PER_REQUEST: usize = 200;
+
+/// The effective configs of one topic or group.
+pub type Configs = Vec<SourceConfig>;
+
+/// The configs of each name, or the error for it.
+type Described = BTreeMap<String, Result<Configs, ErrorCode>>;
+
+/// Describes the configs of topics.
+pub async fn describe_topics(cluster: &mut Cluster, names: &[String]) -> Result<Described, CliError> {
+    describe(cluster, TOPIC_RESOURCE, names).await
+}
+
+async fn describe(cluster: &mut Cluster, resource_type: i8, names: &[String]) -> Result<Described, CliError> {
+    let mut described = Described::new();
+    for chunk in names.chunks(RESOURCES_PER_REQUEST) {
+        let resources = chunk.iter().map(|name| DescribeConfigsResource {
+            resource_type,
+            resource_name: name.clone(),
+            configuration_keys: None,
+        });
+        let request = DescribeConfigsRequest {
+            resources: resources.collect(),
+            ..Default::default()
+        };
+        for result in cluster.any().call(4, &request).await?.1.results {
+            if result.error_code.is_error() {
+                described.insert(result.resource_name, Err(result.error_code));
+                continue;
+            }
+            let configs = result.configs.into_iter().filter_map(|config| {
+                Some(SourceConfig {
+                    key: config.name,
+                    value: config.value?,
+                    level: ConfigLevel::from_number(config.config_source),
+                })
+            });
+            described.insert(result.resource_name, Ok(configs.collect()));
+        }
+    }
+    Ok(described)
+}
+
+impl Comparison<'_> {
+    pub(super) async fn compare_topic_configs(&mut self, source_topics: &BTreeSet<String>) {
+        let names: Vec<String> = self
+            .copies
+            .keys()
+            .filter(|name| source_topics.contains(*name))
+            .cloned()
+            .collect();
+        let described = describe_topics(&mut self.source.cluster, &names).await;
+        for (name, source) in self
+            .checked("the source's topic configs", described)
+            .unwrap_or_default()
+        {
+            match (source, self.copies.get(&name)) {
+                (Ok(source), Some(Some(local))) => {
+                    for description in differing(&source, local) {
+                        self.add(
+                            Kind::TopicConfig,
+                            &name,
+                            &format!("{description}; see --topic-config"),
+                        );
+                    }
+                }
+                (Ok(_), _) => self.add(
+                    Kind::Unchecked,
+                    &name,
+                    "could not check the topic configs in this cluster",
+                ),
+                (Err(code), _) => self.add(
+                    Kind::Unchecked,
+                    &name,
+                    &unreadable("topic", "at the source", code),
+                ),
+            }
+        }
+    }
+
+    pub(super) async fn compare_group_configs(&mut self, groups: &[String]) {
+        // Groups have configs since Kafka 4.0, which also added this version.
+        let version = self
+            .source
+            .cluster
+            .any()
+            .usable_version(ApiKey::ConsumerGroupHeartbeat, 1);
+        if version.is_none_or(|version| version.0 < 1) {
+            return;
+        }
+        let source = describe(&mut self.source.cluster, GROUP_RESOURCE, groups).await;
+        let source = self
+            .checked("the source's group configs", source)
+            .unwrap_or_default();
+        let local = describe(&mut self.local.cluster, GROUP_RESOURCE, groups).await;
+        let local = self
+            .checked("the group configs of this cluster", local)
+            .unwrap_or_default();
+        for (name, source) in source {
+            match (source, local.get(&name)) {
+                (Ok(source), Some(Ok(local))) => {
+                    for description in differing(&source, local) {
+                        let description = format!("{description}; see `millrace config set group:NAME`");
+                        self.add(Kind::GroupConfig, &name, &description);
+                    }
+                }
+                (Err(code), _) => self.add(
+                    Kind::Unchecked,
+                    &name,
+                    &unreadable("group", "at the source", code),
+                ),
+                (_, Some(Err(code))) => self.add(
+                    Kind::Unchecked,
+                    &name,
+                    &unreadable("group", "in this cluster", *code),
+                ),
+                (_, None) => {}
+            }
+        }
+    }
+}
+
+fn unreadable(resource: &str, place: &str, code: ErrorCode) -> String {
+    format!("could not check the {resource} configs {place}, which needs DescribeConfigs: {code}")
+}
+
+/// A key that only the source has is left out unless someone has set it.
+fn differing(source: &Configs, local: &Configs) -> Vec<String> {
+    let mut descriptions = Vec::new();
+    for SourceConfig { key, value, level } in source {
+        match local.iter().find(|config| config.key == *key) {
+            Some(ours) if is_same_value(&ours.value, value) => {}
+            Some(ours) => descriptions.push(format!(
+                "{key} is {value:?} at the source and {:?} here",
+                ours.value
+            )),
+            None if *level == ConfigLevel::Default => {}
+            None => descriptions.push(format!("Millrace does not support {key}={value}")),
+        }
+    }
+    descriptions
+}
+
+/// Brokers normalise the spaces in lists and the case of booleans differently.
+fn is_same_value(one: &str, other: &str) -> bool {
+    let normalize = |value: &str| value.replace(' ', "").to_ascii_lowercase();
+    normalize(one) == normalize(other)
+}
