@@ -73,7 +73,8 @@ impl MetadataDir {
             dir: path.to_owned(),
             fault,
         };
-        host::create_data_dir(&*disk, path).map_err(failed)?;
+        host::check_new_data_dir(&*disk, path).map_err(failed)?;
+        disk.create_dir_all(path).map_err(failed)?;
         let lock = disk
             .lock(&path.join(".lock"))
             .map_err(|fault| match fault.kind() {

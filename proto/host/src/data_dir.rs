@@ -1,4 +1,4 @@
-//! Creates a node's data directory.
+//! Keeps a node's data out of the directories of Apache Kafka.
 
 use std::io;
 use std::path::Path;
@@ -8,11 +8,11 @@ use crate::disk::Disk;
 /// Files that Apache Kafka has in a log directory, and Millrace does not.
 const KAFKA_FILES: [&str; 2] = ["bootstrap.checkpoint", "__cluster_metadata-0/partition.metadata"];
 
-/// Creates a directory and its parents, unless it exists.
+/// Checks a data directory that may have to be created.
 ///
 /// # Errors
-/// An I/O error, or the new directory would be inside a log directory of Apache Kafka, which would then not start again.
-pub fn create_data_dir(disk: &dyn Disk, path: &Path) -> io::Result<()> {
+/// The new directory would be inside a log directory of Apache Kafka, which would then not start again.
+pub fn check_new_data_dir(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     // Creating the directory reports any error of these probes.
     let exists = |path: &Path| disk.exists(path).unwrap_or(false);
     if let Some(parent) = path.ancestors().find(|ancestor| exists(ancestor))
@@ -24,7 +24,7 @@ pub fn create_data_dir(disk: &dyn Disk, path: &Path) -> io::Result<()> {
             parent.display()
         )));
     }
-    disk.create_dir_all(path)
+    Ok(())
 }
 
 #[cfg(test)]
@@ -33,20 +33,19 @@ mod tests {
     use crate::{SimDisk, replace_file};
 
     #[test]
-    fn nothing_is_created_inside_a_directory_of_kafka() {
+    fn no_new_directory_may_be_inside_a_directory_of_kafka() {
         let disk = SimDisk::new();
-        create_data_dir(&disk, Path::new("/kafka/older")).unwrap();
+        disk.create_dir_all(Path::new("/kafka/older")).unwrap();
         replace_file(&disk, Path::new("/kafka/bootstrap.checkpoint"), b"").unwrap();
 
-        let error = create_data_dir(&disk, Path::new("/kafka/nodes/broker")).unwrap_err();
+        let error = check_new_data_dir(&disk, Path::new("/kafka/nodes/broker")).unwrap_err();
 
         assert!(
             error
                 .to_string()
                 .contains("/kafka is a log directory of Apache Kafka")
         );
-        assert!(!disk.exists(Path::new("/kafka/nodes")).unwrap());
-        create_data_dir(&disk, Path::new("/kafka/older")).unwrap();
-        create_data_dir(&disk, Path::new("/millrace/broker")).unwrap();
+        check_new_data_dir(&disk, Path::new("/kafka/older")).unwrap();
+        check_new_data_dir(&disk, Path::new("/millrace/broker")).unwrap();
     }
 }

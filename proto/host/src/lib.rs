@@ -32,7 +32,7 @@ mod text;
 
 pub use bind::describe_bind_error;
 pub use clock::{Clock, OsClock, SimClock, WallMs};
-pub use data_dir::create_data_dir;
+pub use data_dir::check_new_data_dir;
 pub use descriptors::{FdHeadroom, fd_headroom, raise_fd_limit};
 pub use disk::{DirEntry, Disk, EntryKind, File, LockGuard, OpenMode, replace_file};
 pub use entropy::{Entropy, OsEntropy, SeededEntropy};

@@ -22,6 +22,7 @@ pub mod node;
 pub mod observation;
 pub mod plan;
 pub mod quorum;
+mod recopy_epochs;
 pub mod rng;
 pub mod run;
 pub mod seed_search;

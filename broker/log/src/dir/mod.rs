@@ -80,7 +80,7 @@ impl LogDir {
     /// `InUse`, or an I/O error.
     pub fn lock(host: &LogHost, path: &Path) -> Result<LockGuard, LogDirError> {
         let disk = &*host.disk;
-        host::create_data_dir(disk, path).map_err(LogFault::io("create", path))?;
+        disk.create_dir_all(path).map_err(LogFault::io("create", path))?;
         let lock = path.join(LOCK);
         match disk.lock(&lock) {
             Err(e) if e.kind() == io::ErrorKind::WouldBlock => Err(LogDirError::InUse {

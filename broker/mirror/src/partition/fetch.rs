@@ -97,7 +97,7 @@ impl MirrorPartition {
             .map_or(Offset(i64::MAX), |source| source.high_watermark);
         let gap = self
             .gaps
-            .on_response(position.fetch_offset, &headers, source_end, now_ms);
+            .on_response(position.fetch_offset, &headers, source_end, (now, now_ms));
         let next = headers.last().map_or(position, Position::after);
         let timestamp = headers.last().map_or(-1, |last| last.max_timestamp);
         if !headers.is_empty() {

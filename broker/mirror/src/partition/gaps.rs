@@ -40,8 +40,11 @@ pub(super) struct GapWatch {
     behind_since: LowerBound,
     /// The records of open transactions were fetched later.
     open_since: LowerBound,
-    /// The request in flight was sent later. Its response may be old, if this process was paused.
-    requested_ms: i64,
+    /// It is applied once the leader knows the time.
+    copy_started_ms: Option<i64>,
+    /// The time of the last response. The request in flight was sent later, and its response may be nearly as old if this
+    /// process was paused.
+    last_response: Option<(Moment, i64)>,
     /// No local record is at or above the source's log start offset, so none can be outdated.
     is_empty: bool,
     retention: Option<(Duration, Moment)>,
@@ -73,24 +76,35 @@ impl LowerBound {
 impl GapWatch {
     pub fn new(copy_started_ms: Option<i64>) -> Self {
         Self {
-            behind_since: LowerBound {
-                ms: copy_started_ms.unwrap_or(0),
-                next: None,
-            },
+            behind_since: LowerBound { ms: 0, next: None },
             open_since: LowerBound { ms: 0, next: None },
-            requested_ms: 0,
+            copy_started_ms,
+            last_response: None,
             is_empty: false,
             retention: None,
         }
     }
 
     /// Applies the last local batch, if the source still has its offsets.
-    pub fn on_located(&mut self, last: Option<&BatchHeader>, now_ms: i64) {
-        self.requested_ms = now_ms;
+    pub fn on_located(&mut self, last: Option<&BatchHeader>, now: (Moment, i64)) {
+        let now_ms = self.advance_clock(now);
         self.is_empty = last.is_none();
-        if let Some(last) = last.filter(|header| header.max_timestamp <= now_ms) {
-            self.behind_since.raise(last.max_timestamp);
+        // A time in the future comes from another clock, and says nothing.
+        let known = [self.copy_started_ms, last.map(|header| header.max_timestamp)];
+        for ms in known.into_iter().flatten().filter(|ms| *ms <= now_ms) {
+            self.behind_since.raise(ms);
         }
+    }
+
+    /// Returns a time that does not go back with the wall clock.
+    fn advance_clock(&mut self, (now, wall_ms): (Moment, i64)) -> i64 {
+        let mut now_ms = wall_ms;
+        if let Some((then, then_ms)) = self.last_response {
+            let elapsed_ms = i64::try_from(now.since(then).as_millis()).unwrap_or(i64::MAX);
+            now_ms = now_ms.max(then_ms.saturating_add(elapsed_ms));
+        }
+        self.last_response = Some((now, now_ms));
+        now_ms
     }
 
     /// Applies a response to a fetch at `offset`, and returns the first gap in it that needs a check.
@@ -99,9 +113,10 @@ impl GapWatch {
         offset: Offset,
         headers: &[BatchHeader],
         source_end: Offset,
-        now_ms: i64,
+        now: (Moment, i64),
     ) -> Option<Gap> {
-        let requested_ms = std::mem::replace(&mut self.requested_ms, now_ms);
+        let requested_ms = self.last_response.map_or(0, |(_, ms)| ms);
+        let now_ms = self.advance_clock(now);
         self.behind_since.on_reached(offset);
         self.behind_since.raise_at(source_end, requested_ms);
         self.open_since.raise_at(offset, requested_ms);

@@ -226,7 +226,7 @@ impl MirrorPartition {
         self.progress
             .on_synced_until(last.map_or(-1, |it| it.max_timestamp), now.1);
         let comparable = if start < local.offset { last } else { None };
-        self.gaps.on_located(comparable.as_ref(), now.1);
+        self.gaps.on_located(comparable.as_ref(), now);
         if end < local.offset {
             if mutants::is_selected(Mutant::MirrorTrustsStaleLeader) {
                 return self.enter(Phase::Stopped(StopCause::Truncated(local.offset)));

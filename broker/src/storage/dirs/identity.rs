@@ -5,7 +5,7 @@
 use std::path::PathBuf;
 
 use host::LockGuard;
-use partition_log::{LogDir, LogDirError, LogHost};
+use partition_log::{LogDir, LogDirError, LogFault, LogHost};
 
 use super::duplicates::DuplicateLogs;
 
@@ -71,6 +71,13 @@ pub fn lock(host: LogHost, paths: &[PathBuf]) -> Result<LockedDirs, LogDirsError
         {
             return Err(LogDirsError::DuplicatePath(same.clone(), path.clone()));
         }
+        host::check_new_data_dir(&*host.disk, path).map_err(|source| {
+            LogDirError::from(LogFault::Io {
+                operation: "create",
+                path: path.clone(),
+                source,
+            })
+        })?;
         guards.push(LogDir::lock(&host, path)?);
     }
     Ok(LockedDirs {

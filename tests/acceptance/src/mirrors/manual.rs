@@ -232,9 +232,14 @@ impl Shell {
                 "CONTROLLER"
             };
             let address = format!("127.0.0.1:{}", ports::free()?);
+            let voter = if role == "broker" {
+                "localhost:19094"
+            } else {
+                &address
+            };
             let line = format!(
                 "timeout 60 millrace-{role} --config nodes/{role}.properties --set listeners={listener}://{address} \
-                 --set controller.quorum.voters=1@localhost:19094"
+                 --set controller.quorum.voters=1@{voter}"
             );
             let output = combined_output(&self.command(&line).output()?);
             ensure!(

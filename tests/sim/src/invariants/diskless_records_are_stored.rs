@@ -84,7 +84,8 @@ impl DisklessRecordsAreStored {
         let mut batches = log
             .committed
             .range(from.max(log.deleted_below)..)
-            .map(|(last, epoch)| (*last, *epoch));
+            .map(|(last, epoch)| (*last, *epoch))
+            .filter(|(_, epoch)| !self.newest.recopies.is_discarded(id, *epoch));
         let is_stored = |name: &_| {
             log.written_to
                 .get(name)

@@ -154,7 +154,7 @@ impl Invariant for IntactRecordsAreKept {
                     self.released
                         .extend(self.bucket.keys_under(&partition_prefix(id)).cloned());
                 }
-                if before.is_remote_log_stale(id) {
+                if before.is_remote_log_stale(id) && !self.newest.was_recopied(&before, id) {
                     let prefix = partition_prefix(id);
                     self.bucket
                         .keys_under(&prefix)

@@ -6,11 +6,13 @@ use ids::{MetadataOffset, PartitionId};
 use metadata::image::Image;
 
 use crate::observation::Observation;
+use crate::recopy_epochs::RecopyEpochs;
 
 /// The newest image that any controller has committed.
 #[derive(Default)]
 pub struct NewestImage {
     pub image: Arc<Image>,
+    pub recopies: RecopyEpochs,
     rolled_back_to: MetadataOffset,
 }
 
@@ -19,6 +21,7 @@ impl NewestImage {
     pub fn advance(&mut self, observation: &Observation) -> Option<Arc<Image>> {
         match observation {
             Observation::Committed { image, .. } if self.image.next_offset < image.next_offset => {
+                self.recopies.update(image);
                 Some(std::mem::replace(&mut self.image, Arc::clone(image)))
             }
             Observation::RolledBack(image) => {

@@ -8,7 +8,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use ids::{LeaderEpoch, Offset, PartitionId};
 use metadata::remote::RemoteLog;
-use wire::batch::{Batch, Batches, HEADER_SIZE};
+use wire::batch::{Batch, BatchHeader, Batches, HEADER_SIZE};
 
 use super::Invariant;
 use super::newest_image::NewestImage;
@@ -34,13 +34,17 @@ impl RemoteLogIsCommitted {
         let expired = self.expired_before_rebuild.get(&id).copied().unwrap_or_default();
         let offsets = offsets.start.max(expired)..offsets.end;
         let is_mirrored = self.newest.image.topic_names.get(MIRRORED) == Some(&id.topic);
+        let is_discarded = |batch: &Bytes| {
+            let epoch = BatchHeader::parse(batch).map(|header| LeaderEpoch(header.partition_leader_epoch));
+            epoch.is_ok_and(|epoch| self.newest.recopies.is_discarded(id, epoch))
+        };
         !offsets.is_empty()
             && (!is_mirrored
                 || self
                     .committed
                     .range((id, offsets.start)..(id, offsets.end))
                     .flat_map(|(_, batches)| batches)
-                    .any(|batch| HEADER_SIZE < batch.len()))
+                    .any(|batch| HEADER_SIZE < batch.len() && !is_discarded(batch)))
     }
 
     fn raise_log_start(&mut self, id: PartitionId, start: Offset) {

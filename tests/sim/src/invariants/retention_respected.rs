@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use ids::{Offset, PartitionId};
+use ids::{LeaderEpoch, Offset, PartitionId};
 use partition_log::RetentionLimits;
 use wire::batch::BatchHeader;
 
@@ -99,9 +99,12 @@ impl Invariant for RetentionRespected {
     }
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {
-        if self.newest.advance(observation).is_some() {
+        if let Some(before) = self.newest.advance(observation) {
             let image = &self.newest.image;
             for (id, log) in &mut self.logs {
+                if self.newest.was_recopied(&before, *id) {
+                    log.batches.clear();
+                }
                 let pointer = image.remote.log(*id);
                 log.remote_end_max = log.remote_end_max.max(pointer.end);
                 if image.partition(*id).is_some() && !image.is_tiered(id.topic) {
@@ -118,7 +121,12 @@ impl Invariant for RetentionRespected {
             TieringEvent::Committed(id, batches) => {
                 let log = self.logs.entry(*id).or_default();
                 log.is_mirrored = self.newest.image.topic_names.get(MIRRORED) == Some(&id.topic);
-                batches.iter().for_each(|batch| log.add(batch.header));
+                for batch in batches {
+                    let epoch = LeaderEpoch(batch.header.partition_leader_epoch);
+                    if !self.newest.recopies.is_discarded(*id, epoch) {
+                        log.add(batch.header);
+                    }
+                }
             }
             TieringEvent::RecordsDeleted(id, below) => {
                 let log = self.logs.entry(*id).or_default();

@@ -92,6 +92,7 @@ impl Invariant for WalEndIsFinal {
                 self.check_sealed(*partition, *epoch)?;
                 let starts = self.starts.entry(*partition).or_default();
                 starts.insert(*epoch, *log_end);
+                starts.retain(|epoch, _| !self.newest.recopies.is_discarded(*partition, *epoch));
                 if !starts.values().is_sorted() {
                     return Err(format!("the leaders of {partition} start at {starts:?}"));
                 }

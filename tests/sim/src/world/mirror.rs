@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use controller_core::command::Command;
-use ids::{Offset, PartitionId};
+use ids::{LeaderEpoch, Offset, PartitionId};
 use metadata::config::Secret;
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
@@ -13,7 +13,7 @@ use metadata::mirror::{
     StopCause,
 };
 use partition_log::{Log, mirrored_header};
-use wire::batch::Batch;
+use wire::batch::{Batch, BatchHeader};
 
 use super::{World, WorldEvent};
 use crate::coverage::Mark;
@@ -176,6 +176,7 @@ impl World {
     pub(super) fn track_recopies(&mut self, before: &Image, after: &Image) {
         if before.mirrors.recopies != after.mirrors.recopies {
             self.coverage.hit(Mark::MirrorRecopied);
+            self.tiering.recopies.update(after);
             self.invariants
                 .retain(|invariant| !invariant.is_void_after_recopy());
         }
@@ -232,13 +233,19 @@ impl World {
     pub(super) fn is_gap_of_source(&self, id: PartitionId, offsets: Range<i64>) -> bool {
         let ends = (id, Offset(offsets.start + 1))..=(id, Offset(offsets.end));
         let is_mirrored = self.latest_image.topic_names.get(MIRRORED) == Some(&id.topic);
+        let has_records = |header: &BatchHeader| {
+            let epoch = LeaderEpoch(header.partition_leader_epoch);
+            0 < header.record_count && !self.tiering.recopies.is_discarded(id, epoch)
+        };
+        let Some(links) = &self.mirror else {
+            return false;
+        };
         is_mirrored
-            && self.mirror.as_ref().is_some_and(|it| {
-                it.remote_batches
-                    .borrow()
-                    .range(ends)
-                    .all(|(_, header)| header.record_count == 0)
-            })
+            && !links
+                .remote_batches
+                .borrow()
+                .range(ends)
+                .any(|(_, header)| has_records(header))
     }
 
     /// Describes a partition that has neither caught up nor stopped, or that has an open transaction after its promotion.

@@ -8,6 +8,7 @@ use ids::{Offset, PartitionId, TopicId};
 
 use crate::message::CallKey;
 use crate::plan::Fault;
+use crate::recopy_epochs::RecopyEpochs;
 use crate::rng::Rng;
 use crate::store::{ObjectStore, StoreCall};
 
@@ -24,6 +25,7 @@ pub(super) struct TieringState {
     pub deleted_below: BTreeMap<PartitionId, Offset>,
     /// The offsets that an operator has left out of a rebuilt manifest, in the topics of plain consumers.
     pub accepted_gaps: Vec<(PartitionId, Range<Offset>)>,
+    pub recopies: RecopyEpochs,
     /// The diskless topics whose creation the last rollback has lost.
     pub rolled_back_topics: Vec<TopicId>,
 }
@@ -47,6 +49,7 @@ impl TieringState {
             committed: BTreeMap::new(),
             deleted_below: BTreeMap::new(),
             accepted_gaps: Vec::new(),
+            recopies: RecopyEpochs::default(),
             rolled_back_topics: Vec::new(),
         }
     }

@@ -43,3 +43,15 @@ fn mirrors_survive_faults_on_both_sides_and_reach_every_mark() {
         assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
     }
 }
+
+/// The broker was paused for longer than tombstones last, and its wall clock jumped back meanwhile.
+#[test]
+fn a_clock_that_jumps_back_hides_no_missed_tombstone() {
+    let limits = Constraints {
+        without: [Extension::Groups].into_iter().collect(),
+        compacted_mirror: true,
+        diskless: true,
+        ..Constraints::default()
+    };
+    assert_passes_as_given(56, &limits);
+}

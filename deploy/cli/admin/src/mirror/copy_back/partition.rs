@@ -67,7 +67,7 @@ impl PartitionCopier<'_> {
         let index = partition.partition;
         let mut our_topic = self.local.topic(&partition.topic).await?;
         let ours = bounds(self.local, &our_topic, index).await?;
-        let mut their_topic = self.source.topic(&partition.topic).await.map_err(at_source)?;
+        let mut their_topic = self.reader.topic(&partition.topic).await.map_err(at_source)?;
         let theirs = bounds(self.source, &their_topic, index)
             .await
             .map_err(at_source)?;
