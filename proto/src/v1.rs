@@ -1106,6 +1106,9 @@ pub struct MirrorReport {
     /// The broker has compared the mirror with its source for this request.
     #[prost(bool, tag = "10")]
     pub is_synced: bool,
+    /// The mirror was promoted with force.
+    #[prost(bool, tag = "11")]
+    pub was_forced: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MirrorTopicReport {

@@ -33,6 +33,7 @@ impl LocalGroups<'_> {
         ))
     }
 
+    /// Returns the group's partition of the offsets topic, if this broker leads it.
     pub fn coordinator_of(&self, group: &str) -> Option<PartitionId> {
         coordinator::local_coordinator_partition(self.image, self.node.id, CoordinatorType::Groups, group)
     }

@@ -49,6 +49,11 @@ fn describe(node: &Node, image: &Image, name: &String, mirror: &Mirror, detail: 
         name: name.clone(),
         mirror: mirror.encode_without_secrets(),
         problems: sync.problems,
+        was_forced: image
+            .mirrors
+            .promotions
+            .get(name)
+            .is_some_and(|promotion| promotion.is_forced),
         ..MirrorReport::default()
     };
     if detail == Detail::Examples {
@@ -62,7 +67,7 @@ fn describe(node: &Node, image: &Image, name: &String, mirror: &Mirror, detail: 
         let offsets = image
             .mirrors
             .promotion_of(id)
-            .and_then(|promotion| promotion.get(&id));
+            .and_then(|promotion| promotion.offsets.get(&id));
         MirrorTopicReport {
             name: image.topics[&id].name.clone(),
             partitions: u32::try_from(image.topics[&id].partitions.len()).unwrap_or(u32::MAX),

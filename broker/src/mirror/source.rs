@@ -41,6 +41,8 @@ pub struct Source {
     clock: Arc<dyn Clock>,
     /// The brokers in the newest metadata.
     brokers: Mutex<BTreeMap<BrokerId, BrokerAddress>>,
+    /// They are tried after the bootstrap servers, until some metadata has arrived.
+    known_brokers: Vec<BrokerAddress>,
     /// Metadata requests take turns, so that one outdated or unreachable broker cannot hold up the mirror.
     next_metadata_broker: AtomicUsize,
     idle: Mutex<HashMap<(String, u16), Vec<Connection>>>,
@@ -96,6 +98,7 @@ impl Source {
             cluster_id,
             clock,
             brokers: Mutex::default(),
+            known_brokers: settings.known_brokers.iter().cloned().map(unidentified).collect(),
             next_metadata_broker: AtomicUsize::new(0),
             idle: Mutex::default(),
         }
@@ -106,12 +109,13 @@ impl Source {
         self.brokers.lock().keys().copied().collect()
     }
 
-    /// Returns true if the newest metadata has a broker with this address.
-    pub fn has_broker_at(&self, host: &str, port: u16) -> bool {
-        self.brokers
-            .lock()
+    /// Returns the hosts and ports of the brokers in the newest metadata.
+    pub fn addresses(&self) -> Vec<(String, u16)> {
+        let brokers = self.brokers.lock();
+        brokers
             .values()
-            .any(|it| it.host == host && it.port == port)
+            .map(|address| (address.host.clone(), address.port))
+            .collect()
     }
 
     /// Fetches the metadata of these topics, or of all, from the first broker that responds.
@@ -134,7 +138,17 @@ impl Source {
             .fetch_add(1, Ordering::Relaxed)
             .checked_rem(addresses.len());
         addresses.rotate_left(first.unwrap_or(0));
-        addresses.extend(self.security.as_ref()?.bootstrap.iter().cloned());
+        let has_metadata = !addresses.is_empty();
+        let bootstrap = &self.security.as_ref()?.bootstrap;
+        addresses.extend(bootstrap.iter().cloned());
+        if !has_metadata {
+            addresses.extend(
+                self.known_brokers
+                    .iter()
+                    .filter(|known| !bootstrap.contains(known))
+                    .cloned(),
+            );
+        }
         let attempts = addresses.iter().zip(0..).map(|(address, position)| {
             let request = &request;
             Box::pin(async move {
@@ -274,11 +288,7 @@ async fn connect(address: &BrokerAddress, security: &Security, clock: &dyn Clock
 
 fn open_security(settings: &MirrorSettings) -> Result<Security, String> {
     let client = settings.client_settings()?;
-    let bootstrap = client.bootstrap.into_iter().map(|(host, port)| BrokerAddress {
-        broker: BOOTSTRAP_ID,
-        host,
-        port,
-    });
+    let bootstrap = client.bootstrap.into_iter().map(unidentified);
     Ok(Security {
         bootstrap: bootstrap.collect(),
         tls: client
@@ -289,6 +299,14 @@ fn open_security(settings: &MirrorSettings) -> Result<Security, String> {
             .map_err(|error| error.to_string())?,
         sasl: client.sasl.map(|sasl| SaslClient::open(&sasl, &net::fetcher())),
     })
+}
+
+fn unidentified((host, port): (String, u16)) -> BrokerAddress {
+    BrokerAddress {
+        broker: BOOTSTRAP_ID,
+        host,
+        port,
+    }
 }
 
 fn describe(error: &io::Error) -> String {

@@ -19,6 +19,7 @@ pub mod feature;
 pub mod feature_update;
 pub mod history;
 pub mod image;
+mod internal_topics;
 pub mod inventory;
 pub mod min_isr;
 pub mod mirror;

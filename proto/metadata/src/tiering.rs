@@ -5,11 +5,9 @@ use std::collections::BTreeMap;
 use ids::{MetadataOffset, PartitionId, PartitionIndex, TopicId};
 
 use crate::image::{Image, Topic};
+pub use crate::internal_topics::INTERNAL_TOPICS;
 use crate::record::{ConfigResource, Record};
 use crate::remote::{COMMIT_CHANGES_MAX, DISKLESS_ENABLE, REMOTE_STORAGE_ENABLE, RemoteLog};
-
-/// The topics that the cluster itself writes. They can be diskless, but ignore `remote.storage.enable`.
-pub const INTERNAL_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
 
 /// Returns true if a topic's overrides set a boolean key to true.
 #[must_use]

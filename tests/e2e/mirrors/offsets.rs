@@ -32,7 +32,10 @@ fn resets_and_deletions_follow_after_a_restart_but_local_offsets_stay() {
     assert_eq!(groups.map(|group| committed(&standby, group).0), [2, -1, -1, 9]);
     assert_eq!(committed(&standby, "local").0, 3);
     let promoted = run(&standby, "mirror promote m --quiet-period 0s --dry-run").success();
-    assert!(promoted.contains("moved: the group is active here"), "{promoted}");
+    assert!(
+        promoted.contains("moved: the group has members or newer offsets here"),
+        "{promoted}"
+    );
 
     // A source that deletes a topic deletes its offsets too, but the copy keeps both.
     run(&source, "topic delete orders").success();

@@ -4,6 +4,7 @@ use tests::cluster::{Cluster, broker};
 use tests::fixtures::mirrors::{builder, commit, committed, create_mirror, start_source, write};
 use tests::fixtures::session::run;
 use tests::load::transactional::{TxnProducer, TxnVersion};
+use tests::queries;
 use tests::raw::transactions::TxnResult;
 
 fn values_from(cluster: &Cluster, offset: i64) -> String {
@@ -43,18 +44,27 @@ fn records_and_groups_go_back_once_however_often_the_command_runs() {
 
     let plan = run(&standby, "mirror copy-back m").success();
     assert!(plan.contains("--execute writes 3 records"), "{plan}");
-    assert!(
-        plan.contains("the source has records that this cluster never got"),
-        "{plan}"
-    );
+    assert!(plan.contains("the source has got other records"), "{plan}");
+    run(&standby, "mirror copy-back m --execute").expect_exit(1, "--force accepts that");
     assert_eq!(values_from(&source, 10), "99");
-    run(&standby, "mirror copy-back m --execute").success();
+    run(&standby, "mirror copy-back m --execute --force").success();
+    commit(&source, "early", 9);
     write(&standby, "orders", 17..18);
-    let again = run(&standby, "mirror copy-back m --execute").success();
+    let again = run(&standby, "mirror copy-back m --execute --force").success();
 
     assert!(again.contains("wrote 1 record to the source"), "{again}");
     assert_eq!(values_from(&source, 10), "99,first,second,16,17");
-    assert_eq!(groups.map(|group| committed(&source, group).0), [7, 12, 14]);
+    assert_eq!(groups.map(|group| committed(&source, group).0), [9, 12, 14]);
+
+    // As after a compaction, only the last copy is left.
+    let mut leader = queries::leader(&source.bootstrap(), "orders", 0).unwrap();
+    assert_eq!(leader.delete_records("orders", 0, 14).unwrap(), (0, 14));
+    let last = run(&standby, "mirror copy-back m --execute").success();
+    assert!(last.contains("wrote 0 records"), "{last}");
+
+    run(&source, "topic delete orders").success();
+    run(&source, "topic create orders --partitions 1").success();
+    run(&standby, "mirror copy-back m --execute --force").expect_exit(1, "before the promotion at 10");
 }
 
 #[test]
@@ -65,6 +75,8 @@ fn a_former_primary_becomes_the_standby_and_takes_over_again() {
     create_mirror(&first, &second, "");
     run(&second, "mirror promote m --force").success();
     write(&second, "orders", 10..12);
+    let again = run(&second, "mirror promote m").success();
+    assert!(again.contains("orders-0: records from offset 10 on"), "{again}");
     commit(&second, "billing", 11);
 
     run(&first, "topic delete orders").success();

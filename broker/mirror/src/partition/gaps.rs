@@ -74,6 +74,7 @@ impl LowerBound {
 }
 
 impl GapWatch {
+    /// Creates the state of a new leader.
     pub fn new(copy_started_ms: Option<i64>) -> Self {
         Self {
             behind_since: LowerBound { ms: 0, next: None },
@@ -131,14 +132,17 @@ impl GapWatch {
         })
     }
 
+    /// Records that the transactions below this local offset have ended.
     pub fn on_last_stable(&mut self, last_stable: Offset) {
         self.open_since.on_reached(last_stable);
     }
 
+    /// Records the source's `delete.retention.ms`.
     pub fn on_retention(&mut self, retention: Duration, now: Moment) {
         self.retention = Some((retention, now));
     }
 
+    /// Returns what the gap may have had.
     pub fn risk(&self, gap: Gap, local: LogBounds, now: Moment) -> Risk {
         let known = self
             .retention

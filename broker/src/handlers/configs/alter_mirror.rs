@@ -19,6 +19,8 @@ use crate::mirror::source::Source;
 use crate::node::Node;
 
 const TIMEOUT_MS: i32 = 20_000;
+/// More than a source can lose at once and still serve.
+const KNOWN_BROKERS_MAX: usize = 8;
 
 /// Handles IncrementalAlterConfigs, with or without a command for a mirror.
 pub async fn handle(
@@ -52,7 +54,7 @@ async fn alter(ctx: &RequestContext, encoded: &[u8]) -> Result<(), (ErrorCode, S
     }
     let mut command =
         MirrorCommand::decode(encoded).map_err(|error| (ErrorCode::INVALID_REQUEST, error.to_string()))?;
-    if let MirrorAction::Create(settings) | MirrorAction::Update(settings) = &command.action
+    if let MirrorAction::Create(settings) | MirrorAction::Update(settings) = &mut command.action
         && !settings.client.is_empty()
     {
         settings
@@ -110,26 +112,29 @@ async fn check_source_has(node: &Node, mirror: &str, partitions: &[(String, i32)
     Ok(())
 }
 
-/// Returns the source's cluster ID.
-async fn identify_source(node: &Node, settings: &MirrorSettings) -> Result<String, String> {
+/// Returns the source's cluster ID, and adds its brokers to the settings.
+async fn identify_source(node: &Node, settings: &mut MirrorSettings) -> Result<String, String> {
+    settings.known_brokers.clear();
     let source = Source::new(settings, None, Arc::clone(&node.clock));
     let metadata = source.metadata(Some(Vec::new())).await;
     let cluster_id = metadata
         .map_err(|reason| format!("broker {} cannot use the source: {reason}", node.id))?
         .cluster_id;
+    let addresses = source.addresses();
     // A cluster that was restored from the source's backup has its ID, but other addresses.
     let image = Arc::clone(&node.published.load().image);
     let mut endpoints = image
         .brokers
         .get(&node.id)
         .into_iter()
-        .flat_map(|it| &it.endpoints);
-    match *cluster_id == *node.published.load().cluster_id
-        && endpoints.any(|it| source.has_broker_at(&it.host, it.port))
+        .flat_map(|broker| &broker.endpoints);
+    if *cluster_id == *node.published.load().cluster_id
+        && endpoints.any(|endpoint| addresses.contains(&(endpoint.host.clone(), endpoint.port)))
     {
-        true => Err(
+        return Err(
             "the source is this cluster; --bootstrap must name the cluster that gets the copies".to_owned(),
-        ),
-        false => Ok(cluster_id),
+        );
     }
+    settings.known_brokers = addresses.into_iter().take(KNOWN_BROKERS_MAX).collect();
+    Ok(cluster_id)
 }

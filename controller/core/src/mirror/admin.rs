@@ -64,6 +64,7 @@ pub(super) fn update(
     let mut settings = settings.clone();
     if settings.client.is_empty() {
         settings.client.clone_from(&mirror.settings.client);
+        settings.known_brokers.clone_from(&mirror.settings.known_brokers);
     }
     validate(context, &settings)?;
     let settings = Arc::new(settings);

@@ -1,11 +1,12 @@
 //! Promotes a mirror. Each leader then aborts the mirrored transactions that are open in its log.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ids::PartitionId;
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
-use metadata::mirror::{Mirror, MirrorChange, MirrorState, Promotion, PromotionOffsets};
+use metadata::mirror::{Mirror, MirrorChange, MirrorState, Promotion, RecordedPromotion};
 use metadata::record::Record;
 
 use crate::brokers::producer_ids::skip_to_unique_ids;
@@ -39,10 +40,10 @@ pub(super) fn promote(
         MirrorChange::Set(promoted),
     ));
     if RequiredLevel::FOR_MIRROR_HISTORY.is_met(image) {
-        let offsets = Arc::new(offsets_by_id(image, name, promotion));
+        let recorded = Arc::new(with_topic_ids(image, name, promotion));
         records.push(Record::MirrorChanged(
             name.to_owned(),
-            MirrorChange::PromotionRecorded(offsets),
+            MirrorChange::PromotionRecorded(recorded),
         ));
     }
     Ok(Decision {
@@ -63,13 +64,16 @@ fn check_partitions(image: &Image, name: &str) -> Result<(), Refusal> {
     }
 }
 
-fn offsets_by_id(image: &Image, name: &str, promotion: &Promotion) -> PromotionOffsets {
-    let mut by_id = PromotionOffsets::new();
+fn with_topic_ids(image: &Image, name: &str, promotion: &Promotion) -> RecordedPromotion {
+    let mut by_id = BTreeMap::new();
     for id in image.mirrors.topics_of(name) {
         let topic = &image.topics[&id];
         if let Some(offsets) = promotion.offsets.get(&topic.name) {
             by_id.insert(id, offsets.iter().copied().take(topic.partitions.len()).collect());
         }
     }
-    by_id
+    RecordedPromotion {
+        is_forced: promotion.is_forced,
+        offsets: by_id,
+    }
 }

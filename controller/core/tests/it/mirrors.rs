@@ -188,5 +188,5 @@ fn a_stale_partition_blocks_a_promotion_without_force_until_it_is_copied_again()
         state(&cluster, "orders").leader_epoch
     );
     assert!(epoch < mirrors.recopies[&id].leader_epoch);
-    assert_eq!(mirrors.promotions["m"][&id.topic], [Some(ids::Offset(8))]);
+    assert_eq!(mirrors.promotions["m"].offsets[&id.topic], [Some(ids::Offset(8))]);
 }

@@ -36,6 +36,8 @@ pub struct MirrorView {
     pub local_groups: Vec<String>,
     /// Sorted by topic and partition.
     pub partitions: Vec<MirroredPartition>,
+    /// The mirror was promoted with force.
+    pub was_forced: bool,
     /// Without its secrets.
     #[serde(skip)]
     pub mirror: Mirror,
@@ -92,6 +94,11 @@ impl MirroredPartition {
     /// Returns true if only a new copy can make the partition equal to the source's.
     pub fn needs_recopy(&self) -> bool {
         self.stopped || self.stale_from.is_some()
+    }
+
+    /// Returns true if the source has another topic with this name, so that only the whole topic can be copied again.
+    pub fn is_recreated(&self) -> bool {
+        self.problem.as_deref().is_some_and(is_recreation)
     }
 
     /// Returns `TOPIC-PARTITION`.
@@ -181,9 +188,13 @@ impl MirrorView {
     }
 }
 
+fn is_recreation(cause: &str) -> bool {
+    cause == StopCause::Recreated.to_string()
+}
+
 /// Returns the remedy for a stopped or stale partition.
 pub fn advise_recopy(mirror: &str, topic: &str, cause: &str) -> String {
-    let copy = if cause == StopCause::Recreated.to_string() {
+    let copy = if is_recreation(cause) {
         format!("millrace topic delete {topic}")
     } else {
         format!("millrace mirror recopy {mirror}")
@@ -337,6 +348,7 @@ fn merge(
         active_source_groups: Vec::new(),
         local_groups: Vec::new(),
         partitions: Vec::new(),
+        was_forced: reports.iter().any(|report| report.was_forced),
         offset_checksums: vec![None; brokers - reports.len()],
         mirror,
     };

@@ -13,7 +13,9 @@ use super::fields::FieldReader;
 use super::messages;
 use super::security::{decode_acl, encode_acl};
 use crate::config::Secret;
-use crate::mirror::{Mirror, MirrorChange, MirrorSettings, MirrorState, PromotionOffsets, Recopy, StopCause};
+use crate::mirror::{
+    Mirror, MirrorChange, MirrorSettings, MirrorState, Recopy, RecordedPromotion, StopCause,
+};
 use crate::record::Record;
 
 pub(super) const FIELDS: FieldReader = FieldReader {
@@ -81,6 +83,8 @@ struct StoredRecopy {
 struct StoredPromotion {
     #[prost(message, repeated, tag = "1")]
     topics: Vec<PromotedTopic>,
+    #[prost(bool, tag = "2")]
+    is_forced: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -122,6 +126,16 @@ pub(super) struct Settings {
     replication_factor: Option<i32>,
     #[prost(btree_map = "string, string", tag = "9")]
     topic_configs: BTreeMap<String, String>,
+    #[prost(message, repeated, tag = "10")]
+    known_brokers: Vec<Address>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Address {
+    #[prost(string, tag = "1")]
+    host: String,
+    #[prost(uint32, tag = "2")]
+    port: u32,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -169,7 +183,7 @@ pub(super) fn encode_change(mirror: &str, change: &MirrorChange) -> MirrorChange
             leader_epoch: recopy.leader_epoch.0,
             started_ms: recopy.started_ms,
         }),
-        MirrorChange::PromotionRecorded(offsets) => Change::PromotionRecorded(encode_promotion(offsets)),
+        MirrorChange::PromotionRecorded(promotion) => Change::PromotionRecorded(encode_promotion(promotion)),
         MirrorChange::AclAdded(acl) => Change::AclAdded(encode_acl(acl)),
         MirrorChange::AclRemoved(acl) => Change::AclRemoved(encode_acl(acl)),
     };
@@ -254,39 +268,52 @@ fn decode_mirror(stored: StoredMirror) -> Result<Mirror, DecodeError> {
     })
 }
 
-pub(super) fn encode_settings(it: &MirrorSettings) -> Settings {
+pub(super) fn encode_settings(settings: &MirrorSettings) -> Settings {
     Settings {
-        client: it
+        client: settings
             .client
             .iter()
             .map(|(key, value)| (key.clone(), value.reveal().to_owned()))
             .collect(),
-        topics: it.topics.iter().cloned().collect(),
-        include: it.include.clone(),
-        exclude: it.exclude.clone(),
-        groups: it.groups.clone(),
-        copies_acls: it.copies_acls,
-        throttle: it.throttle,
-        replication_factor: it.replication_factor,
-        topic_configs: it.topic_configs.clone(),
+        topics: settings.topics.iter().cloned().collect(),
+        include: settings.include.clone(),
+        exclude: settings.exclude.clone(),
+        groups: settings.groups.clone(),
+        copies_acls: settings.copies_acls,
+        throttle: settings.throttle,
+        replication_factor: settings.replication_factor,
+        topic_configs: settings.topic_configs.clone(),
+        known_brokers: settings
+            .known_brokers
+            .iter()
+            .map(|(host, port)| Address {
+                host: host.clone(),
+                port: (*port).into(),
+            })
+            .collect(),
     }
 }
 
-pub(super) fn decode_settings(it: Settings) -> MirrorSettings {
+pub(super) fn decode_settings(settings: Settings) -> MirrorSettings {
     MirrorSettings {
-        client: it
+        client: settings
             .client
             .into_iter()
             .map(|(key, value)| (key, Secret::new(value)))
             .collect(),
-        topics: it.topics.into_iter().collect(),
-        include: it.include,
-        exclude: it.exclude,
-        groups: it.groups,
-        copies_acls: it.copies_acls,
-        throttle: it.throttle,
-        replication_factor: it.replication_factor,
-        topic_configs: it.topic_configs,
+        topics: settings.topics.into_iter().collect(),
+        include: settings.include,
+        exclude: settings.exclude,
+        groups: settings.groups,
+        copies_acls: settings.copies_acls,
+        throttle: settings.throttle,
+        replication_factor: settings.replication_factor,
+        topic_configs: settings.topic_configs,
+        known_brokers: settings
+            .known_brokers
+            .into_iter()
+            .filter_map(|address| Some((address.host, address.port.try_into().ok()?)))
+            .collect(),
     }
 }
 
@@ -341,20 +368,28 @@ pub(super) fn decode_stale(stale: &Stale) -> Result<(PartitionId, Offset), Decod
     Ok((FIELDS.partition(&stale.topic, stale.index)?, Offset(stale.from)))
 }
 
-fn encode_promotion(offsets: &PromotionOffsets) -> StoredPromotion {
-    let topics = offsets.iter().map(|(topic, offsets)| PromotedTopic {
+fn encode_promotion(promotion: &RecordedPromotion) -> StoredPromotion {
+    let topics = promotion.offsets.iter().map(|(topic, offsets)| PromotedTopic {
         topic: encode_topic_id(*topic),
         offsets: encode_offsets(offsets),
     });
     StoredPromotion {
         topics: topics.collect(),
+        is_forced: promotion.is_forced,
     }
 }
 
-fn decode_promotion(stored: &StoredPromotion) -> Result<PromotionOffsets, DecodeError> {
+fn decode_promotion(stored: &StoredPromotion) -> Result<RecordedPromotion, DecodeError> {
     let decode =
         |promoted: &PromotedTopic| Ok((FIELDS.topic(&promoted.topic)?, decode_offsets(&promoted.offsets)));
-    stored.topics.iter().map(decode).collect()
+    Ok(RecordedPromotion {
+        is_forced: stored.is_forced,
+        offsets: stored
+            .topics
+            .iter()
+            .map(decode)
+            .collect::<Result<_, DecodeError>>()?,
+    })
 }
 
 pub(super) fn encode_offsets(offsets: &[Option<Offset>]) -> Vec<i64> {

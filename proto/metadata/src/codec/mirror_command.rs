@@ -313,6 +313,7 @@ mod tests {
         let settings = MirrorSettings {
             include: Some("a.*".to_owned()),
             throttle: Some(5),
+            known_brokers: vec![("kafka-2".to_owned(), 9092)],
             ..MirrorSettings::default()
         };
         let changes = SourceChanges {

@@ -11,5 +11,5 @@ pub use command::{
 };
 pub use settings::{MirrorSettings, Selection};
 pub use state::{
-    Mirror, MirrorChange, MirrorImage, MirrorState, MirrorTopic, PromotionOffsets, Recopy, StopCause,
+    Mirror, MirrorChange, MirrorImage, MirrorState, MirrorTopic, Recopy, RecordedPromotion, StopCause,
 };

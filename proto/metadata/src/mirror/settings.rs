@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use regex::Regex;
 
+use crate::internal_topics::INTERNAL_TOPICS;
 use crate::secret::Secret;
-use crate::tiering::INTERNAL_TOPICS;
 
 const BOOTSTRAP: &str = "bootstrap.servers";
 /// The client keys that anyone who may describe the cluster can see.
@@ -16,6 +16,9 @@ const PUBLIC_CLIENT_KEYS: [&str; 3] = [BOOTSTRAP, "security.protocol", "sasl.mec
 pub struct MirrorSettings {
     /// The Kafka client keys for the source. They name no files.
     pub client: BTreeMap<String, Secret>,
+    /// The addresses that the source advertised when the client keys were set. They stand in for a bootstrap server that is
+    /// down.
+    pub known_brokers: Vec<(String, u16)>,
     pub topics: BTreeSet<String>,
     /// A regular expression for more topics.
     pub include: Option<String>,

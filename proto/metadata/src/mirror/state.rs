@@ -24,13 +24,18 @@ pub struct MirrorImage {
     /// The last time that an operator had a partition copied again.
     pub recopies: OrdMap<PartitionId, Recopy>,
     /// By the name of the mirror. A promotion below `millrace.version` 9 has no entry.
-    pub promotions: OrdMap<String, Arc<PromotionOffsets>>,
+    pub promotions: OrdMap<String, Arc<RecordedPromotion>>,
     /// The ACLs that mirrors have created, each with the name of its mirror. Only these follow a removal at the source.
     pub acls: OrdMap<Acl, String>,
 }
 
-/// The high watermarks of each topic at a promotion, by partition index. `None` if the partition had no leader.
-pub type PromotionOffsets = BTreeMap<TopicId, Vec<Option<Offset>>>;
+/// What is stored about a promotion.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordedPromotion {
+    pub is_forced: bool,
+    /// The high watermarks of each topic, by partition index. `None` if the partition had no leader.
+    pub offsets: BTreeMap<TopicId, Vec<Option<Offset>>>,
+}
 
 /// A new start of one partition's copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,7 +131,7 @@ pub enum MirrorChange {
     PartitionStale(PartitionId, Offset),
     /// The partition is no longer stopped or stale.
     PartitionRecopied(PartitionId, Recopy),
-    PromotionRecorded(Arc<PromotionOffsets>),
+    PromotionRecorded(Arc<RecordedPromotion>),
     AclAdded(Acl),
     AclRemoved(Acl),
 }
@@ -176,9 +181,10 @@ impl MirrorImage {
 
     /// Returns the recorded promotion of the mirror that has created a topic.
     #[must_use]
-    pub fn promotion_of(&self, topic: TopicId) -> Option<&PromotionOffsets> {
-        let offsets = self.promotions.get(&self.topics.get(&topic)?.mirror)?;
-        Some(offsets)
+    pub fn promotion_of(&self, topic: TopicId) -> Option<&RecordedPromotion> {
+        self.promotions
+            .get(&self.topics.get(&topic)?.mirror)
+            .map(Arc::as_ref)
     }
 
     /// Returns the changes that rebuild this state, each with the name of its mirror.
@@ -224,7 +230,7 @@ impl MirrorImage {
         let promotions = self
             .promotions
             .iter()
-            .map(|(name, offsets)| (name, MirrorChange::PromotionRecorded(Arc::clone(offsets))));
+            .map(|(name, promotion)| (name, MirrorChange::PromotionRecorded(Arc::clone(promotion))));
         recopies.chain(stale).chain(promotions)
     }
 

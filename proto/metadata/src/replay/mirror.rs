@@ -50,10 +50,10 @@ impl Image {
                 self.mirrors.stale.remove(id);
                 self.mirrors.recopies.insert(*id, *recopy);
             }
-            MirrorChange::PromotionRecorded(offsets) => {
+            MirrorChange::PromotionRecorded(promotion) => {
                 self.mirrors
                     .promotions
-                    .insert(name.to_owned(), Arc::clone(offsets));
+                    .insert(name.to_owned(), Arc::clone(promotion));
             }
             MirrorChange::AclAdded(acl) => drop(self.mirrors.acls.insert(acl.clone(), name.to_owned())),
             MirrorChange::AclRemoved(acl) => drop(self.mirrors.acls.remove(acl)),

@@ -15,6 +15,7 @@ pub(super) struct Cleaner {
 }
 
 impl Cleaner {
+    /// `retention` is the topic's `delete.retention.ms`.
     pub fn new(retention: Duration) -> Self {
         Self {
             retention,

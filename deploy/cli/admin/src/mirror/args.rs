@@ -218,6 +218,9 @@ pub struct CopyBackArgs {
     /// Write to the source. Without this, the command only shows what it would write.
     #[arg(long)]
     pub execute: bool,
+    /// Write even if the source has got other records since the promotion. The copies follow them, and replace their keys.
+    #[arg(long)]
+    pub force: bool,
 }
 
 /// Options of `mirror promote`.

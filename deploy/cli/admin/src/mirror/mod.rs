@@ -4,6 +4,7 @@ mod args;
 mod change;
 mod copy_back;
 mod differences;
+mod effective_configs;
 mod plan;
 mod promote;
 mod reader;

@@ -28,7 +28,8 @@ use wire::{ApiKey, ErrorCode};
 
 use super::args::{SettingsArgs, connect};
 use super::change::new_settings;
-use super::differences::{self, Configs, Difference, summarize};
+use super::differences::{self, Difference, summarize};
+use super::effective_configs::{Configs, describe_topics};
 use super::source::at_source;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
@@ -205,7 +206,7 @@ impl Plan {
         let names: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
         let mut copies = Vec::new();
         let mut tiered = Vec::new();
-        for (name, described) in differences::describe_topics(source, &names).await? {
+        for (name, described) in describe_topics(source, &names).await? {
             let configs = described.unwrap_or_else(|code| {
                 self.blockers.push(format!(
                     "cannot read the configs of topic {name}: {code}; it needs DescribeConfigs"
@@ -247,7 +248,7 @@ impl Plan {
             };
             for result in local.any().call(7, &request).await?.1.topics {
                 let configs = result.configs.filter(|configs| !configs.is_empty());
-                effective.insert(result.name.clone(), configs.map(effective_configs));
+                effective.insert(result.name.clone(), configs.map(planned_configs));
                 match result.error_code {
                     // `check_this_cluster` reports a name that is taken.
                     ErrorCode::NONE | ErrorCode::TOPIC_ALREADY_EXISTS => {}
@@ -399,7 +400,7 @@ fn copy_of(name: &str, source: &[SourceConfig], settings: &MirrorSettings) -> Cr
     }
 }
 
-fn effective_configs(configs: Vec<CreatableTopicConfigs>) -> Configs {
+fn planned_configs(configs: Vec<CreatableTopicConfigs>) -> Configs {
     let known = configs.into_iter().filter_map(|config| {
         Some(SourceConfig {
             key: config.name,

@@ -17,6 +17,7 @@ use serde::Serialize;
 
 use super::args::{PromoteArgs, connect};
 use super::differences::{self, Difference, Kind};
+use super::effective_configs::describe_topics;
 use super::source::check_cluster_id;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -63,6 +64,9 @@ pub(super) async fn run(args: &PromoteArgs, style: Style) -> Result<(), CliError
         for partition in &mut view.partitions {
             partition.high_watermark = partition.promoted_at;
         }
+        if view.was_forced {
+            may_be_missing = losses(&view, OsClock::new().wall().0);
+        }
     }
     if !args.dry_run {
         mirrors::alter(brokers.cluster.any(), name, promote_action(&view, args.force)).await?;
@@ -76,7 +80,7 @@ pub(super) async fn run(args: &PromoteArgs, style: Style) -> Result<(), CliError
         .filter(|it| it.open_transaction && !it.writable);
     let promotion = Promotion {
         name: name.clone(),
-        promoted: !args.dry_run,
+        promoted: !args.dry_run || view.mirror.state == MirrorState::Promoted,
         may_be_missing,
         aborted_transactions_in: open.map(MirroredPartition::name).collect(),
         differences,
@@ -117,7 +121,7 @@ async fn list_differences(
         compared.unwrap_or_else(|_| Err(CliError::Failed("the source does not respond in time".to_owned())));
     let mut differences = compared.unwrap_or_else(|error| {
         let reason = format!(
-            "{error}; `millrace mirror promote {} --source-config FILE` lists them at any time",
+            "{error}; a repeated `millrace mirror promote {}` checks them too",
             view.name
         );
         vec![Difference::unchecked(
@@ -125,12 +129,18 @@ async fn list_differences(
             reason,
         )]
     });
+    if view.mirror.state != MirrorState::Running {
+        let reason = format!("the mirror is {}", view.state);
+        differences.push(Difference::unchecked(
+            "which groups keep their own offsets",
+            reason,
+        ));
+    }
     if !view.local_groups.is_empty() {
         differences.push(Difference {
             kind: Kind::Group,
             names: view.local_groups.clone(),
-            description: "the group is active here, and keeps its own offsets instead of the source's"
-                .to_owned(),
+            description: "the group has members or newer offsets here, and keeps its own".to_owned(),
         });
     }
     differences
@@ -145,7 +155,9 @@ async fn compare_clusters(
     if let Some(protocol) = settings.security_protocol()
         && args.source.source_config.is_none()
     {
-        return Err(CliError::Failed(format!("the source uses {protocol}")));
+        return Err(CliError::Failed(format!(
+            "the source uses {protocol}, so this needs --source-config"
+        )));
     }
     let mut source =
         BrokerFanOut::connect(&args.source.conn_config(&view.source)?, COMPARISON_TIMEOUT).await?;
@@ -154,7 +166,7 @@ async fn compare_clusters(
         .topics()
         .map(|partitions| partitions[0].topic.clone())
         .collect();
-    let described = differences::describe_topics(&mut brokers.cluster, &topics).await?;
+    let described = describe_topics(&mut brokers.cluster, &topics).await?;
     let copies = described
         .into_iter()
         .map(|(name, configs)| (name, configs.ok()))
@@ -206,19 +218,18 @@ async fn wait_until_ready(brokers: &mut BrokerFanOut, args: &PromoteArgs) -> Res
 
 fn check_can_catch_up(view: &MirrorView) -> Result<(), CliError> {
     let name = &view.name;
-    let reason = match view.partitions.iter().find(|partition| partition.needs_recopy()) {
-        _ if view.mirror.state != MirrorState::Running => format!(
+    let reason = if view.mirror.state != MirrorState::Running {
+        format!(
             "it is {}; `millrace mirror resume {name}` continues a paused mirror",
             view.state
-        ),
-        Some(partition) => {
-            let cause = partition.problem.as_deref().unwrap_or_default();
-            let state = if partition.stopped { " stopped" } else { "" };
-            let advice = mirrors::advise_recopy(name, &partition.topic, cause);
-            format!("{}{state}: {cause}; {advice}", partition.name())
-        }
-        None if view.selects_nothing() => mirrors::EMPTY_SELECTION.to_owned(),
-        None => return Ok(()),
+        )
+    } else if view.partitions.iter().any(MirroredPartition::needs_recopy) {
+        let problems = view.partition_problems().into_iter().take(LISTED_MAX);
+        problems.collect::<Vec<_>>().join("\n")
+    } else if view.selects_nothing() {
+        mirrors::EMPTY_SELECTION.to_owned()
+    } else {
+        return Ok(());
     };
     Err(CliError::Failed(format!(
         "mirror {name} was not promoted: {reason}"

@@ -29,10 +29,17 @@ pub(super) async fn run(args: &RecopyArgs, style: Style) -> Result<(), CliError>
             view.state
         )));
     }
+    let partitions = select(&view, &flatten_lists(&args.partitions))?;
+    if let Some(recreated) = partitions.iter().find(|partition| partition.is_recreated()) {
+        return Err(CliError::Failed(format!(
+            "nothing was deleted: the source has created topic {0} again; `millrace topic delete {0}` copies the new one",
+            recreated.topic
+        )));
+    }
     let result = Recopied {
         name,
         executed: args.execute,
-        partitions: select(&view, &flatten_lists(&args.partitions))?,
+        partitions,
     };
     if style == Style::Text {
         result.render_plan().iter().for_each(|line| print(line));
@@ -106,7 +113,7 @@ impl Recopied<'_> {
             format!("the copy of {count} starts again; `millrace mirror status {name}` shows its progress")
         } else {
             format!(
-                "nothing was changed. --execute deletes the records of {count} here, and copies what the source still has"
+                "nothing was changed. --execute deletes the records of {count} here if the source serves them, and copies what it still has"
             )
         }
     }

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use super::*;
 use crate::config::Secret;
-use crate::mirror::{Mirror, MirrorChange, MirrorSettings, MirrorState, Recopy, StopCause};
+use crate::mirror::{
+    Mirror, MirrorChange, MirrorSettings, MirrorState, Recopy, RecordedPromotion, StopCause,
+};
 
 pub(super) fn records() -> Vec<(Record, &'static str)> {
     let settings = MirrorSettings {
@@ -14,6 +16,7 @@ pub(super) fn records() -> Vec<(Record, &'static str)> {
         exclude: Some("e".to_owned()),
         groups: Some("g".to_owned()),
         copies_acls: true,
+        known_brokers: Vec::new(),
         throttle: Some(9),
         replication_factor: Some(3),
         topic_configs: [("c".to_owned(), "d".to_owned())].into(),
@@ -55,6 +58,17 @@ pub(super) fn records() -> Vec<(Record, &'static str)> {
             MirrorChange::PartitionStopped(partition(), StopCause::MissedMarker(Offset(5))),
             "08f20710011a1b0a016d32160a1000112233445566778899aabbccddeeff10032005",
         ),
+    ];
+    let record = |(change, bytes)| (Record::MirrorChanged("m".to_owned(), change), bytes);
+    changes
+        .into_iter()
+        .chain(changes_of_level_9())
+        .map(record)
+        .collect()
+}
+
+fn changes_of_level_9() -> [(MirrorChange, &'static str); 4] {
+    [
         (
             MirrorChange::TopicAdded {
                 topic: topic(),
@@ -78,10 +92,11 @@ pub(super) fn records() -> Vec<(Record, &'static str)> {
             "08f20710011a1d0a016d52180a1000112233445566778899aabbccddeeff100318042006",
         ),
         (
-            MirrorChange::PromotionRecorded(Arc::new([(topic(), vec![Some(Offset(5)), None])].into())),
-            "08f20710011a1d0a016d5a180a160a1000112233445566778899aabbccddeeff12020a01",
+            MirrorChange::PromotionRecorded(Arc::new(RecordedPromotion {
+                is_forced: true,
+                offsets: [(topic(), vec![Some(Offset(5)), None])].into(),
+            })),
+            "08f20710011a1f0a016d5a1a0a160a1000112233445566778899aabbccddeeff12020a011001",
         ),
-    ];
-    let record = |(change, bytes)| (Record::MirrorChanged("m".to_owned(), change), bytes);
-    changes.map(record).into()
+    ]
 }

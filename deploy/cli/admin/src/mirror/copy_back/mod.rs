@@ -1,12 +1,14 @@
 //! `millrace mirror copy-back`: writes what a promoted mirror's topics have got since the promotion to its source.
 //!
-//! It stores no progress. Each run first finds the records that the source has already, so it can be repeated.
+//! It stores no progress. Each copy has a header with its local offset, so a run continues after the last one that the
+//! source has.
 
 mod groups;
 mod partition;
 mod records;
+mod writer;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cli_client::Cluster;
@@ -19,20 +21,23 @@ use cli_io::terminal::{Style, print, print_json};
 use metadata::mirror::MirrorState;
 use serde::Serialize;
 
-use self::partition::{CopiedPartition, PartitionCopier};
+use self::groups::{GroupOffsets, OffsetChange};
+use self::partition::PartitionCopy;
 use super::args::{CopyBackArgs, connect};
 use super::source::{at_source, check_cluster_id};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(45);
+
+const OTHER_RECORDS: &str = "the source has got other records since the promotion. The copies would follow them and replace \
+    their keys, and groups would skip them; --force accepts that";
 
 /// The result of the command.
 #[derive(Serialize)]
 struct CopiedBack {
     name: String,
     executed: bool,
-    partitions: Vec<CopiedPartition>,
-    /// The new offsets at the source: by group, topic and partition.
-    groups: groups::GroupOffsets,
+    partitions: Vec<PartitionCopy>,
+    offsets: Vec<OffsetChange>,
 }
 
 pub(super) async fn run(args: &CopyBackArgs, style: Style) -> Result<(), CliError> {
@@ -47,46 +52,94 @@ pub(super) async fn run(args: &CopyBackArgs, style: Style) -> Result<(), CliErro
         .await
         .map_err(at_source)?;
     check_partitions(&mut source.cluster, &view).await?;
-    let mut result = CopiedBack {
-        name: view.name.clone(),
-        executed: args.execute,
-        partitions: Vec::new(),
-        groups: groups::fetch(&mut local, &view).await?,
-    };
-    let mut copier = PartitionCopier {
-        reader: Cluster::connect(&config).await.map_err(at_source)?,
-        source: &mut source.cluster,
-        local: &mut local.cluster,
-        executes: args.execute,
-        progress: WaitReporter::start(),
-    };
-    for partition in &view.partitions {
-        let topics = result
-            .groups
-            .values_mut()
-            .filter_map(|topics| topics.get_mut(&partition.topic));
-        let positions = topics
-            .filter_map(|offsets| offsets.get_mut(&partition.partition))
-            .collect();
-        let copied = copier.copy(partition, positions).await.map_err(|error| {
+    let groups = groups::fetch(&mut local, &view).await?;
+    let mut progress = WaitReporter::start();
+    let mut partitions = survey(
+        (&mut local.cluster, &mut source.cluster),
+        &view,
+        &groups,
+        &mut progress,
+    )
+    .await?;
+    if args.execute && !args.force {
+        check_no_other_records(&partitions)?;
+    }
+    for copy in &mut partitions {
+        let copied = copy
+            .copy(
+                (&mut local.cluster, &mut source.cluster),
+                args.execute,
+                &mut progress,
+            )
+            .await;
+        copied.map_err(|error| {
             CliError::Failed(format!(
                 "cannot copy {} back: {error}; the command can be run again",
-                partition.name()
+                copy.name()
             ))
         })?;
-        result.partitions.push(copied);
     }
+    let offsets = groups::plan(&mut source.cluster, &groups, &partitions)
+        .await
+        .map_err(at_source)?;
     if args.execute {
         check_unchanged(&mut local, &view).await?;
-        groups::commit(&mut source.cluster, &result.groups)
+        groups::commit(&mut source.cluster, &offsets)
             .await
             .map_err(at_source)?;
     }
+    let result = CopiedBack {
+        name: view.name,
+        executed: args.execute,
+        partitions,
+        offsets,
+    };
     match style {
         Style::Json => print_json(&result),
         Style::Text => result.render().iter().for_each(|line| print(line)),
     }
     Ok(())
+}
+
+/// Reads every partition of the source before anything is written.
+async fn survey(
+    (local, source): (&mut Cluster, &mut Cluster),
+    view: &MirrorView,
+    groups: &GroupOffsets,
+    progress: &mut WaitReporter,
+) -> Result<Vec<PartitionCopy>, CliError> {
+    let mut positions: BTreeMap<_, BTreeSet<i64>> = BTreeMap::new();
+    for committed in groups.values().flatten() {
+        positions
+            .entry((&committed.topic, committed.partition))
+            .or_default()
+            .insert(committed.offset);
+    }
+    let mut copies = Vec::new();
+    for partition in &view.partitions {
+        progress.maybe_report(&format!("reading {} at the source", partition.name()));
+        let positions = positions
+            .remove(&(&partition.topic, partition.partition))
+            .unwrap_or_default();
+        let surveyed = PartitionCopy::survey((local, source), partition, positions).await;
+        copies.push(surveyed.map_err(|error| {
+            CliError::Failed(format!(
+                "nothing was written, because {} cannot be copied back: {error}",
+                partition.name()
+            ))
+        })?);
+    }
+    Ok(copies)
+}
+
+fn check_no_other_records(partitions: &[PartitionCopy]) -> Result<(), CliError> {
+    match partitions.iter().find(|copy| 0 < copy.only_at_source) {
+        None => Ok(()),
+        Some(copy) => Err(CliError::Failed(format!(
+            "nothing was written: {}: {OTHER_RECORDS}",
+            copy.name()
+        ))),
+    }
 }
 
 fn check_promotion(view: &MirrorView) -> Result<(), CliError> {
@@ -156,21 +209,50 @@ async fn check_unchanged(local: &mut BrokerFanOut, before: &MirrorView) -> Resul
 
 impl CopiedBack {
     fn render(&self) -> Vec<String> {
-        let row = |copied: &CopiedPartition| {
+        let mut lines = self.partition_table();
+        if !self.offsets.is_empty() {
+            lines.push(String::new());
+            lines.extend(self.offset_table());
+        }
+        if !self.executed && self.partitions.iter().any(|copy| 0 < copy.only_at_source) {
+            lines.push(format!("warning: {OTHER_RECORDS}"));
+        }
+        if self.partitions.iter().any(|copy| 0 < copy.deleted_offsets) {
+            lines.push(
+                "warning: this cluster has deleted records since the promotion, which cannot be copied"
+                    .to_owned(),
+            );
+        }
+        let records = pluralize(
+            self.partitions.iter().map(|copy| copy.records).sum::<u64>(),
+            "record",
+        );
+        let offsets = pluralize(self.offsets.len(), "committed offset");
+        lines.push(if self.executed {
+            format!("wrote {records} to the source, and changed {offsets} there")
+        } else {
+            format!(
+                "nothing was changed. --execute writes {records} to the source, and changes {offsets} there"
+            )
+        });
+        lines
+    }
+
+    fn partition_table(&self) -> Vec<String> {
+        let row = |copy: &PartitionCopy| {
             let counts = [
-                copied.records,
-                copied.already_copied,
-                copied.only_at_source,
-                copied.deleted_offsets,
+                copy.records,
+                copy.already_copied,
+                copy.only_at_source,
+                copy.deleted_offsets,
             ];
-            let name = format!("{}-{}", copied.topic, copied.partition);
-            [name]
+            [copy.name()]
                 .into_iter()
                 .chain(counts.map(|count| count.to_string()))
                 .collect()
         };
         let rows: Vec<Vec<String>> = self.partitions.iter().map(row).collect();
-        let mut lines = table(
+        table(
             &[
                 "partition",
                 "to copy",
@@ -179,29 +261,24 @@ impl CopiedBack {
                 "deleted here",
             ],
             &rows,
-        );
-        if self.partitions.iter().any(|copied| 0 < copied.only_at_source) {
-            lines.push(
-                "warning: the source has records that this cluster never got, and groups that are past the promotion skip them"
-                    .to_owned(),
-            );
-        }
-        if self.partitions.iter().any(|copied| 0 < copied.deleted_offsets) {
-            lines.push(
-                "warning: this cluster has deleted records since the promotion, which cannot be copied"
-                    .to_owned(),
-            );
-        }
-        let records = pluralize(
-            self.partitions.iter().map(|copied| copied.records).sum::<u64>(),
-            "record",
-        );
-        let groups = pluralize(self.groups.len(), "group");
-        lines.push(if self.executed {
-            format!("wrote {records} to the source, and set the offsets of {groups} there")
-        } else {
-            format!("nothing was changed. --execute writes {records} to the source, and sets the offsets of {groups} there")
-        });
-        lines
+        )
+    }
+
+    fn offset_table(&self) -> Vec<String> {
+        let row = |change: &OffsetChange| {
+            vec![
+                change.group.clone(),
+                format!("{}-{}", change.topic, change.partition),
+                change
+                    .before
+                    .map_or_else(|| "-".to_owned(), |offset| offset.to_string()),
+                change.after.to_string(),
+            ]
+        };
+        let rows: Vec<Vec<String>> = self.offsets.iter().map(row).collect();
+        table(
+            &["group", "partition", "offset at the source", "new offset"],
+            &rows,
+        )
     }
 }

@@ -1,13 +1,17 @@
-//! Reads the committed records of a partition one by one.
+//! Reads the committed records of a partition one by one, and marks their copies.
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
 use cli_io::error::CliError;
+use ids::Uuid;
 use wire::batch::{Batch, BatchBuilder, BatchError};
 use wire::codec::Codec;
 
 use crate::mirror::reader::{BatchReader, DECOMPRESSED_BYTES_MAX, timestamp_of};
+
+/// The header that a copy gets. Its value is the local topic's ID, `@`, and the local offset.
+const ORIGIN_HEADER: &[u8] = b"millrace.copied.from";
 
 /// A record that refers to the decompressed body of its batch.
 pub(super) struct CommittedRecord {
@@ -20,11 +24,17 @@ pub(super) struct CommittedRecord {
 }
 
 impl CommittedRecord {
-    /// The timestamp is left out, because a topic may replace it with the time of the append.
-    pub fn has_same_contents(&self, other: &Self) -> bool {
-        self.key == other.key && self.value == other.value && self.headers == other.headers
+    /// Returns the offset of the record in a local topic, if this is a copy of it.
+    pub fn origin_in(&self, topic: Uuid) -> Option<i64> {
+        let (_, value) = self.headers.iter().find(|(key, _)| key == ORIGIN_HEADER)?;
+        let (id, offset) = std::str::from_utf8(value.as_ref()?).ok()?.split_once('@')?;
+        if id != topic.to_string() {
+            return None;
+        }
+        offset.parse().ok()
     }
 
+    /// Returns the size of the key, the value and the headers.
     pub fn size_bytes(&self) -> usize {
         let values = self
             .headers
@@ -37,12 +47,12 @@ impl CommittedRecord {
             .sum()
     }
 
-    pub fn append_to(&self, builder: &mut BatchBuilder) {
-        let headers: Vec<_> = self
-            .headers
-            .iter()
-            .map(|(key, value)| (&key[..], value.as_deref()))
-            .collect();
+    /// Adds a copy of a local topic's record to a batch.
+    pub fn append_copy(&self, topic: Uuid, builder: &mut BatchBuilder) {
+        let origin = format!("{topic}@{}", self.offset);
+        let own = self.headers.iter().filter(|(key, _)| key != ORIGIN_HEADER);
+        let mut headers: Vec<_> = own.map(|(key, value)| (&key[..], value.as_deref())).collect();
+        headers.push((ORIGIN_HEADER, Some(origin.as_bytes())));
         builder.append(
             self.timestamp,
             self.key.as_deref(),
@@ -69,6 +79,7 @@ impl<'a> RecordReader<'a> {
         }
     }
 
+    /// Returns `None` at the end of the range.
     pub async fn next(&mut self) -> Result<Option<CommittedRecord>, CliError> {
         while self.decoded.is_empty() {
             self.batches.fill().await?;

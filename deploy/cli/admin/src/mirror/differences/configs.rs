@@ -1,59 +1,12 @@
 //! Compares the effective configs of topics and groups.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use cli_client::Cluster;
-use cli_io::error::CliError;
 use mirror::configs::{ConfigLevel, SourceConfig};
-use wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use wire::{ApiKey, ErrorCode};
 
 use super::{Comparison, Kind};
-
-const TOPIC_RESOURCE: i8 = 2;
-const GROUP_RESOURCE: i8 = 32;
-const RESOURCES_PER_REQUEST: usize = 200;
-
-/// The effective configs of one topic or group.
-pub type Configs = Vec<SourceConfig>;
-
-/// The configs of each name, or the error for it.
-type Described = BTreeMap<String, Result<Configs, ErrorCode>>;
-
-/// Describes the configs of topics.
-pub async fn describe_topics(cluster: &mut Cluster, names: &[String]) -> Result<Described, CliError> {
-    describe(cluster, TOPIC_RESOURCE, names).await
-}
-
-async fn describe(cluster: &mut Cluster, resource_type: i8, names: &[String]) -> Result<Described, CliError> {
-    let mut described = Described::new();
-    for chunk in names.chunks(RESOURCES_PER_REQUEST) {
-        let resources = chunk.iter().map(|name| DescribeConfigsResource {
-            resource_type,
-            resource_name: name.clone(),
-            configuration_keys: None,
-        });
-        let request = DescribeConfigsRequest {
-            resources: resources.collect(),
-            ..Default::default()
-        };
-        for result in cluster.any().call(4, &request).await?.1.results {
-            if result.error_code.is_error() {
-                described.insert(result.resource_name, Err(result.error_code));
-                continue;
-            }
-            let configs = result.configs.into_iter().filter_map(|config| {
-                Some(SourceConfig {
-                    key: config.name,
-                    value: config.value?,
-                    level: ConfigLevel::from_number(config.config_source),
-                })
-            });
-            described.insert(result.resource_name, Ok(configs.collect()));
-        }
-    }
-    Ok(described)
-}
+use crate::mirror::effective_configs::{Configs, describe_groups, describe_topics};
 
 impl Comparison<'_> {
     pub(super) async fn compare_topic_configs(&mut self, source_topics: &BTreeSet<String>) {
@@ -102,11 +55,11 @@ impl Comparison<'_> {
         if version.is_none_or(|version| version.0 < 1) {
             return;
         }
-        let source = describe(&mut self.source.cluster, GROUP_RESOURCE, groups).await;
+        let source = describe_groups(&mut self.source.cluster, groups).await;
         let source = self
             .checked("the source's group configs", source)
             .unwrap_or_default();
-        let local = describe(&mut self.local.cluster, GROUP_RESOURCE, groups).await;
+        let local = describe_groups(&mut self.local.cluster, groups).await;
         let local = self
             .checked("the group configs of this cluster", local)
             .unwrap_or_default();

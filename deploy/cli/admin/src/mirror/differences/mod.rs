@@ -14,7 +14,7 @@ use metadata::mirror::{MirrorSettings, Selection};
 use metadata::tiering::INTERNAL_TOPICS;
 use serde::Serialize;
 
-pub(super) use self::configs::{Configs, describe_topics};
+use super::effective_configs::Configs;
 
 /// The names in the text of one difference.
 const NAMES_MAX: usize = 3;
@@ -42,6 +42,7 @@ pub(super) enum Kind {
 }
 
 impl Difference {
+    /// Returns the entry for a part that could not be read.
     pub fn unchecked(what: &str, reason: impl std::fmt::Display) -> Self {
         Self {
             kind: Kind::Unchecked,
@@ -50,6 +51,7 @@ impl Difference {
         }
     }
 
+    /// Returns one line, with the first few names.
     pub fn render(&self) -> String {
         if self.names.is_empty() {
             return self.description.clone();

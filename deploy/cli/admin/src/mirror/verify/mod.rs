@@ -96,6 +96,12 @@ pub(super) async fn run(args: &VerifyArgs, style: Style) -> Result<(), CliError>
         Style::Json => print_json(&results),
         Style::Text => render(&results).iter().for_each(|line| print(line)),
     }
+    for stopped in selected.iter().filter(|partition| partition.stopped) {
+        eprint(&format!(
+            "{} is stopped, so it lacks the source's later records",
+            stopped.name()
+        ));
+    }
     for name in &missing {
         eprint(&format!(
             "{name} has no copy; `millrace mirror status {}` shows why",

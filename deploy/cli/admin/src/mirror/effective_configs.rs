@@ -1,0 +1,59 @@
+//! Reads the effective configs of topics and groups.
+
+use std::collections::BTreeMap;
+
+use cli_client::Cluster;
+use cli_io::error::CliError;
+use mirror::configs::{ConfigLevel, SourceConfig};
+use wire::ErrorCode;
+use wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+
+const TOPIC_RESOURCE: i8 = 2;
+const GROUP_RESOURCE: i8 = 32;
+const RESOURCES_PER_REQUEST: usize = 200;
+
+/// The effective configs of one topic or group.
+pub(super) type Configs = Vec<SourceConfig>;
+
+/// The configs of each name, or the error for it.
+type Described = BTreeMap<String, Result<Configs, ErrorCode>>;
+
+/// Describes the configs of topics.
+pub(super) async fn describe_topics(cluster: &mut Cluster, names: &[String]) -> Result<Described, CliError> {
+    describe(cluster, TOPIC_RESOURCE, names).await
+}
+
+/// Describes the configs of groups.
+pub(super) async fn describe_groups(cluster: &mut Cluster, names: &[String]) -> Result<Described, CliError> {
+    describe(cluster, GROUP_RESOURCE, names).await
+}
+
+async fn describe(cluster: &mut Cluster, resource_type: i8, names: &[String]) -> Result<Described, CliError> {
+    let mut described = Described::new();
+    for chunk in names.chunks(RESOURCES_PER_REQUEST) {
+        let resources = chunk.iter().map(|name| DescribeConfigsResource {
+            resource_type,
+            resource_name: name.clone(),
+            configuration_keys: None,
+        });
+        let request = DescribeConfigsRequest {
+            resources: resources.collect(),
+            ..Default::default()
+        };
+        for result in cluster.any().call(4, &request).await?.1.results {
+            if result.error_code.is_error() {
+                described.insert(result.resource_name, Err(result.error_code));
+                continue;
+            }
+            let configs = result.configs.into_iter().filter_map(|config| {
+                Some(SourceConfig {
+                    key: config.name,
+                    value: config.value?,
+                    level: ConfigLevel::from_number(config.config_source),
+                })
+            });
+            described.insert(result.resource_name, Ok(configs.collect()));
+        }
+    }
+    Ok(described)
+}
