@@ -20,6 +20,9 @@ pub async fn run(node: Arc<Node>) {
         node.wait_for_next_image(seen).await;
         let image = Arc::clone(&node.published.load().image);
         seen = image.next_offset;
+        if !image.mirrors.by_name.is_empty() {
+            node.producer_ids.on_image(&image);
+        }
         let mut running = node.mirrors.lock();
         running.retain(|name, it| image.mirrors.by_name.get(name) == Some(&it.mirror));
         tasks.retain(|name, _| running.contains_key(name));

@@ -45,6 +45,16 @@ impl ProducerIdPool {
         self.apply_effect(effect);
     }
 
+    /// Replaces the blocks early if a mirror has moved the allocation, so that no client has to retry.
+    pub fn on_image(self: &Arc<Self>, image: &Image) {
+        let effect = {
+            let mut ids = self.ids.lock();
+            ids.on_next_unallocated(image.next_producer_id);
+            ids.maybe_request_block(self.now())
+        };
+        self.apply_effect(effect);
+    }
+
     /// Returns the next ID.
     ///
     /// # Errors

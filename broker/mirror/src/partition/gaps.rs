@@ -42,8 +42,8 @@ pub(super) struct GapWatch {
     open_since: LowerBound,
     /// It is applied once the leader knows the time.
     copy_started_ms: Option<i64>,
-    /// The time of the last response. The request in flight was sent later, and its response may be nearly as old if this
-    /// process was paused.
+    /// The request in flight was sent later. Its response may be nearly as old, if this process was paused.
+    requested_ms: i64,
     last_response: Option<(Moment, i64)>,
     /// No local record is at or above the source's log start offset, so none can be outdated.
     is_empty: bool,
@@ -80,6 +80,7 @@ impl GapWatch {
             behind_since: LowerBound { ms: 0, next: None },
             open_since: LowerBound { ms: 0, next: None },
             copy_started_ms,
+            requested_ms: 0,
             last_response: None,
             is_empty: false,
             retention: None,
@@ -116,7 +117,7 @@ impl GapWatch {
         source_end: Offset,
         now: (Moment, i64),
     ) -> Option<Gap> {
-        let requested_ms = self.last_response.map_or(0, |(_, ms)| ms);
+        let requested_ms = self.requested_ms;
         let now_ms = self.advance_clock(now);
         self.behind_since.on_reached(offset);
         self.behind_since.raise_at(source_end, requested_ms);
@@ -132,8 +133,9 @@ impl GapWatch {
         })
     }
 
-    /// Records that the transactions below this local offset have ended.
-    pub fn on_last_stable(&mut self, last_stable: Offset) {
+    /// Records that a step begins, and that the transactions below this local offset have ended.
+    pub fn on_step(&mut self, last_stable: Offset) {
+        self.requested_ms = self.last_response.map_or(0, |(_, ms)| ms);
         self.open_since.on_reached(last_stable);
     }
 

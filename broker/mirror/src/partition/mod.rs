@@ -143,7 +143,7 @@ impl MirrorPartition {
             .is_some()
         {}
         self.check_open_transaction(local);
-        self.gaps.on_last_stable(local.last_stable);
+        self.gaps.on_step(local.last_stable);
         let gap_step = self.check_gap(local, now);
         let leader = self.leader.filter(|_| !self.progress.is_backing_off(now));
         let step = match (&self.phase, leader) {

@@ -22,6 +22,15 @@ fn batch(base: i64, timestamp: i64, deltas: &[i32]) -> Bytes {
     builder.build()
 }
 
+fn response(batches: Bytes, end: i64) -> Fetched {
+    let offsets = SourceOffsets {
+        log_start: Offset::ZERO,
+        last_stable: Offset(end),
+        high_watermark: Offset(end),
+    };
+    Fetched::Batches(batches, offsets)
+}
+
 /// A new leader whose log has offset 0.
 struct Leader {
     partition: MirrorPartition,
@@ -49,19 +58,15 @@ impl Leader {
             }),
             Moment::START,
         );
+        let end = if next.is_empty() { 1 } else { 9 };
         let last = batch(0, written_ms, &[0]);
         let local = LocalEnd {
             offset: Offset(1),
             last_batch: Some(Batch::parse(&last).unwrap().header),
         };
         let (step_id, _) = partition.next_step(bounds, Moment::START);
-        partition.on_offsets(step_id, Offset::ZERO..Offset(9), local, (Moment::START, NOW_MS));
-        let offsets = SourceOffsets {
-            log_start: Offset::ZERO,
-            last_stable: Offset(9),
-            high_watermark: Offset(9),
-        };
-        let response = Fetched::Batches([&last[..], &next[..]].concat().into(), offsets);
+        partition.on_offsets(step_id, Offset::ZERO..Offset(end), local, (Moment::START, NOW_MS));
+        let response = response([&last[..], &next[..]].concat().into(), end);
         let (step_id, _) = partition.next_step(bounds, Moment::START);
         partition.on_fetched(step_id, response, (Moment::START, NOW_MS));
         Self { partition, bounds }
@@ -121,4 +126,23 @@ fn a_late_gap_stops_a_partition_with_an_open_transaction() {
         leader.step_after_retention(),
         Step::Stop(StopCause::MissedMarker(Offset::ZERO))
     );
+}
+
+/// The shell may report one response of a fetch session both as empty and as unchanged.
+#[test]
+fn a_response_that_waited_in_a_paused_process_proves_nothing_about_the_present() {
+    let mut leader = Leader::after_response(NOW_MS, NOW_MS, &Bytes::new());
+    let later = (Moment::START, NOW_MS + 13 * HOUR_MS);
+    let (step_id, _) = leader.partition.next_step(leader.bounds, Moment::START);
+
+    leader
+        .partition
+        .on_fetched(step_id, response(Bytes::new(), 1), later);
+    leader.partition.on_unchanged(step_id, later);
+    let (step_id, _) = leader.partition.next_step(leader.bounds, Moment::START);
+    leader
+        .partition
+        .on_fetched(step_id, response(batch(5, NOW_MS, &[0]), 6), later);
+
+    assert_eq!(leader.step_after_retention(), Step::MarkStale(Offset(1)));
 }

@@ -225,7 +225,7 @@ fn check_can_catch_up(view: &MirrorView) -> Result<(), CliError> {
         )
     } else if view.partitions.iter().any(MirroredPartition::needs_recopy) {
         let problems = view.partition_problems().into_iter().take(LISTED_MAX);
-        problems.collect::<Vec<_>>().join("\n")
+        problems.collect::<Vec<_>>().join(". ")
     } else if view.selects_nothing() {
         mirrors::EMPTY_SELECTION.to_owned()
     } else {
