@@ -149,7 +149,7 @@ fn a_metadata_rollback_loses_no_record_and_reuses_no_epoch() {
 #[test]
 fn consumer_groups_rebalance_and_migrate_with_one_owner_per_partition() {
     let mut coverage = Coverage::default();
-    for (kind, seeds) in [(FaultKind::Isolate, 1..9), (FaultKind::Upgrade, 1..4)] {
+    for (kind, seeds) in [(FaultKind::Isolate, 1..17), (FaultKind::Upgrade, 1..4)] {
         let limits = Constraints {
             only: Some(vec![FaultKind::MemberCrash, FaultKind::Crash, kind]),
             ..Constraints::default()
