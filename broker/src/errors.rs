@@ -11,12 +11,12 @@ use broker_core::replica::DeleteRecordsRefusal;
 use broker_core::shard::WriteError;
 use broker_core::share::{self, AcknowledgeRefusal};
 use broker_core::transaction::{self, TransactionVersion};
+use broker_storage::event::DeletionFailure;
+use broker_storage::partition_handle::PartitionUnavailable;
 use partition_log::{AppendError, AppendRefusal, InvalidRecord, LogFault, ReadError, RecordError};
 pub use server::errors::{HANDLER_PANICKED, TIMED_OUT};
 use wire::ErrorCode;
 
-use crate::storage::event::DeletionFailure;
-use crate::storage::partition_handle::PartitionUnavailable;
 use crate::telemetry::TelemetryError;
 
 /// Returns the code for a partition that this broker does not serve. The client then looks up the leader again, or

@@ -71,8 +71,7 @@ async fn query(
         }
     }
     let queries = remote.into_iter().map(|(broker, partitions)| async move {
-        let result =
-            tokio::time::timeout(TIMEOUT, query_leader(node, image, broker, &partitions, spec)).await;
+        let result = task::timeout(TIMEOUT, query_leader(node, image, broker, &partitions, spec)).await;
         result
             .unwrap_or_else(|elapsed| Err(elapsed.into()))
             .inspect_err(|error| debug!(%broker, %error, "cannot query offsets"))

@@ -124,7 +124,7 @@ impl<Q: PeerRequest> PeerQueues<Q> {
                 ));
             }
         }
-        match tokio::time::timeout(timeout, reply_rx).await {
+        match task::timeout(timeout, reply_rx).await {
             Ok(Ok(response)) => response,
             Ok(Err(_)) | Err(_) => Err(PeerError::Unreachable),
         }

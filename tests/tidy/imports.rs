@@ -44,9 +44,23 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     ("broker/remote", "remote-log", &["metadata", "partition-log"]),
     ("broker/mirror", "mirror", &["metadata", "wire", "partition-log"]),
     (
+        "broker/storage",
+        "broker-storage",
+        &[
+            "metadata",
+            "host",
+            "observe",
+            "wire",
+            "partition-log",
+            "broker-core",
+            "remote-log",
+        ],
+    ),
+    (
         "broker",
         "broker",
         &[
+            "broker-storage",
             "millrace-proto",
             "metadata",
             "host",

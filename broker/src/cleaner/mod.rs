@@ -16,6 +16,7 @@ mod throttler;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_storage::event::LaneHandle;
 use metadata::config::CleanerSettings;
 use metadata::image::Image;
 use metadata::record::ConfigResource;
@@ -27,7 +28,6 @@ pub use self::pass::limits;
 use self::queue::CleanerQueue;
 use self::throttler::Throttler;
 use crate::node::Node;
-use crate::storage::event::LaneHandle;
 
 /// The minimum backoff, so that `log.cleaner.backoff.ms=0` cannot flood the lanes with queries.
 const BACKOFF_MIN: Duration = Duration::from_millis(10);

@@ -5,6 +5,9 @@ use std::sync::Arc;
 use std::thread::{Scope, ScopedJoinHandle};
 use std::time::Duration;
 
+use broker_storage::cleaning::CleaningStep;
+use broker_storage::event::Event;
+use broker_storage::partition_handle::PartitionHandle;
 use metadata::config::CleanerSettings;
 use partition_log::{
     CancelToken, CleanableRange, CleanerLimits, CleanerStats, CleaningError, CleaningPass, CleaningProgress,
@@ -14,9 +17,6 @@ use tokio::sync::oneshot;
 use tracing::info;
 
 use crate::node::Node;
-use crate::storage::cleaning::CleaningStep;
-use crate::storage::event::Event;
-use crate::storage::partition_handle::PartitionHandle;
 
 /// The interval between progress messages during a long pass.
 const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(30);

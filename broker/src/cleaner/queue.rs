@@ -7,6 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_storage::cleaning::UncleanableLog;
+use broker_storage::event::{Event, LaneHandle};
+use broker_storage::partition_handle::PartitionHandle;
 use ids::{Moment, PartitionId};
 use partition_log::{CleaningError, LogFault, TopicPartition};
 use tokio::sync::oneshot;
@@ -14,9 +17,6 @@ use tracing::{error, info};
 
 use super::pass::{CleaningOutcome, LogToClean};
 use crate::node::Node;
-use crate::storage::cleaning::UncleanableLog;
-use crate::storage::event::{Event, LaneHandle};
-use crate::storage::partition_handle::PartitionHandle;
 
 /// The minimum and maximum retry backoff for a log. The backoff doubles with each failure.
 const RETRY_BACKOFF_RANGE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(600));

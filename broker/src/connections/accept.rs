@@ -51,7 +51,7 @@ pub async fn accept(
         let throttle = ctx.node.record_connection(&ctx.listener.name);
         if !throttle.is_zero() {
             tokio::select! {
-                () = tokio::time::sleep(throttle) => {}
+                () = task::sleep(throttle) => {}
                 _ = stopping.wait_for(|stopping| *stopping) => return,
             }
         }
@@ -117,7 +117,7 @@ impl ListenerContext {
             return;
         };
         task::spawn_isolated(async move {
-            let delay = tokio::time::sleep(wait);
+            let delay = task::sleep(wait);
             let closed = ctx.serve_if_internal(stream, host).await;
             if closed.is_some() {
                 delay.await;

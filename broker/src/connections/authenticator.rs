@@ -141,7 +141,7 @@ impl SaslAuthenticator {
         peer: &mut UnauthenticatedPeer<'_>,
         request: Request,
     ) -> io::Result<Option<ClientSession>> {
-        let result = tokio::time::timeout(
+        let result = task::timeout(
             REAUTHENTICATION_TIMEOUT,
             peer.run_exchange(&self.server, Some(request)),
         )
@@ -188,7 +188,7 @@ impl SaslAuthenticator {
         let Ok(_permit) = self.delayed_failures.try_acquire() else {
             return;
         };
-        tokio::time::sleep(self.server.settings().failure_delay).await;
+        task::sleep(self.server.settings().failure_delay).await;
         if let Some(response) = response {
             // The client may have disconnected.
             let _ = writer::send(

@@ -20,6 +20,7 @@ use net::NodeSecurity;
 use server::sasl::SessionDecision;
 use smallvec::{SmallVec, smallvec};
 use socket2::SockRef;
+use task::SmallFutureSet;
 use tokio::sync::watch;
 use tracing::debug;
 use wire::{ApiKey, Reader, RequestHeader};
@@ -41,8 +42,6 @@ use crate::node::Node;
 use crate::node::clients::Registration;
 use crate::quotas::{self, ClientQuotas, QuotaMeter};
 use crate::replication::broker_client;
-use crate::sleep;
-use crate::small_future_set::SmallFutureSet;
 
 /// The interval at which a muted connection checks whether its quota has changed.
 const MUTE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -164,7 +163,7 @@ pub async fn serve(
         quotas: ClientQuotas::default(),
         pipeline: Pipeline::new(Pipelining::Produce(PipelineLimits::default())),
         queued: VecDeque::new(),
-        in_flight: SmallFutureSet::new(),
+        in_flight: SmallFutureSet::default(),
         timings: Vec::new(),
         responses: Vec::new(),
         frame: None,
@@ -597,7 +596,7 @@ impl Connection {
             biased;
             reports = self.in_flight.next_completed() => Wakeup::Reports(reports),
             read = read_or_detect_close(&mut self.frame_reader, &mut self.socket, is_muted), if may_read => Wakeup::Read(read),
-            () = sleep::sleep_or_pending(muted), if is_muted => Wakeup::CheckMute,
+            () = task::sleep_or_pending(muted), if is_muted => Wakeup::CheckMute,
             // Also with requests in flight: one may wait for weeks for a client that is gone.
             () = self.idle_timer.expired(now, &*self.node.clock), if !is_muted => Wakeup::Idle,
             () = stopped, if is_drained => Wakeup::Stopping,

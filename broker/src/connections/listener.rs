@@ -156,7 +156,7 @@ impl ClientListener {
         stream: TcpStream,
         host: IpAddr,
     ) -> Option<AcceptedConnection> {
-        let result = tokio::time::timeout(SHORT_HANDSHAKE_TIMEOUT, self.handshake(node, stream, host)).await;
+        let result = task::timeout(SHORT_HANDSHAKE_TIMEOUT, self.handshake(node, stream, host)).await;
         result.ok().flatten()
     }
 

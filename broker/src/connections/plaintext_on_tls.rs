@@ -25,7 +25,7 @@ const FIRST_BYTES_MAX: usize = 16 * 1024;
 /// But every Kafka client starts with ApiVersions, and fails with an error if no API is supported.
 pub async fn reject_plaintext(stream: TcpStream) {
     let mut socket = Socket::Plain(stream);
-    let result = tokio::time::timeout(REPLY_TIMEOUT, respond_until_closed(&mut socket)).await;
+    let result = task::timeout(REPLY_TIMEOUT, respond_until_closed(&mut socket)).await;
     if let Ok(Err(error)) = result {
         debug!(%error, "cannot send an error response to a plaintext client on a TLS listener");
     }

@@ -23,7 +23,7 @@ const HEADER_BYTES_MAX: usize = 128;
 /// Returns true if the client ID in the first request is a broker's or the CLI's.
 pub async fn is_internal_client(socket: &mut Socket) -> bool {
     let mut first = [0; HEADER_BYTES_MAX];
-    let peeked = tokio::time::timeout(PEEK_TIMEOUT, socket.peek(&mut first)).await;
+    let peeked = task::timeout(PEEK_TIMEOUT, socket.peek(&mut first)).await;
     matches!(peeked, Ok(Ok(count)) if has_internal_client_id(&first[..count]))
 }
 

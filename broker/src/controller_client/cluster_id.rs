@@ -100,7 +100,7 @@ async fn choose_cluster(
             controllers.record_reachable();
             return chosen;
         }
-        tokio::time::sleep(RETRY_BACKOFF).await;
+        task::sleep(RETRY_BACKOFF).await;
     }
 }
 

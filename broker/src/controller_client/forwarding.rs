@@ -43,7 +43,7 @@ pub async fn forward<C: ControllerRequest>(
     if MESSAGE_BYTES_MAX < size_bytes {
         return Err(ForwardError::TooLarge { given: size_bytes });
     }
-    tokio::time::timeout(timeout, send_with_retries(controllers, command))
+    task::timeout(timeout, send_with_retries(controllers, command))
         .await
         .map_err(|_| ControllerTimeout.into())
 }
@@ -75,7 +75,7 @@ async fn send_with_retries<C: ControllerRequest>(controllers: &ControllerClient,
                 controllers.forget_active(&address, None);
             }
         }
-        tokio::time::sleep(BACKOFF).await;
+        task::sleep(BACKOFF).await;
     }
 }
 
@@ -95,7 +95,7 @@ async fn attempt<C: ControllerRequest>(
 /// Returns once the controller at `address` does not confirm within `timeout` that it is active.
 async fn wait_until_inactive(controllers: &ControllerClient, address: &str, timeout: Duration) {
     loop {
-        tokio::time::sleep(ACTIVE_CHECK_INTERVAL).await;
+        task::sleep(ACTIVE_CHECK_INTERVAL).await;
         if !controllers
             .query_status(address, timeout)
             .await

@@ -175,7 +175,7 @@ impl LifecycleManager {
                     Some(Incoming::Rejoined(..)) => continue,
                     None => return,
                 },
-                () = tokio::time::sleep(next.since(self.node.now())) => Event::Tick,
+                () = task::sleep(next.since(self.node.now())) => Event::Tick,
             };
             events.push(event);
         }
@@ -314,7 +314,7 @@ impl LifecycleManager {
         if let Some(SessionStream { outbound, reader }) = self.stream.take() {
             drop(outbound);
             // Do not wait for a hung controller.
-            let _ = tokio::time::timeout(GOODBYE_TIMEOUT, reader).await;
+            let _ = task::timeout(GOODBYE_TIMEOUT, reader).await;
         }
     }
 

@@ -10,6 +10,8 @@ use broker_core::metadata_loader::{
     ChunkPosition, Effect, Event, Lineage, LoaderFault, MetadataLoader, SnapshotChunk, StreamId,
 };
 use broker_core::{replica_changes, rollback};
+use broker_storage::event::{Event as LaneEvent, LaneHandle};
+use broker_storage::shared::configured_min_isr;
 use ids::{ControllerId, MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
 use metadata::config::OverriddenKeys;
@@ -26,8 +28,6 @@ use super::MESSAGE_BYTES_MAX;
 use super::events::LifecycleInput;
 use crate::node::Node;
 use crate::node::stop::StopReason;
-use crate::storage::event::{Event as LaneEvent, LaneHandle};
-use crate::storage::shared::configured_min_isr;
 
 /// An input to the task, other than a timer tick.
 enum Incoming {
@@ -98,7 +98,7 @@ impl MetadataStream {
                     }
                     None => return,
                 },
-                () = tokio::time::sleep(pause) => Event::Tick,
+                () = task::sleep(pause) => Event::Tick,
             };
         }
     }

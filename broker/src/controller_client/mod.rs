@@ -221,7 +221,7 @@ impl ControllerClient {
     /// Returns the status of whichever controller responds at `address`.
     async fn query_status(&self, address: &str, timeout: Duration) -> Result<v1::StatusReply, tonic::Status> {
         let mut client = MetadataClient::new(self.channel(address));
-        tokio::time::timeout(timeout, client.status(v1::StatusRequest {}))
+        task::timeout(timeout, client.status(v1::StatusRequest {}))
             .await
             .map_err(|_| tonic::Status::deadline_exceeded("the controller did not respond in time"))?
             .map(tonic::Response::into_inner)

@@ -33,7 +33,7 @@ impl ControllerClient {
 
     async fn relay_status(&self, address: &str) -> RelayedStatus {
         let mut client = MetadataClient::new(self.channel(address));
-        let response = tokio::time::timeout(STATUS_TIMEOUT, client.status(StatusRequest {})).await;
+        let response = task::timeout(STATUS_TIMEOUT, client.status(StatusRequest {})).await;
         let (status, error) = match response {
             Ok(Ok(reply)) => (Some(reply.into_inner()), String::new()),
             Ok(Err(status)) => (None, describe_status(&status)),

@@ -46,7 +46,7 @@ impl Node {
 /// Offers the inventory to every known controller while no controller responds to this broker's heartbeats.
 pub async fn offer_while_without_session(node: Arc<Node>) {
     loop {
-        tokio::time::sleep(OFFER_INTERVAL).await;
+        task::sleep(OFFER_INTERVAL).await;
         if !node
             .health
             .has_response_within(node.now(), node.settings.heartbeat_interval + OFFER_INTERVAL)
@@ -65,14 +65,14 @@ pub(super) async fn offer(node: Arc<Node>, address: String) {
         broker: node.id.0,
         inventory,
     };
-    let reply = tokio::time::timeout(OFFER_TIMEOUT, client.offer(request(None))).await;
+    let reply = task::timeout(OFFER_TIMEOUT, client.offer(request(None))).await;
     if !matches!(reply, Ok(Ok(reply)) if reply.get_ref().wants_inventory) {
         return;
     }
     node.lineage_file().flush().await;
     let reader = Arc::clone(&node);
     let inventory = Some(task::run_blocking(move || inventory(&reader)).await);
-    if let Ok(Err(status)) = tokio::time::timeout(INVENTORY_TIMEOUT, client.offer(request(inventory))).await {
+    if let Ok(Err(status)) = task::timeout(INVENTORY_TIMEOUT, client.offer(request(inventory))).await {
         debug!(%address, %status, "cannot send the inventory of the logs");
     }
 }

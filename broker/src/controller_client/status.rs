@@ -21,7 +21,7 @@ const BACKOFF: Duration = Duration::from_millis(30);
 /// # Errors
 /// [`ControllerTimeout`] after 30 seconds without an active controller.
 pub async fn query_active(controllers: &ControllerClient) -> Result<StatusReply, ControllerTimeout> {
-    tokio::time::timeout(DISCOVERY_TIMEOUT, find_active(controllers))
+    task::timeout(DISCOVERY_TIMEOUT, find_active(controllers))
         .await
         .map_err(|_| ControllerTimeout)
 }
@@ -37,7 +37,7 @@ async fn find_active(controllers: &ControllerClient) -> StatusReply {
                 controllers.forget_active(&address, None);
             }
         }
-        tokio::time::sleep(BACKOFF).await;
+        task::sleep(BACKOFF).await;
     }
 }
 

@@ -4,13 +4,12 @@
 
 use broker_core::coordinator::{Record, WriteEntry};
 use broker_core::shard::{BatchLimit, WriteId};
+use broker_storage::convert;
 use bytes::Bytes;
 use partition_log::TxnAppend;
 use wire::EncodeError;
 use wire::batch::{Batch, BatchBuilder, ProducerState};
 use wire::codec::Codec;
-
-use crate::convert;
 
 /// A batch of complete writes.
 pub struct PendingBatch {

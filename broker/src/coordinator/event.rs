@@ -10,13 +10,13 @@ use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply, R
 use broker_core::group::{self, ComputedAssignment, GroupListing, ShareStateJob, ShareStateResult};
 use broker_core::shard::{WriteId, WriteOutcome};
 use broker_core::transaction::{MarkerRequest, MarkerResult};
+use broker_storage::partition_handle::PartitionHandle;
 use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::config::SkipOffsets;
 use metadata::image::Image;
 use tokio::sync::oneshot;
 
 use crate::damaged_records::{DamagedRecord, DamagedRecords};
-use crate::storage::partition_handle::PartitionHandle;
 
 /// The combined list replies of this broker's shards of one type.
 #[derive(Debug, Default)]

@@ -13,6 +13,7 @@ use broker_core::coordinator::{
 };
 use broker_core::shard::{Now, ReplyId};
 use broker_core::{group, transaction};
+use broker_storage::partition_handle::PartitionHandle;
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::config::NodeConfig;
 use metadata::image::Image;
@@ -24,7 +25,6 @@ use super::load::{self, LoadOptions};
 use super::runtime::CoordinatorRuntime;
 use super::settings;
 use crate::metrics::BrokerMetrics;
-use crate::storage::partition_handle::PartitionHandle;
 
 /// The maximum interval between timer checks.
 const TICK: Duration = Duration::from_millis(500);

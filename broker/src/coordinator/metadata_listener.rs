@@ -8,6 +8,7 @@ use std::sync::Arc;
 use broker_core::coordinator::{self, CoordinatorChange, CoordinatorContexts};
 use broker_core::group::ShareStateJob;
 use broker_core::transaction::MarkerRequest;
+use broker_storage::partition_handle::PartitionHandle;
 use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::config::SkipOffsets;
 use metadata::delta::Delta;
@@ -17,7 +18,6 @@ use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices, Ev
 use crate::damaged_records::DamagedRecords;
 use crate::node::Node;
 use crate::share::state_client;
-use crate::storage::partition_handle::PartitionHandle;
 use crate::tiering::scan::RemoteScan;
 use crate::transactions::markers;
 

@@ -31,12 +31,11 @@ use metadata::config::NodeConfig;
 use metadata::image::Image;
 use tokio::sync::oneshot;
 
+use self::event::{Event, ShardListing};
+use crate::metrics::BrokerMetrics;
 pub use event::CoordinatorHandle;
 pub use load::wait_for_high_watermark;
 pub use settings::internal_topic;
-
-use self::event::{Event, ShardListing};
-use crate::metrics::BrokerMetrics;
 
 /// The maximum number of lanes. Decisions take microseconds, so more lanes would only wait for storage.
 const LANES_MAX: usize = 4;

@@ -14,6 +14,9 @@ use broker_core::produce::Acks;
 use broker_core::shard::{BatchLimit, Now, ReplyId, WriteError, WriteId, WriteOutcome};
 use broker_core::share::PruneStep;
 use broker_core::transaction::{TxnNotice, TxnResult};
+use broker_storage::delayed_produce::DelayedProduce;
+use broker_storage::event::{AppendOptions, Event as StorageEvent};
+use broker_storage::partition_handle::PartitionHandle;
 use ids::{Offset, TopicId};
 use partition_log::AppendOrigin;
 use tokio::sync::oneshot;
@@ -25,9 +28,6 @@ use super::settings::WriteSettings;
 use super::writes::PendingAppend;
 use crate::damaged_records::DamagedRecord;
 use crate::metrics::BrokerMetrics;
-use crate::storage::delayed_produce::DelayedProduce;
-use crate::storage::event::{AppendOptions, Event as StorageEvent};
-use crate::storage::partition_handle::PartitionHandle;
 
 /// The channel for a request's reply.
 pub type ReplySender = oneshot::Sender<Result<Reply, CoordinatorUnavailable>>;

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use broker_core::coordinator;
 use broker_core::shard::{WriteError, WriteId, WriteOutcome};
+use broker_storage::delayed_produce::{AppendState, DelayedProduce};
+use broker_storage::partition_handle::PartitionHandle;
 use partition_log::{AppendError, AppendInfo, AppendRefusal};
 
 use super::event::{CoordinatorHandle, CoordinatorReport};
 use super::load;
-use crate::storage::delayed_produce::{AppendState, DelayedProduce};
-use crate::storage::partition_handle::PartitionHandle;
 
 /// An in-flight append from a coordinator lane.
 pub struct PendingAppend {
@@ -29,10 +29,7 @@ pub struct PendingAppend {
 impl PendingAppend {
     /// Waits for the append and reports its outcome to the lane.
     pub async fn run(self, delayed: Arc<DelayedProduce>) {
-        if tokio::time::timeout(self.timeout, delayed.completion())
-            .await
-            .is_err()
-        {
+        if task::timeout(self.timeout, delayed.completion()).await.is_err() {
             self.report(WriteOutcome::TimedOut);
             delayed.completion().await;
         }

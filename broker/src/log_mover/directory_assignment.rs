@@ -19,7 +19,7 @@ pub async fn run(node: Arc<Node>) {
     loop {
         let misplaced = node.dirs.misplaced(&node.published.load().image, node.id);
         let Some(epoch) = node.epoch().filter(|_| !misplaced.is_empty()) else {
-            let _ = tokio::time::timeout(RETRY_BACKOFF, node.dirs.wait_for_misplaced()).await;
+            let _ = task::timeout(RETRY_BACKOFF, node.dirs.wait_for_misplaced()).await;
             continue;
         };
         let replicas = misplaced
@@ -42,7 +42,7 @@ pub async fn run(node: Arc<Node>) {
             }
             response => {
                 debug!(answer = ?response, "cannot report log directory assignments to the controller; retrying");
-                tokio::time::sleep(RETRY_BACKOFF).await;
+                task::sleep(RETRY_BACKOFF).await;
             }
         }
     }

@@ -9,6 +9,10 @@ pub mod directory_assignment;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_storage::dirs::DirIndex;
+use broker_storage::event::Event;
+use broker_storage::moves::{FinishMove, LogMove};
+use broker_storage::partition_handle::PartitionHandle;
 use ids::PartitionId;
 use metadata::config::broker_value;
 use metadata::record::ConfigResource;
@@ -17,10 +21,6 @@ use tokio::sync::oneshot;
 use tracing::{error, info, warn};
 
 use crate::node::Node;
-use crate::storage::dirs::DirIndex;
-use crate::storage::event::Event;
-use crate::storage::moves::{FinishMove, LogMove};
-use crate::storage::partition_handle::PartitionHandle;
 
 /// The minimum and maximum chunk size. Within these bounds, a chunk is what the throttle allows in
 /// [`THROTTLE_CHECK_INTERVAL`].
@@ -220,7 +220,7 @@ async fn throttle(node: &Node, handle: &Arc<PartitionHandle>, log_move: &LogMove
         if wait < 1e-4 {
             return;
         }
-        tokio::time::sleep(Duration::from_secs_f64(wait)).await;
+        task::sleep(Duration::from_secs_f64(wait)).await;
         debt_bytes -= wait * rate;
     }
 }

@@ -4,8 +4,9 @@
 
 use std::sync::Arc;
 
+use broker_storage::metrics::StorageMetrics;
 use host::Clock;
-use observe::{Counter, DenialLog, LatencyHistogram, Metrics, RejectedConnections};
+use observe::{Counter, DenialLog, Metrics, RejectedConnections};
 
 use super::cleaner::CleanerMetrics;
 use super::groups::GroupMetrics;
@@ -13,7 +14,6 @@ use super::idle::BusyTime;
 use super::purgatory::PurgatoryMetrics;
 use super::requests::RequestMetrics;
 use super::share::ShareMetrics;
-use super::traffic::BrokerTopicStats;
 use super::transactions::TransactionMetrics;
 
 /// The broker's counters and histograms.
@@ -27,12 +27,7 @@ pub struct BrokerMetrics {
     pub purgatory: PurgatoryMetrics,
     /// The busy time of the lanes.
     pub lanes: BusyTime,
-    /// Records and bytes, in total and by topic.
-    pub traffic: Arc<BrokerTopicStats>,
-    /// ISR changes that this broker proposed as leader.
-    pub isr: IsrMetrics,
-    /// Log fsync times.
-    pub syncs: Arc<LatencyHistogram>,
+    pub storage: Arc<StorageMetrics>,
     pub cleaner: CleanerMetrics,
     pub transactions: TransactionMetrics,
     /// Connections accepted so far.
@@ -42,22 +37,12 @@ pub struct BrokerMetrics {
     pub denials: DenialLog,
     /// The number of times the controller fenced this broker.
     pub fenced: Counter,
-    /// Committed records truncated after an unclean leader election.
-    pub committed_truncated: Counter,
     /// Partitions that fetch requests read.
     pub partition_reads: Counter,
     /// Commits of remote logs that this broker sent to the controller.
     pub remote_commits: Counter,
     pub groups: GroupMetrics,
     pub share: ShareMetrics,
-}
-
-/// ISR change counters.
-pub struct IsrMetrics {
-    pub shrinks: Counter,
-    pub expands: Counter,
-    /// Proposals that the controller rejected.
-    pub failed: Counter,
 }
 
 impl std::fmt::Debug for BrokerMetrics {
@@ -71,9 +56,6 @@ impl BrokerMetrics {
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>) -> Arc<BrokerMetrics> {
         let metrics = Metrics::new(Arc::clone(&clock));
-        let replica_counter = |name: &str, help: &str| {
-            metrics.counter(&format!("kafka_server_replicamanager_{name}_total"), help)
-        };
         Arc::new(BrokerMetrics {
             rejected_connections: RejectedConnections::new(&metrics, Arc::clone(&clock)),
             denials: DenialLog::new(&metrics, Arc::clone(&clock)),
@@ -83,22 +65,7 @@ impl BrokerMetrics {
             requests: RequestMetrics::new(&metrics),
             purgatory: PurgatoryMetrics::new(&metrics),
             lanes: BusyTime::default(),
-            traffic: BrokerTopicStats::new(&metrics),
-            isr: IsrMetrics {
-                shrinks: replica_counter("isrshrinks", "ISR shrinks on partitions that this broker leads."),
-                expands: replica_counter(
-                    "isrexpands",
-                    "ISR expansions on partitions that this broker leads.",
-                ),
-                failed: replica_counter(
-                    "failedisrupdates",
-                    "ISR changes proposed by this broker that the controller rejected.",
-                ),
-            },
-            syncs: metrics.histogram(
-                "kafka_log_logflushstats_logflushrateandtimems",
-                "Time to fsync a log, in milliseconds.",
-            ),
+            storage: StorageMetrics::new(&metrics),
             connections: metrics.counter(
                 "kafka_server_socket_server_metrics_connection_creation_total",
                 "Connections accepted.",
@@ -106,10 +73,6 @@ impl BrokerMetrics {
             fenced: metrics.counter(
                 "millrace_broker_fenced_total",
                 "Number of times the controller fenced this broker while it was serving.",
-            ),
-            committed_truncated: metrics.counter(
-                "millrace_broker_committed_records_cut_total",
-                "Committed records that replicas on this broker truncated after an unclean leader election.",
             ),
             partition_reads: metrics.counter(
                 "millrace_broker_fetch_partition_reads_total",

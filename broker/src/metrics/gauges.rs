@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use broker_core::replica::ServingState;
+use broker_storage::partition_handle::PartitionHandle;
 use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, RuntimeMetrics};
@@ -13,7 +14,6 @@ use super::consumer_lag;
 use super::idle::IdleRatio;
 use super::partitions::{self, IsrStatus};
 use crate::node::Node;
-use crate::storage::partition_handle::PartitionHandle;
 
 const LAST_APPLIED: &str = "kafka_server_brokermetadatametrics_last_applied_record_offset";
 /// A transaction is late, and no coordinator is expected to end it, once it exceeds the maximum timeout by this much

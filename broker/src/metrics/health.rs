@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use broker_core::lifecycle::{BrokerState, Fencing};
 use broker_core::readiness::OutOfSyncReplicas;
+use broker_storage::recovery::RecoveryProgress;
 use host::Clock;
 use ids::{BrokerId, Moment};
 use metadata::image::Image;
@@ -14,7 +15,6 @@ use parking_lot::Mutex;
 
 use super::counters::BrokerMetrics;
 use crate::damaged_records::DamagedRecords;
-use crate::storage::recovery::RecoveryProgress;
 
 /// The broker's lifecycle state.
 #[derive(Clone, Debug, PartialEq, Eq)]

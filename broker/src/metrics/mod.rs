@@ -20,14 +20,12 @@ mod mirrors;
 mod partitions;
 mod produce_stages;
 mod purgatory;
-mod remote;
 mod remote_gauges;
 mod requests;
 mod share;
 mod share_gauges;
 #[cfg(test)]
 mod tests;
-mod traffic;
 mod transactions;
 
 pub use authentication::{AuthCounters, AuthenticationMetrics};
@@ -36,6 +34,4 @@ pub use gauges::register_gauges;
 pub use health::{BrokerMonitor, Health, HealthStatus};
 pub use produce_stages::AppendTimings;
 pub use purgatory::GaugeGuard;
-pub use remote::RemoteCounter;
 pub use requests::{RequestTimings, Requester, SentResponse};
-pub use traffic::TopicMetrics;

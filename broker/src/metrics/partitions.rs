@@ -5,9 +5,8 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use broker_core::replica::{ReplicaAssignment, ServingState};
+use broker_storage::partition_handle::PartitionHandle;
 use observe::Collected;
-
-use crate::storage::partition_handle::PartitionHandle;
 
 /// The maximum number of partitions with labeled series.
 const LABELED_PARTITIONS_MAX: usize = 200;

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use broker_storage::metrics::LABELED_TOPICS_MAX;
+use broker_storage::partition_handle::PartitionHandle;
 use metadata::image::Image;
 use observe::{Collected, Metrics};
 use remote_log::RequestKind;
 
-use super::traffic::LABELED_TOPICS_MAX;
 use crate::node::Node;
 use crate::remote::RemoteStorage;
-use crate::storage::partition_handle::PartitionHandle;
 use crate::tiering::problems::{partition_problem, store_problem};
 
 /// Kafka's gauges of the partitions that a broker leads, in the order of [`leader_values`].
@@ -142,7 +142,7 @@ fn collect_topics(node: &Node, image: &Image, collected: &mut Collected) {
             sums.iter_mut().zip(values).for_each(|(sum, value)| *sum += value);
         }
     }
-    node.metrics.traffic.remote.collect(collected, &[]);
+    node.metrics.storage.traffic.remote.collect(collected, &[]);
     collect_gauges(total, &[], collected);
     let mut topics: Vec<_> = topics.into_values().collect();
     topics.sort_by_key(|(values, _)| Reverse(*values));

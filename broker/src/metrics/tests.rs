@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_core::lifecycle::{BrokerState, Fencing};
 use host::{Clock, SimClock, WallMs};
 use ids::{BrokerEpoch, Moment, TopicId, Uuid};
 use observe::{HealthSource, NotReady};
@@ -10,7 +11,6 @@ use wire::messages::metadata::{MetadataResponse, MetadataResponseTopic};
 use wire::{ApiKey, ApiVersion, ErrorCode, ErrorCounts, Message, Writer};
 
 use super::*;
-use broker_core::lifecycle::{BrokerState, Fencing};
 
 fn metrics() -> Arc<BrokerMetrics> {
     BrokerMetrics::new(Arc::new(SimClock::new(WallMs(1_000))))
@@ -148,8 +148,8 @@ fn request_without_a_response_is_timed_until_completion() {
 #[test]
 fn traffic_is_counted_in_total_and_by_topic() {
     let metrics = metrics();
-    let orders = metrics.traffic.for_topic(TopicId(Uuid(1)), "orders");
-    let users = metrics.traffic.for_topic(TopicId(Uuid(2)), "users");
+    let orders = metrics.storage.traffic.for_topic(TopicId(Uuid(1)), "orders");
+    let users = metrics.storage.traffic.for_topic(TopicId(Uuid(2)), "users");
     orders.produced(10, 1_000);
     users.produced(1, 50);
     orders.consumed(400);
@@ -182,6 +182,7 @@ fn traffic_is_counted_in_total_and_by_topic() {
 fn dropped_topic_has_no_series_but_stays_in_the_total() {
     let metrics = metrics();
     metrics
+        .storage
         .traffic
         .for_topic(TopicId(Uuid(1)), "orders")
         .produced(10, 1_000);
@@ -197,7 +198,12 @@ fn dropped_topic_has_no_series_but_stays_in_the_total() {
 fn ten_thousand_busy_topics_stay_below_three_thousand_series() {
     let metrics = metrics();
     let topics: Vec<_> = (0..10_000)
-        .map(|n| metrics.traffic.for_topic(TopicId(Uuid(n)), &format!("topic-{n}")))
+        .map(|n| {
+            metrics
+                .storage
+                .traffic
+                .for_topic(TopicId(Uuid(n)), &format!("topic-{n}"))
+        })
         .collect();
     topics.iter().for_each(|topic| topic.produced(1, 100));
     // More than a broker serves.
@@ -217,12 +223,12 @@ fn ten_thousand_busy_topics_stay_below_three_thousand_series() {
 #[test]
 fn isr_changes_syncs_fences_and_connections_are_counted() {
     let metrics = metrics();
-    metrics.isr.shrinks.inc();
-    metrics.isr.expands.inc_by(2);
-    metrics.isr.failed.inc_by(3);
+    metrics.storage.isr.shrinks.inc();
+    metrics.storage.isr.expands.inc_by(2);
+    metrics.storage.isr.failed.inc_by(3);
     metrics.fenced.inc();
     metrics.connections.inc();
-    metrics.syncs.record(Duration::from_millis(4));
+    metrics.storage.syncs.record(Duration::from_millis(4));
 
     assert_eq!(
         value(&metrics, "kafka_server_replicamanager_isrshrinks_total"),

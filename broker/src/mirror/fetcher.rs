@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use broker_core::offsets::LogStart;
 use broker_core::replica_fetcher::PartitionFetch;
+use broker_storage::event::{Event, MirrorWrite};
+use broker_storage::partition_handle::PartitionHandle;
 use futures::future::join_all;
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
 use mirror::{LocalEnd, Problem, Step, StepId, Write};
@@ -21,8 +23,6 @@ use super::state::{LedPartition, RunningMirror};
 use crate::coordinator::wait_for_high_watermark;
 use crate::node::Node;
 use crate::replication::request::{EARLIEST, LATEST};
-use crate::storage::event::{Event, MirrorWrite};
-use crate::storage::partition_handle::PartitionHandle;
 use crate::tiering::reads::TieredLog;
 
 /// All partitions are visited at this interval. In between, a request costs only as much as it returns.
@@ -73,7 +73,7 @@ pub(super) async fn run(node: Arc<Node>, mirror: Arc<RunningMirror>, broker: Bro
             fetcher.describe().await;
             fetcher.locate().await;
         } else if fetcher.fetching.is_empty() {
-            tokio::time::sleep(SCAN_INTERVAL).await;
+            task::sleep(SCAN_INTERVAL).await;
         } else {
             fetcher.fetch().await;
         }
@@ -227,7 +227,7 @@ impl Fetcher {
             (throttle.delay(self.node.now()), throttle.response_bytes())
         };
         if !delay.is_zero() {
-            tokio::time::sleep(delay).await;
+            task::sleep(delay).await;
         }
         let response = match self.session.fetch(&mirror.source, self.broker, max_bytes).await {
             Ok(Some(response)) => response,
@@ -251,7 +251,7 @@ impl Fetcher {
         }
         // A throttled response is empty whatever the source has.
         if !response.throttle.is_zero() {
-            tokio::time::sleep(response.throttle).await;
+            task::sleep(response.throttle).await;
         } else if self.scan_at <= now.0 {
             for (id, (epoch, step_id)) in &self.fetching {
                 mirror.update(*id, *epoch, |state| state.on_unchanged(*step_id, now));
@@ -273,7 +273,7 @@ impl Fetcher {
 async fn append(started: &Started, write: &Write) -> Result<Offset, String> {
     let (handle, epoch) = (&started.handle, started.leader_epoch);
     if write.awaits_followers {
-        let committed = tokio::time::timeout(
+        let committed = task::timeout(
             REPLICATION_TIMEOUT,
             wait_for_high_watermark(handle, epoch, write.log_end),
         );

@@ -59,7 +59,7 @@ async fn follow_leaders(node: &Arc<Node>, mirror: &Arc<RunningMirror>) {
                 )))
             });
         }
-        tokio::time::sleep(TICK).await;
+        task::sleep(TICK).await;
     }
 }
 
@@ -106,7 +106,7 @@ fn update_partitions(node: &Node, mirror: &RunningMirror, image: &Image) -> bool
 async fn refresh_metadata(node: &Node, mirror: &RunningMirror) {
     let mut refreshed_at = node.now();
     loop {
-        tokio::time::sleep(TICK).await;
+        task::sleep(TICK).await;
         let is_old = METADATA_MAX_AGE <= node.now().since(refreshed_at);
         let topics: BTreeSet<String> = {
             let (partitions, now) = (mirror.partitions.lock(), node.now());
@@ -146,7 +146,7 @@ async fn refresh_metadata(node: &Node, mirror: &RunningMirror) {
 async fn commit_stops(node: &Node, mirror: &RunningMirror) {
     let mut logged: BTreeMap<PartitionId, StopCause> = BTreeMap::new();
     loop {
-        tokio::time::sleep(5 * TICK).await;
+        task::sleep(5 * TICK).await;
         let mut stops = Vec::new();
         for (id, led) in mirror.partitions.lock().iter() {
             let Some(cause) = led.state.stop_cause().filter(|_| stops.len() < STOPS_MAX) else {
@@ -169,7 +169,7 @@ async fn commit_stops(node: &Node, mirror: &RunningMirror) {
 async fn commit_stale_marks(node: &Node, mirror: &RunningMirror) {
     let mut logged = BTreeSet::new();
     loop {
-        tokio::time::sleep(5 * TICK).await;
+        task::sleep(5 * TICK).await;
         let image = Arc::clone(&node.published.load().image);
         let mut marks = Vec::new();
         for (id, led) in mirror.partitions.lock().iter_mut() {

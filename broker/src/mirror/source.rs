@@ -152,7 +152,7 @@ impl Source {
         let attempts = addresses.iter().zip(0..).map(|(address, position)| {
             let request = &request;
             Box::pin(async move {
-                tokio::time::sleep(HEDGE_DELAY * position).await;
+                task::sleep(HEDGE_DELAY * position).await;
                 let response = self
                     .call_at(
                         address,

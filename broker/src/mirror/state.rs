@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
+use broker_storage::partition_handle::PartitionHandle;
 use host::Clock;
 use ids::{LeaderEpoch, PartitionId, TopicId};
 use metadata::mirror::Mirror;
@@ -11,7 +12,6 @@ use mirror::{MirrorPartition, Throttle};
 use parking_lot::Mutex;
 
 use super::source::Source;
-use crate::storage::partition_handle::PartitionHandle;
 
 /// The mirrors that run on this broker, by name.
 pub type RunningMirrors = Mutex<BTreeMap<String, Arc<RunningMirror>>>;

@@ -39,7 +39,7 @@ pub(super) async fn run(node: Arc<Node>, mirror: Arc<RunningMirror>) {
             warn!(mirror = mirror.name, why, "a mirror does not follow its source");
         }
         logged = problem;
-        tokio::time::sleep(INTERVAL).await;
+        task::sleep(INTERVAL).await;
     }
 }
 

@@ -6,7 +6,6 @@ use std::io;
 use std::time::Duration;
 
 use super::memory_pool::MemoryPool;
-use crate::sleep;
 
 /// The limits on how long a write may block.
 #[derive(Clone, Copy)]
@@ -21,7 +20,7 @@ impl WriteTimeout<'_> {
         tokio::select! {
             biased;
             write = write => write,
-            () = sleep::sleep_or_pending(self.idle) => Err(io::ErrorKind::TimedOut.into()),
+            () = task::sleep_or_pending(self.idle) => Err(io::ErrorKind::TimedOut.into()),
             () = self.pool_contended() => Err(io::ErrorKind::TimedOut.into()),
         }
     }
@@ -30,7 +29,7 @@ impl WriteTimeout<'_> {
     async fn pool_contended(self) {
         match self.memory_pool {
             Some(pool) => loop {
-                tokio::time::sleep(pool.stall_timeout()).await;
+                task::sleep(pool.stall_timeout()).await;
                 if pool.has_waiters() {
                     return;
                 }

@@ -1,5 +1,6 @@
 //! Cordoned log directories, which receive no new replicas (R3.83).
 
+use broker_storage::dirs::DirIndex;
 use ids::DirectoryId;
 use metadata::config::cordoned_indexes;
 use metadata::feature::RequiredLevel;
@@ -8,7 +9,6 @@ use metadata::reassignment_keys::CORDONED_LOG_DIRS;
 use metadata::record::ConfigResource;
 
 use super::Node;
-use crate::storage::dirs::DirIndex;
 
 impl Node {
     /// Returns the directories whose cordon is in effect. Below its feature levels, the controller ignores a cordon.

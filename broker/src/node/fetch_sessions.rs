@@ -10,12 +10,11 @@ use broker_core::fetch_session::{
     ChangedPartitions, FetchContext, FetchSessionCache, PartitionKey, PartitionReadResult, ResponseInclusion,
     SessionFetchRequest, SessionId, SessionRefusal, TopicKey,
 };
+use broker_storage::delayed_fetch::FetchWatcher;
 use ids::{MetadataOffset, Moment};
 use metadata::image::Image;
 use parking_lot::Mutex;
 use tls::Peer;
-
-use crate::storage::delayed_fetch::FetchWatcher;
 
 /// Everything besides a partition's log and parameters that its response depends on. When this changes, a session reads all
 /// of its partitions again.

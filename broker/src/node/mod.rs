@@ -11,13 +11,22 @@ pub mod identity;
 mod producer_ids;
 pub mod stop;
 
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use broker_core::quota::QuotaWindows;
 use broker_core::replica_changes::{self, StrayReason};
 use broker_core::replication_quota::ReplicationQuota;
+use broker_storage::cleaning::UncleanableLogs;
+use broker_storage::dirs::{LogDirs, LogLoading};
+use broker_storage::moves::LogMoves;
+use broker_storage::outbox::{Outbox, OutboxReceivers};
+use broker_storage::partition_handle::PartitionRegistry;
+use broker_storage::settings::TopicConfigs;
+use broker_storage::shared::LaneContext;
+use broker_storage::sync::SyncQueues;
+use broker_storage::wal_inbox::WalInbox;
 use host::{Clock, Entropy};
 use ids::{BrokerEpoch, BrokerId, MetadataOffset, Moment};
 use metadata::config::{BrokerSettings, NodeConfig};
@@ -45,15 +54,13 @@ use crate::peers::Connector;
 use crate::quotas::QuotaManager;
 use crate::remote::RemoteStorage;
 use crate::share::registry::ShareRegistry;
-use crate::storage::cleaning::UncleanableLogs;
-use crate::storage::dirs::{LogDirs, LogLoading};
-use crate::storage::moves::LogMoves;
-use crate::storage::partition_handle::PartitionRegistry;
 use crate::telemetry::{SubscriptionCache, TelemetryStore};
 use crate::transactions::requests::PeerClients;
 
 /// The broker epoch before registration.
 const NO_EPOCH: i64 = -1;
+/// The number of concurrent syncs of a lane that closes. The file system batches them.
+const CLOSE_PARALLELISM: usize = 32;
 
 /// A consistent snapshot of the metadata that responses use.
 #[derive(Debug)]
@@ -70,6 +77,7 @@ pub struct Node {
     pub config: Arc<NodeConfig>,
     /// `config`, parsed into types.
     pub settings: BrokerSettings,
+    pub topics: Arc<TopicConfigs>,
     /// The advertised listeners.
     pub endpoints: Vec<Endpoint>,
     /// The inter-broker security settings; `None` for plaintext.
@@ -82,7 +90,7 @@ pub struct Node {
     pub remote: Option<Arc<RemoteStorage>>,
     /// The partitions with a local replica.
     pub partitions: Arc<PartitionRegistry>,
-    pub wal: Arc<crate::storage::wal_inbox::WalInbox>,
+    pub wal: Arc<WalInbox>,
     pub mirrors: RunningMirrors,
     /// The logs that cannot be compacted.
     pub uncleanable: UncleanableLogs,
@@ -129,6 +137,7 @@ pub struct NodeParts {
     pub config: Arc<NodeConfig>,
     /// `config`, parsed into types.
     pub settings: BrokerSettings,
+    pub topics: Arc<TopicConfigs>,
     /// The advertised listeners.
     pub endpoints: Vec<Endpoint>,
     pub clock: Arc<dyn Clock>,
@@ -193,6 +202,7 @@ impl Node {
             metrics: parts.metrics,
             health: parts.health,
             settings: parts.settings,
+            topics: parts.topics,
             endpoints: parts.endpoints,
             node_security: parts.node_security,
             clock: parts.clock,
@@ -215,6 +225,29 @@ impl Node {
             cluster_id: OnceLock::from(cluster_id),
             epoch: AtomicI64::new(NO_EPOCH),
         })
+    }
+
+    /// Prepares the log directories for the lanes, and returns the state that the lanes share. Blocks on the disks.
+    pub fn prepare_lanes(&self, syncs: SyncQueues) -> (LaneContext, OutboxReceivers) {
+        if let Err(fault) = self.dirs.finish_deletions() {
+            warn!(%fault, "cannot finish deleting the logs that the previous run left behind");
+        }
+        self.dirs.rewrite_checkpoints();
+        let (outbox, receivers) = Outbox::new(syncs, Arc::clone(&self.wal));
+        let shared = LaneContext {
+            broker_id: self.id,
+            topics: Arc::clone(&self.topics),
+            clock: Arc::clone(&self.clock),
+            dirs: Arc::clone(&self.dirs),
+            partitions: Arc::clone(&self.partitions),
+            metrics: Arc::clone(&self.metrics.storage),
+            lag_max: self.settings.replica_lag_max,
+            close_parallelism: CLOSE_PARALLELISM,
+            outbox,
+            next_waiter: AtomicU64::new(0),
+            observer: None,
+        };
+        (shared, receivers)
     }
 
     /// Returns the monotonic time.

@@ -134,7 +134,7 @@ impl StoreClient {
         if pool.health.lock().problem(now).is_some() && !pool.has_warned.swap(true, Ordering::Relaxed) {
             warn!(?kind, %error, "requests to the object store fail, and are retried; run `millrace store check`");
         }
-        tokio::time::sleep(backoff).await;
+        task::sleep(backoff).await;
     }
 
     /// No response of a store may end the process.

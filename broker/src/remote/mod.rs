@@ -10,6 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use broker_core::fetch::WakeReason;
+use broker_storage::metrics::RemoteCounter;
+use broker_storage::partition_handle::PartitionHandle;
 use host::{Clock, Entropy};
 use metadata::config::{NodeConfig, ObjectStoreSettings};
 use parking_lot::Mutex;
@@ -22,8 +24,6 @@ use tracing::error;
 
 use self::client::StoreClient;
 use self::limits::Limits;
-use crate::metrics::RemoteCounter;
-use crate::storage::partition_handle::PartitionHandle;
 
 /// The memory for segments that are being uploaded.
 const UPLOAD_BYTES_MAX: usize = 64 * 1024 * 1024;

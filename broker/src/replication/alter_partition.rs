@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use broker_core::alter_partition::AlterPartitionManager;
 use broker_core::replica::{AlterPartitionResult, IsrProposal, IsrRefusal, LeaderAndIsr};
+use broker_storage::event::Event;
 use ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId, Uuid};
 use millrace_proto::v1::{self, RefusalKind};
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -16,8 +17,6 @@ use tracing::{debug, warn};
 
 use crate::controller_client::forwarding;
 use crate::node::Node;
-use crate::sleep;
-use crate::storage::event::Event;
 
 /// The time one request may wait for an active controller before it is rebuilt with the proposals queued meanwhile.
 /// It must be longer than a commit on slow disks, or no request would ever get its response.
@@ -38,7 +37,7 @@ pub async fn run(node: Arc<Node>, mut submitted: UnboundedReceiver<IsrProposal>)
                         let response = responses.get(&proposal.partition).cloned();
                         let response = response.unwrap_or(Err(IsrRefusal::Unexpected));
                         if response.is_err() {
-                            node.metrics.isr.failed.inc();
+                            node.metrics.storage.isr.failed.inc();
                         }
                         notify_partition(&node, &proposal, response);
                     }
@@ -53,7 +52,7 @@ pub async fn run(node: Arc<Node>, mut submitted: UnboundedReceiver<IsrProposal>)
                 Some(proposal) => proposals.submit(proposal),
                 None => return,
             },
-            () = sleep::sleep_or_pending(pause) => {}
+            () = task::sleep_or_pending(pause) => {}
         }
     }
 }

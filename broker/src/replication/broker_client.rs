@@ -98,7 +98,7 @@ impl BrokerClient {
                 .await?;
             Ok(client)
         };
-        let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await;
+        let handshake = task::timeout(HANDSHAKE_TIMEOUT, handshake).await;
         handshake.map_err(|_| io::ErrorKind::TimedOut)?
     }
 
@@ -131,7 +131,7 @@ impl BrokerClient {
             }
             Ok(client)
         };
-        let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await;
+        let handshake = task::timeout(HANDSHAKE_TIMEOUT, handshake).await;
         handshake.map_err(|_| io::ErrorKind::TimedOut)?
     }
 
@@ -214,7 +214,7 @@ impl BrokerClient {
         request: &R,
         timeout: Duration,
     ) -> io::Result<R::Response> {
-        let response = tokio::time::timeout(timeout, self.exchange(version, request)).await;
+        let response = task::timeout(timeout, self.exchange(version, request)).await;
         response.map_err(|_| io::ErrorKind::TimedOut)?
     }
 

@@ -18,12 +18,16 @@ use broker_core::replica_fetcher::{
     Effect, FetchAction, FetchPlan, FetchRequestId, LogWriteOutcome, PartitionError, PartitionResponse,
     ReplicaFetcher, Throttling,
 };
+use broker_storage::event::Event;
+use broker_storage::fetched_data::{FetchedData, FollowerOp};
+use broker_storage::fetcher_command::FetcherCommand;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use ids::{BrokerId, LeaderEpoch, MetadataOffset, Offset, PartitionId, PartitionIndex};
 use partition_log::TopicPartition;
+use task::SmallFutureSet;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
 use tracing::{debug, info, warn};
@@ -31,13 +35,8 @@ use wire::messages::fetch::FetchResponse;
 use wire::{ErrorCode, Records};
 
 use super::broker_client::{BrokerAddress, BrokerClient};
-use super::fetcher_command::FetcherCommand;
 use super::request;
 use crate::node::Node;
-use crate::sleep;
-use crate::small_future_set::SmallFutureSet;
-use crate::storage::event::Event;
-use crate::storage::fetched_data::{FetchedData, FollowerOp};
 use crate::tiering::restart::restart_follower;
 
 /// The interval at which throttled partitions are checked again.
@@ -99,7 +98,7 @@ pub async fn run(node: Arc<Node>, id: BrokerId, mut commands: UnboundedReceiver<
         fetcher,
         followed: HashMap::new(),
         clients: Vec::new(),
-        fetches: SmallFutureSet::new(),
+        fetches: SmallFutureSet::default(),
         in_flight: FuturesUnordered::new(),
         records: BTreeMap::new(),
         throttles_checked_at: None,
@@ -120,7 +119,7 @@ pub async fn run(node: Arc<Node>, id: BrokerId, mut commands: UnboundedReceiver<
             Some((partition, leader_epoch, completion)) = leader.in_flight.next(), if has_in_flight => {
                 leader.on_completion(partition, leader_epoch, completion);
             }
-            () = sleep::sleep_or_pending(pause) => {}
+            () = task::sleep_or_pending(pause) => {}
         }
     }
 }

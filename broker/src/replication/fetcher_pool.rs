@@ -5,11 +5,11 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use broker_storage::fetcher_command::FetcherCommand;
 use ids::{BrokerId, PartitionId};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::fetcher;
-use super::fetcher_command::FetcherCommand;
 use crate::node::Node;
 
 /// Routes commands until the node stops.

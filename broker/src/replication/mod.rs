@@ -6,9 +6,6 @@
 pub mod alter_partition;
 pub mod broker_client;
 mod fetcher;
-mod fetcher_command;
 pub mod fetcher_pool;
 pub mod request;
 pub mod witness;
-
-pub use fetcher_command::FetcherCommand;

@@ -17,7 +17,6 @@ use wire::messages::ApiVersionsRequest;
 
 use super::broker_client::{BrokerAddress, BrokerClient};
 use crate::node::Node;
-use crate::sleep;
 
 /// The probe timeout, after which a new connection is tried. A connection that lost packets is slow to notice that the
 /// network has recovered.
@@ -36,7 +35,7 @@ pub async fn run(node: Arc<Node>, report: impl Fn(Vec<WitnessReport>, bool)) {
                 clients.extend(Option::map(client, |client| (neighbour, client)));
                 event
             }
-            () = sleep::sleep_or_pending(due) => Event::Tick,
+            () = task::sleep_or_pending(due) => Event::Tick,
             () = node.wait_for_next_image(image.next_offset), if due.is_none() => Event::Tick,
         };
         let newest = Arc::clone(&node.published.load().image);

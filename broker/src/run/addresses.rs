@@ -63,7 +63,7 @@ pub fn local_hostname(settings: &BrokerSettings) -> impl Future<Output = Option<
         .iter()
         .any(is_unnamed)
         .then(|| task::run_blocking(net::canonical_hostname));
-    let lookup = lookup.map(|name| tokio::time::timeout(RESOLVE_TIMEOUT, name));
+    let lookup = lookup.map(|name| task::timeout(RESOLVE_TIMEOUT, name));
     async move {
         if let Ok(name) = lookup?.await {
             return Some(name);

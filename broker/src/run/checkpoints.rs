@@ -5,14 +5,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_storage::dirs::{CheckpointOffsets, LogDirs};
+use broker_storage::event::{Event, LaneHandle};
+use broker_storage::outbox::PendingDeletion;
 use ids::Moment;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
 use tracing::warn;
-
-use crate::storage::dirs::{CheckpointOffsets, LogDirs};
-use crate::storage::event::{Event, LaneHandle};
-use crate::storage::shared::PendingDeletion;
 
 /// The interval for checkpointing recovery points and log start offsets (L-23).
 const RECOVERY_INTERVAL: Duration = Duration::from_secs(60);
@@ -34,7 +33,7 @@ const FULL_DISK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub async fn checkpoint_high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval: Duration) {
     let mut last_full = dirs.now();
     loop {
-        tokio::time::sleep(interval).await;
+        task::sleep(interval).await;
         if dirs.now().since(last_full) < FULL_HIGH_WATERMARKS_INTERVAL {
             let changed = collect_offsets(&lanes, Event::CollectChangedCheckpoints).await;
             write_checkpoint(&dirs, move |dirs| dirs.update_high_watermarks(&changed)).await;
@@ -50,8 +49,8 @@ pub async fn checkpoint_high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<LogDir
 /// after a request.
 pub async fn checkpoint_recovery_points(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>) {
     loop {
-        tokio::time::sleep(RECOVERY_INTERVAL_MIN).await;
-        let _ = tokio::time::timeout(
+        task::sleep(RECOVERY_INTERVAL_MIN).await;
+        let _ = task::timeout(
             RECOVERY_INTERVAL - RECOVERY_INTERVAL_MIN,
             dirs.checkpoint_requested(),
         )
@@ -105,14 +104,14 @@ pub async fn run_retention(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval:
                 lane.send(Event::ApplyRetention);
             }
         }
-        tokio::time::sleep(FULL_DISK_POLL_INTERVAL.min(pause)).await;
+        task::sleep(FULL_DISK_POLL_INTERVAL.min(pause)).await;
     }
 }
 
 /// Triggers the expiry of idle producers on the lanes until the node stops.
 pub async fn run_producer_expiry(lanes: Vec<LaneHandle>, interval: Duration) {
     loop {
-        tokio::time::sleep(interval).await;
+        task::sleep(interval).await;
         for lane in &lanes {
             lane.send(Event::ExpireProducers);
         }
@@ -128,7 +127,7 @@ pub async fn run_deletions(
     loop {
         let received = tokio::select! {
             received = deletions_rx.recv() => Some(received),
-            () = tokio::time::sleep(FULL_DISK_POLL_INTERVAL), if !pending.is_empty() => None,
+            () = task::sleep(FULL_DISK_POLL_INTERVAL), if !pending.is_empty() => None,
         };
         match received {
             Some(Some((delay, deletion))) => pending.push((dirs.now().after(delay), deletion)),
@@ -191,7 +190,7 @@ mod tests {
     use tokio::sync::mpsc::unbounded_channel;
 
     use super::*;
-    use crate::storage::dirs::DirIndex;
+    use broker_storage::dirs::DirIndex;
 
     const AN_HOUR: Duration = Duration::from_secs(3_600);
 
@@ -205,7 +204,7 @@ mod tests {
             node_id: 1,
         };
         let clock = Arc::new(SimClock::new(WallMs(1_000_000)));
-        let locked = crate::storage::dirs::lock(host, &[PathBuf::from("/logs")]).unwrap();
+        let locked = broker_storage::dirs::lock(host, &[PathBuf::from("/logs")]).unwrap();
         Arc::new(LogDirs::open(locked, clock, &owner).unwrap())
     }
 

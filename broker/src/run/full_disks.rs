@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_storage::dirs::LogDirs;
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::controller_client::events::LifecycleInput;
-use crate::storage::dirs::LogDirs;
 
 /// The interval for checking whether a full disk has free space again.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -20,7 +20,7 @@ pub async fn watch(dirs: Arc<LogDirs>, lifecycle_tx: UnboundedSender<LifecycleIn
     loop {
         match known.is_empty() {
             true => dirs.wait_for_disk_full().await,
-            false => tokio::time::sleep(POLL_INTERVAL).await,
+            false => task::sleep(POLL_INTERVAL).await,
         }
         let dirs_ref = Arc::clone(&dirs);
         let full = task::run_blocking(move || dirs_ref.full_dirs()).await;
@@ -43,7 +43,7 @@ mod tests {
     use tokio::sync::mpsc::unbounded_channel;
 
     use super::*;
-    use crate::storage::dirs::DirIndex;
+    use broker_storage::dirs::DirIndex;
 
     #[tokio::test]
     async fn directory_is_full_from_the_first_failed_write_until_space_is_freed() {
@@ -58,7 +58,7 @@ mod tests {
         };
         let clock = Arc::new(SimClock::new(WallMs(1_000_000)));
         let paths = [PathBuf::from("/a"), PathBuf::from("/b")];
-        let locked = crate::storage::dirs::lock(host, &paths).unwrap();
+        let locked = broker_storage::dirs::lock(host, &paths).unwrap();
         let dirs = Arc::new(LogDirs::open(locked, Arc::clone(&clock) as _, &owner).unwrap());
         let (tell, mut lifecycle_rx) = unbounded_channel();
         let watching = tokio::spawn(watch(Arc::clone(&dirs), tell));

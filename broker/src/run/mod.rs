@@ -16,6 +16,8 @@ mod start;
 
 use std::sync::Arc;
 
+use broker_storage::dirs::{self, LogDirs, LogDirsError};
+use broker_storage::settings::TopicConfigs;
 use host::{Clock, Entropy, ExitReason, OsClock, OsDisk, OsEntropy};
 use metadata::config::{BrokerSettings, NodeConfig, ReplicaSelector};
 use net::{BoundSockets, SecurityHealth};
@@ -32,7 +34,6 @@ use crate::coordinator::Coordinators;
 use crate::metrics::{BrokerMonitor, register_gauges};
 use crate::node::{Node, NodeParts};
 use crate::remote::RemoteStorage;
-use crate::storage::dirs::{self, LogDirs, LogDirsError};
 
 /// Runs a broker until it is asked to stop.
 pub fn run(config: NodeConfig) -> ExitReason {
@@ -165,6 +166,10 @@ async fn run_broker(
     let node = Node::new(NodeParts {
         remote,
         coordinators,
+        topics: Arc::new(TopicConfigs {
+            node: Arc::clone(&config),
+            adjust: None,
+        }),
         config,
         settings,
         endpoints,

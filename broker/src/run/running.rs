@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::lifecycle::{CleanShutdownMarker, StopCause};
+use broker_storage::dirs::LogLoading;
+use broker_storage::event::{Event, LaneHandle};
 use host::ExitReason;
 use ids::{IncarnationId, Moment};
 use net::BoundSockets;
@@ -26,8 +28,6 @@ use crate::controller_client::lifecycle::LifecycleStatus;
 use crate::metrics::HealthStatus;
 use crate::node::Node;
 use crate::node::stop::StopReason;
-use crate::storage::dirs::LogLoading;
-use crate::storage::event::{Event, LaneHandle};
 use crate::{coordinator, replication};
 
 /// The time allowed for the last responses. Delayed requests already completed when leadership moved.
@@ -64,20 +64,23 @@ impl RunningBroker {
         security: Security,
         authenticators: Vec<Option<Arc<SaslAuthenticator>>>,
     ) -> std::io::Result<RunningBroker> {
-        let (proposals, submitted) = unbounded_channel();
-        let (fetcher_commands, commands) = unbounded_channel();
-        let (deletions_tx, removals) = unbounded_channel();
-        let lanes = start::lanes(&node, proposals, fetcher_commands, deletions_tx)?;
+        let (lanes, outbox) = start::lanes(&node)?;
         let (lifecycle_tx, lifecycle_rx) = unbounded_channel();
         let (status, status_rx) = watch::channel(LifecycleStatus::Starting);
         let incarnation = start::session(&node, lifecycle_rx, status);
         start::metadata_loader(&node, &lanes, incarnation, &lifecycle_tx);
         start::witness_task(&node, &lifecycle_tx);
-        let housekeeping = start::housekeeping(&node, &lanes, removals);
+        let housekeeping = start::housekeeping(&node, &lanes, outbox.deletions);
         start::log_dir_watcher(&node, &lanes, &lifecycle_tx);
-        task::spawn(replication::alter_partition::run(Arc::clone(&node), submitted));
+        task::spawn(replication::alter_partition::run(
+            Arc::clone(&node),
+            outbox.proposals,
+        ));
         task::spawn(coordinator::metadata_listener::run(Arc::clone(&node)));
-        task::spawn(replication::fetcher_pool::run(Arc::clone(&node), commands));
+        task::spawn(replication::fetcher_pool::run(
+            Arc::clone(&node),
+            outbox.fetcher_commands,
+        ));
         Ok(RunningBroker {
             node,
             security,
@@ -131,7 +134,7 @@ impl RunningBroker {
 
     async fn serve(&self, bound: Vec<BoundSockets>) -> std::io::Result<()> {
         // The first clients must find this broker in the metadata.
-        let _ = tokio::time::timeout(UNFENCED_IMAGE_TIMEOUT, self.wait_until_unfenced()).await;
+        let _ = task::timeout(UNFENCED_IMAGE_TIMEOUT, self.wait_until_unfenced()).await;
         let mut addresses = Vec::new();
         let listeners = self.node.settings.listeners.iter();
         let listener_security = self.security.listeners.iter().zip(&self.authenticators);
@@ -184,7 +187,7 @@ impl RunningBroker {
         self.node.health.set_state(HealthStatus::Closing);
         // Finish in-flight requests first, with a timeout for peers that do not read.
         let drained = self.node.connections.wait_all_closed();
-        if tokio::time::timeout(DRAIN_TIMEOUT, drained).await.is_err() {
+        if task::timeout(DRAIN_TIMEOUT, drained).await.is_err() {
             let remaining = self.node.connections.count();
             info!(
                 connections = remaining,

@@ -8,26 +8,24 @@ use std::time::Duration;
 
 use broker_core::lifecycle::{BrokerLifecycle, LifecycleConfig};
 use broker_core::metadata_loader::MetadataLoader;
-use broker_core::replica::IsrProposal;
+use broker_storage::event::{Event, LaneHandle};
+use broker_storage::outbox::{OutboxReceivers, PendingDeletion};
+use broker_storage::sync::SyncQueues;
 use ids::{IncarnationId, Uuid};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tracing::{error, warn};
+use tracing::error;
 
 use super::{checkpoints, full_disks};
 use crate::controller_client::events::LifecycleInput;
 use crate::controller_client::lifecycle::{LifecycleManager, LifecycleStatus};
 use crate::controller_client::metadata_loader::MetadataStream;
 use crate::controller_client::rollback;
+use crate::lanes::stall_watchdog::StallWatchdog;
 use crate::node::Node;
-use crate::replication::{FetcherCommand, witness};
-use crate::storage::event::{Event, LaneHandle};
-use crate::storage::lane;
-use crate::storage::shared::{LaneContext, PendingDeletion};
-use crate::storage::stall_watchdog::StallWatchdog;
-use crate::storage::sync::SyncThreads;
-use crate::{cleaner, log_mover, tiering};
+use crate::replication::witness;
+use crate::{cleaner, lanes, log_mover, tiering};
 
 /// The maximum number of lanes. More threads would only contend for the disk.
 const LANES_MAX: usize = 8;
@@ -49,32 +47,13 @@ pub fn network_threads() -> usize {
 ///
 /// # Errors
 /// A thread cannot be spawned.
-pub fn lanes(
-    node: &Arc<Node>,
-    proposals: UnboundedSender<IsrProposal>,
-    fetcher_commands: UnboundedSender<FetcherCommand>,
-    pending_deletions: UnboundedSender<(Duration, PendingDeletion)>,
-) -> std::io::Result<Vec<LaneHandle>> {
-    if let Err(fault) = node.dirs.finish_deletions() {
-        warn!(%fault, "cannot finish deleting the logs that the previous run left behind");
-    }
-    let shared = Arc::new(LaneContext {
-        broker_id: node.id,
-        config: Arc::clone(&node.config),
-        clock: Arc::clone(&node.clock),
-        dirs: Arc::clone(&node.dirs),
-        partitions: Arc::clone(&node.partitions),
-        metrics: Arc::clone(&node.metrics),
-        lag_max: node.settings.replica_lag_max,
-        syncs: SyncThreads::start(node.dirs.count(), &node.metrics)?,
-        watchdog: StallWatchdog::start(tokio::runtime::Handle::current())?,
-        proposals,
-        fetcher_commands,
-        pending_deletions,
-        next_waiter: std::sync::atomic::AtomicU64::new(0),
-        wal: Arc::clone(&node.wal),
-    });
-    lane::start(lane_count(), &shared)
+pub fn lanes(node: &Arc<Node>) -> std::io::Result<(Vec<LaneHandle>, OutboxReceivers)> {
+    let (syncs, disk_jobs) = SyncQueues::new(node.dirs.count());
+    lanes::start_sync_threads(disk_jobs, &node.metrics)?;
+    let (shared, receivers) = node.prepare_lanes(syncs);
+    let watchdog = StallWatchdog::start(tokio::runtime::Handle::current())?;
+    let handles = lanes::start(lane_count(), &Arc::new(shared), &watchdog, &node.metrics)?;
+    Ok((handles, receivers))
 }
 
 /// Starts the controller session, which reports through `status`. Returns this process's incarnation ID.

@@ -63,7 +63,7 @@ pub async fn write(
                 {
                     warn!(%group, %partition, "cannot write dead letters, and retrying: {why}");
                 }
-                tokio::time::sleep(RETRY_BACKOFF).await;
+                task::sleep(RETRY_BACKOFF).await;
             }
         }
     }

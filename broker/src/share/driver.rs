@@ -11,6 +11,8 @@ use broker_core::share::{
     DeadLetters, EpochStarts, OffsetReset, Operation, Refusal, Reply, ShareConfig, SharePartition,
     StoredState,
 };
+use broker_storage::delayed_fetch::FetchWatcher;
+use broker_storage::partition_handle::PartitionHandle;
 use futures::future::{BoxFuture, FutureExt};
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::image::Image;
@@ -21,8 +23,6 @@ use super::handle::{Inactive, Session, SharePartitionHandle};
 use super::{dead_letters, state_client};
 use crate::errors;
 use crate::node::Node;
-use crate::storage::delayed_fetch::FetchWatcher;
-use crate::storage::partition_handle::PartitionHandle;
 use crate::tiering::reads::TieredLog;
 
 /// The delay before a failed load is reported, because clients retry without a backoff.
@@ -136,7 +136,7 @@ struct Timer {
 impl Timer {
     fn set(&mut self, due: Option<Moment>, now: Moment) {
         if std::mem::replace(&mut self.due, due) != due {
-            self.sleep = due.map(|due| tokio::time::sleep(due.since(now)).boxed());
+            self.sleep = due.map(|due| task::sleep(due.since(now)).boxed());
         }
     }
 }
@@ -168,7 +168,7 @@ async fn load(node: &Arc<Node>, handle: &SharePartitionHandle) -> Result<SharePa
         Ok(None) | Err(_) => Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
     };
     if loaded.is_err() {
-        tokio::time::sleep(LOAD_ERROR_BACKOFF).await;
+        task::sleep(LOAD_ERROR_BACKOFF).await;
     }
     loaded
 }

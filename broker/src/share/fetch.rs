@@ -106,7 +106,7 @@ impl ShareFetch<'_> {
             }
             gauge.get_or_insert_with(|| self.node.metrics.purgatory.share_fetch());
             // The next iteration checks the deadline, so the result is not needed.
-            let _ = tokio::time::timeout(wait - waited, queued.waker.notified()).await;
+            let _ = task::timeout(wait - waited, queued.waker.notified()).await;
         }
     }
 

@@ -13,13 +13,13 @@ use broker_core::share::{
     AcknowledgeRefusal, Acknowledgement, ChangeId, DeliveryCounts, FetchBounds, MemoryPressure, SessionKey,
     ShareConfig, SharePartition, SharePartitionKey,
 };
+use broker_storage::partition_handle::PartitionHandle;
 use ids::{LeaderEpoch, Moment};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot, watch};
 use wire::ErrorCode;
 
 use crate::metrics::BrokerMetrics;
-use crate::storage::partition_handle::PartitionHandle;
 
 /// The number of in-flight entries in all share partitions from which they stop growing. They take about 200 MB.
 const ENTRIES_MAX: usize = 2_000_000;

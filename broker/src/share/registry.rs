@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use broker_core::group::GroupId;
 use broker_core::share::{DeliverySettings, SessionKey, SessionRefusal, SharePartitionKey, ShareSessions};
+use broker_storage::partition_handle::PartitionHandle;
 use ids::{LeaderEpoch, Moment, PartitionId};
 use metadata::config::NodeConfig;
 use observe::log_limiter::KeyedLogLimiter;
@@ -18,7 +19,6 @@ use super::handle::{Session, SharePartitionHandle};
 use super::state_api::StateQueues;
 use crate::metrics::BrokerMetrics;
 use crate::peers::{Connector, PeerQueues};
-use crate::storage::partition_handle::PartitionHandle;
 
 type GroupPartitions = BTreeMap<PartitionId, Arc<SharePartitionHandle>>;
 

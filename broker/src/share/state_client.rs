@@ -57,7 +57,7 @@ pub async fn call_until_decided(node: &Arc<Node>, key: &SharePartitionKey, opera
                  __share_group_state needs a leader and min.insync.replicas in the ISR. Run `millrace status`"
             );
         }
-        tokio::time::sleep(backoff).await;
+        task::sleep(backoff).await;
         backoff = (2 * backoff).min(BACKOFF_MAX);
     }
 }

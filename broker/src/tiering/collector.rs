@@ -35,7 +35,7 @@ pub(super) async fn run(node: Arc<Node>, remote: Arc<RemoteStorage>, committer: 
         publish_state(&remote, &collector, &image);
         let outcome = match step {
             CollectorStep::Wait(until) => {
-                let _ = tokio::time::timeout(
+                let _ = task::timeout(
                     until.since(node.now()),
                     node.wait_for_next_image(image.next_offset),
                 )

@@ -6,12 +6,12 @@ use metadata::remote::RemoteChange;
 use millrace_proto::v1;
 use parking_lot::Mutex;
 use remote_log::{CommitQueue, Outcome};
+use task::sleep_or_pending;
 use tokio::sync::{Notify, oneshot};
 use tracing::info;
 
 use crate::controller_client::forwarding;
 use crate::node::Node;
-use crate::sleep::sleep_or_pending;
 
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -6,6 +6,10 @@ use std::time::Duration;
 
 use broker_core::replica::ServingState;
 use broker_core::replica_fetcher::LogWriteOutcome;
+use broker_storage::event::Event;
+use broker_storage::metrics::RemoteCounter;
+use broker_storage::partition_handle::PartitionHandle;
+use broker_storage::remote_status::LeaderStatus;
 use bytes::Bytes;
 use ids::{LeaderEpoch, PartitionId};
 use partition_log::{LogFault, ReadView, ScratchEnvironment, ScratchLog};
@@ -20,14 +24,8 @@ use super::commits::Committer;
 use super::packs::Packer;
 use super::{restart, wal};
 use crate::cleaner;
-use crate::metrics::RemoteCounter;
 use crate::node::Node;
 use crate::remote::RemoteStorage;
-use crate::storage::event::Event;
-use crate::storage::partition_handle::PartitionHandle;
-use crate::storage::remote_status::LeaderStatus;
-use crate::storage::settings::log_config;
-use crate::storage::shared::topic_settings;
 
 /// The interval at which a task checks whether its replica is ready, or whether the copy quota was raised.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -71,7 +69,7 @@ pub(super) async fn run(
         let changed = leader.handle.remote.changed.notified();
         let outcome = match leader.next_step(&mut task) {
             LeaderStep::Wait(until) => {
-                let _ = tokio::time::timeout(until.since(leader.node.now()), changed).await;
+                let _ = task::timeout(until.since(leader.node.now()), changed).await;
                 continue;
             }
             LeaderStep::Inspect(from) => leader
@@ -122,7 +120,7 @@ async fn wait_for_replica(
         {
             return handle;
         }
-        tokio::time::sleep(RECHECK_INTERVAL).await;
+        task::sleep(RECHECK_INTERVAL).await;
     }
 }
 
@@ -139,7 +137,7 @@ impl Leader {
         if view.serving == ServingState::Offline || epochs != [Some(self.leader_epoch); 2] {
             return LeaderStep::Wait(node.now().after(RECHECK_INTERVAL));
         }
-        let policy = TopicPolicy::from(&topic_settings(&node.config, image, handle.id.topic));
+        let policy = TopicPolicy::from(&node.topics.settings(image, handle.id.topic));
         let step = self.remote.with_cache(handle, |cache| {
             task.next_step(&mut LeaderContext {
                 partition: handle.id,
@@ -183,7 +181,7 @@ impl Leader {
         // The quota is checked after the queue for memory, so that few uploads can find it free at once.
         let throttle_time = self.remote.limits.copy_quota.throttle_time(self.node.now());
         if !throttle_time.is_zero() {
-            tokio::time::sleep(throttle_time.min(RECHECK_INTERVAL)).await;
+            task::sleep(throttle_time.min(RECHECK_INTERVAL)).await;
             return Outcome::Throttled;
         }
         let encode = move |log: &ReadView| {
@@ -240,10 +238,7 @@ impl Leader {
         let env = ScratchEnvironment {
             parent: handle.log.clone(),
             topic: handle.id.topic,
-            config: log_config(
-                &topic_settings(&node.config, &image, handle.id.topic),
-                node.config.millis("producer.id.expiration.ms"),
-            ),
+            config: node.topics.log_config(&image, handle.id.topic),
             limits: cleaner::limits(&cleaner::effective_settings(node, &image)),
             entropy: Arc::clone(&node.entropy),
             now: node.clock.wall(),

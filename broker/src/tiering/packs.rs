@@ -6,11 +6,11 @@ use ids::Moment;
 use parking_lot::Mutex;
 use remote_log::format::PackItem;
 use remote_log::{Outcome, PackQueue, RemoteSettings};
+use task::sleep_or_pending;
 use tokio::sync::{Notify, oneshot};
 
 use crate::node::Node;
 use crate::remote::RemoteStorage;
-use crate::sleep::sleep_or_pending;
 
 /// The items that wait for this broker's next pack.
 pub(super) struct Packer {

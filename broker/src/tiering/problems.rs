@@ -1,12 +1,12 @@
 //! The problems of tiered storage on this broker, for `millrace status`, `millrace explain` and the alerts.
 
 use broker_core::replica::ServingState;
+use broker_storage::partition_handle::PartitionHandle;
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use millrace_proto::v1::TieringProblem;
 
 use crate::node::Node;
-use crate::storage::partition_handle::PartitionHandle;
 
 const CHECK_STORE: &str = "run `millrace store check` with the broker's configuration";
 

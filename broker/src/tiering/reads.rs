@@ -4,15 +4,15 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_storage::metrics::RemoteCounter;
+use broker_storage::partition_handle::PartitionHandle;
 use ids::Offset;
 use partition_log::{BatchBuffer, BatchList, ListLimits, TimestampedOffset};
 use remote_log::{RemoteBatches, RemoteError, RemoteRead, RemoteReader};
 use wire::ErrorCode;
 
 use crate::errors;
-use crate::metrics::RemoteCounter;
 use crate::node::Node;
-use crate::storage::partition_handle::PartitionHandle;
 
 /// A lookup that waits for memory in the cache is woken by nothing, so it is repeated at this interval.
 pub(super) const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -69,7 +69,7 @@ impl TieredLog<'_> {
             if let Some(found) = self.try_lookup(&lookup)? {
                 return Ok(found);
             }
-            let _ = tokio::time::timeout(RECHECK_INTERVAL, changed).await;
+            let _ = task::timeout(RECHECK_INTERVAL, changed).await;
         }
     }
 

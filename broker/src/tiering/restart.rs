@@ -4,16 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::replica_fetcher::LogWriteOutcome;
+use broker_storage::event::Event;
+use broker_storage::fetched_data::{FetchedData, FollowerOp};
+use broker_storage::metrics::RemoteCounter;
+use broker_storage::partition_handle::PartitionHandle;
 use ids::{LeaderEpoch, Offset};
 use partition_log::RestartPoint;
 use tokio::sync::oneshot;
 
 use super::reads::TieredLog;
-use crate::metrics::RemoteCounter;
 use crate::node::Node;
-use crate::storage::event::Event;
-use crate::storage::fetched_data::{FetchedData, FollowerOp};
-use crate::storage::partition_handle::PartitionHandle;
 
 /// After this time the fetcher asks the leader again, whose local start may have moved. The downloads continue.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -39,7 +39,7 @@ pub async fn restart_follower(
             leader_local_start
         })
     });
-    let point = tokio::time::timeout(LOOKUP_TIMEOUT, lookup)
+    let point = task::timeout(LOOKUP_TIMEOUT, lookup)
         .await
         .ok()
         .and_then(Result::ok);

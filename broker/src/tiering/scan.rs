@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use broker_storage::partition_handle::PartitionHandle;
 use bytes::Bytes;
 use ids::Offset;
 use metadata::image::Image;
@@ -10,7 +11,6 @@ use remote_log::{RemoteError, RemoteRead, RemoteReader};
 
 use super::reads::RECHECK_INTERVAL;
 use crate::node::Node;
-use crate::storage::partition_handle::PartitionHandle;
 
 /// An iterator over runs of batches, which blocks during downloads. It reads one version of the remote log, because a
 /// compaction could otherwise remove the tombstone of a value that it has seen. The last run may exceed the offsets.
@@ -54,7 +54,7 @@ impl RemoteScan {
                 Ok(RemoteRead::Deleted) => (Bytes::new(), log.start),
                 Err(RemoteError::Unreadable(object)) => return Err(object.to_string()),
                 Err(RemoteError::Pending) => {
-                    let _ = tokio::time::timeout(RECHECK_INTERVAL, changed).await;
+                    let _ = task::timeout(RECHECK_INTERVAL, changed).await;
                     continue;
                 }
             };

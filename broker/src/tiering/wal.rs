@@ -5,11 +5,13 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use broker_core::replica::ServingState;
+use broker_storage::event::Event;
 use futures::future::BoxFuture;
 use ids::{LeaderEpoch, PartitionId};
 use remote_log::{
     EncodeJob, LocalReplica, LogCommand, Outcome, WalContext, WalManager, WalSettings, WalStatus, WalStep,
 };
+use task::sleep_or_pending;
 use tokio::sync::{mpsc, oneshot};
 use tracing::{error, warn};
 
@@ -17,8 +19,6 @@ use super::commits::Committer;
 use super::reads::TieredLog;
 use crate::node::Node;
 use crate::remote::RemoteStorage;
-use crate::sleep::sleep_or_pending;
-use crate::storage::event::Event;
 
 /// Under load, appends are collected for this long, so that the cost of a poll does not fall on each of them.
 const APPEND_BATCHING: Duration = Duration::from_millis(5);
@@ -139,7 +139,7 @@ fn encode(node: &Node, job: EncodeJob) -> Outcome {
 async fn restart(node: &Node, id: PartitionId, epoch: LeaderEpoch) -> Option<Outcome> {
     let handle = &node.partitions.get(id)?;
     let lookup = TieredLog { node, handle }.wait_for(|reader| reader.restart_point(reader.end()));
-    let point = tokio::time::timeout(RESTART_TIMEOUT, lookup).await.ok()?.ok()?;
+    let point = task::timeout(RESTART_TIMEOUT, lookup).await.ok()?.ok()?;
     Some(send_command(node, id, epoch, LogCommand::Restart(point)).await)
 }
 

@@ -12,6 +12,9 @@ use broker_core::produce::{Acks, ProduceRefusal};
 use broker_core::transaction::{
     self, MarkerRequest, MarkerResult, TopicPartition, TransactionalId, TxnMarker,
 };
+use broker_storage::convert;
+use broker_storage::delayed_produce::{AppendState, DelayedProduce};
+use broker_storage::event::{AppendOptions, Event};
 use futures::future::join_all;
 use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::Image;
@@ -20,13 +23,10 @@ use tracing::warn;
 use wire::ErrorCode;
 
 use super::requests::{PartitionErrors, WriteMarkers};
-use crate::convert;
 use crate::coordinator::CoordinatorHandle;
 use crate::errors;
 use crate::node::Node;
 use crate::replication::broker_client::BrokerAddress;
-use crate::storage::delayed_produce::{AppendState, DelayedProduce};
-use crate::storage::event::{AppendOptions, Event};
 
 /// The maximum wait for a marker to replicate. The sender then retries.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);

@@ -11,6 +11,9 @@ use broker_core::transaction::{
     AddMode, AddPartitions, ProducerIdAndEpoch, Request, TopicPartition, TransactionVersion, TransactionalId,
     TxnResponse,
 };
+use broker_storage::convert;
+use broker_storage::event::Event;
+use broker_storage::partition_handle::PartitionHandle;
 use ids::ProducerId;
 use metadata::config::{Value, broker_value};
 use metadata::image::Image;
@@ -20,13 +23,10 @@ use tokio::sync::oneshot;
 use wire::ErrorCode;
 
 use super::requests::{PartitionErrors, Verification};
-use crate::convert;
 use crate::errors;
 use crate::node::Node;
 use crate::peers::PeerError;
 use crate::replication::broker_client::BrokerAddress;
-use crate::storage::event::Event;
-use crate::storage::partition_handle::PartitionHandle;
 
 /// The timeout for a remote coordinator, in addition to the time for which it may defer a request: twice its own write
 /// timeout.

@@ -125,7 +125,7 @@ pub async fn wait_until_applied(
     timeout: Duration,
 ) {
     let shown = applied.wait_for(|offset| visible_at <= offset.0);
-    if tokio::time::timeout(timeout, shown).await.is_err() {
+    if task::timeout(timeout, shown).await.is_err() {
         debug!(
             visible_at,
             "timed out waiting for this node's metadata to show a change; continuing"

@@ -4,23 +4,34 @@
 //! session or its share partitions. So a panic aborts the process, which is restarted and meanwhile fenced. Only work for
 //! a single client is *isolated*: its panic is logged, and ends nothing else.
 //!
+//! Code that the simulator runs uses [`detach`], [`spawn_guarded`], the timers and the functions for blocking work. Inside
+//! [`with_executor`], they need no Tokio runtime.
+//!
 //! Tasks are boxed, because Tokio's code would otherwise be compiled again for every type of future.
 #![deny(clippy::unwrap_used)]
 
 mod abort_on_drop;
+mod detached;
+mod executor;
 mod guard;
+mod small_future_set;
 #[cfg(test)]
 mod tests;
+mod time;
 
 use std::io;
 use std::panic::Location;
 
-use futures::FutureExt as _;
+use futures::future::{Either, FutureExt as _};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::JoinHandle;
 
 pub use abort_on_drop::OwnedTask;
+pub use detached::{TaskGuard, detach, spawn_guarded};
+pub use executor::{Executor, with_executor};
 pub use guard::{abort_on_panic, call};
+pub use small_future_set::SmallFutureSet;
+pub use time::{Elapsed, sleep, sleep_or_pending, timeout};
 
 /// Spawns a task on the current runtime. Its panic aborts the process.
 #[track_caller]
@@ -54,19 +65,27 @@ pub fn spawn_local_isolated<T: 'static>(task: impl Future<Output = T> + 'static)
 /// Starts work on a blocking thread without waiting for it. Its panic aborts the process.
 #[track_caller]
 pub fn spawn_blocking(work: impl FnOnce() + Send + 'static) {
+    if let Some(executor) = executor::current() {
+        return detach(sleep(executor.blocking_time()).map(|()| work()));
+    }
     let origin = Location::caller();
     tokio::task::spawn_blocking(move || guard::call_from(origin, work));
 }
 
 /// Starts work on a blocking thread at once, and returns its result. Its panic continues in the caller.
 pub fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> impl Future<Output = T> {
-    join(tokio::task::spawn_blocking(work))
+    if executor::current().is_none() {
+        return Either::Left(join(tokio::task::spawn_blocking(work)));
+    }
+    let (sender, result) = tokio::sync::oneshot::channel();
+    spawn_blocking(move || drop(sender.send(work())));
+    Either::Right(result.map(|result| result.expect("the work ends only with the caller's executor")))
 }
 
 /// Runs blocking work on this thread, after another one has taken over its other tasks.
 pub fn block_in_place<T>(work: impl FnOnce() -> T) -> T {
-    match Handle::current().runtime_flavor() {
-        RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
+    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
         _ => work(),
     }
 }

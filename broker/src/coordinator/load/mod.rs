@@ -12,14 +12,14 @@ use std::time::Duration;
 
 use broker_core::coordinator::{self, CommitStatus, CoordinatorType};
 use broker_core::fetch::FetchIsolation;
+use broker_storage::delayed_fetch::FetchWatcher;
+use broker_storage::partition_handle::PartitionHandle;
 use ids::{LeaderEpoch, Moment, Offset};
 use tracing::{debug, error, info, warn};
 
 pub use self::replay::LoadOptions;
 use self::replay::{LoadError, LoadedLog};
 use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices};
-use crate::storage::delayed_fetch::FetchWatcher;
-use crate::storage::partition_handle::PartitionHandle;
 
 /// The backoff before retrying a load whose read failed.
 const LOAD_RETRY_BACKOFF: Duration = Duration::from_millis(500);
@@ -58,7 +58,7 @@ pub async fn run(
                 }
             }
         }
-        tokio::time::sleep(LOAD_RETRY_BACKOFF).await;
+        task::sleep(LOAD_RETRY_BACKOFF).await;
     };
     if !wait_for_high_watermark(&handle, leader_epoch, end).await {
         debug!(%partition, epoch = leader_epoch.0, "no longer the leader; discarding the loaded coordinator state");

@@ -12,13 +12,13 @@ use broker_core::coordinator::{self, CoordinatorType, Record, Settings, Shard};
 use broker_core::shard::BatchLimit;
 use broker_core::share;
 use broker_core::transaction::TxnResult;
+use broker_storage::convert;
 use bytes::Bytes;
 use ids::{Offset, ProducerId};
 use partition_log::{FullScan, LogFault, ReadView};
 use tracing::{debug, warn};
 use wire::batch::{Batch, BatchError, Batches, EndTxnMarker};
 
-use crate::convert;
 use crate::coordinator::event::RemoteRuns;
 use crate::damaged_records::DamagedRecord;
 

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use broker_storage::partition_handle::PartitionUnavailable;
 use ids::{PartitionId, PartitionIndex};
 use metadata::image::Image;
 use metadata::security::Operation;
@@ -18,7 +19,6 @@ use wire::messages::alter_replica_log_dirs::{
 
 use crate::handlers::context::RequestContext;
 use crate::node::Node;
-use crate::storage::partition_handle::PartitionUnavailable;
 use crate::{errors, log_mover};
 
 /// Handles the request.

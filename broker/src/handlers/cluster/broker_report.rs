@@ -76,7 +76,7 @@ async fn mirrors(ctx: &RequestContext, request: &DescribeQuorumRequest) -> Vec<v
 
 fn traffic_totals(ctx: &RequestContext) -> v1::TrafficTotals {
     let metrics = &ctx.node.metrics;
-    let [records_in, bytes_in, bytes_out] = metrics.traffic.client_totals();
+    let [records_in, bytes_in, bytes_out] = metrics.storage.traffic.client_totals();
     v1::TrafficTotals {
         records_in,
         bytes_in,

@@ -6,6 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_storage::cleaning::UncleanableLogs;
+use broker_storage::dirs::{DirIndex, LogDirStatus};
+use broker_storage::moves::LogMove;
+use broker_storage::partition_handle::PartitionHandle;
 use ids::Moment;
 use metadata::security::Operation;
 use partition_log::RetentionLimits;
@@ -18,10 +22,6 @@ use wire::messages::describe_log_dirs::{
 };
 
 use crate::handlers::context::RequestContext;
-use crate::storage::cleaning::UncleanableLogs;
-use crate::storage::dirs::{DirIndex, LogDirStatus};
-use crate::storage::moves::LogMove;
-use crate::storage::partition_handle::PartitionHandle;
 use crate::tiering::reads::TieredLog;
 
 /// How long a dry run of retention waits for the object store.
@@ -159,7 +159,7 @@ fn expiring_remote_bytes(
         )
     });
     let expiry =
-        tokio::runtime::Handle::current().block_on(tokio::time::timeout(deadline.since(node.now()), lookup));
+        tokio::runtime::Handle::current().block_on(task::timeout(deadline.since(node.now()), lookup));
     Some(expiry.ok()?.ok()?.expired_bytes)
 }
 

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use broker_storage::event::{DelayedDeleteRecords, Event};
 use ids::{Moment, PartitionId, PartitionIndex};
 use metadata::security::{Operation, ResourceType};
 use server::{Authorize as _, ErrorResponse, topic_names};
@@ -17,7 +18,6 @@ use wire::messages::delete_records::{
 use crate::errors;
 use crate::handlers::context::RequestContext;
 use crate::handlers::partitions;
-use crate::storage::event::{DelayedDeleteRecords, Event};
 
 /// The low watermark in a response when it is unknown or nothing was deleted.
 const UNKNOWN: i64 = -1;
@@ -114,7 +114,7 @@ async fn await_deletion(
 ) -> DeleteRecordsPartitionResult {
     let DelayedDeleteRecords { waiter, outcome } = deletion;
     let remaining = deadline.since(ctx.node.now());
-    let error_code = match tokio::time::timeout(remaining, outcome).await {
+    let error_code = match task::timeout(remaining, outcome).await {
         Ok(Ok(outcome)) => errors::code_for_wait(outcome),
         Ok(Err(_)) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         Err(_) => {

@@ -15,6 +15,7 @@ use broker_core::fetch_session::{
     SessionRequest, TopicKey, TopicNaming,
 };
 use broker_core::offsets::LogStart;
+use broker_storage::delayed_fetch::FetchWatcher;
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex};
 use server::ErrorResponse;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
@@ -30,7 +31,6 @@ use crate::handlers::response::{
     HandlerResult, HandlerState, in_flight, respond_throttled, throttle_time_ms,
 };
 use crate::node::fetch_sessions::ReadScope;
-use crate::storage::delayed_fetch::FetchWatcher;
 
 /// First version that names topics by id.
 pub(super) const TOPIC_IDS_MIN_VERSION: i16 = 13;

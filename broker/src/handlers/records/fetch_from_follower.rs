@@ -4,12 +4,12 @@
 
 use broker_core::fetch::FetchClient;
 use broker_core::leader_hint;
+use broker_storage::convert;
+use broker_storage::partition_handle::PartitionHandle;
 use ids::{BrokerId, Offset};
 use metadata::config::ReplicaSelector;
 
-use crate::convert;
 use crate::handlers::context::RequestContext;
-use crate::storage::partition_handle::PartitionHandle;
 
 /// A request's role in rack-aware replica selection.
 pub(super) enum RackRole {

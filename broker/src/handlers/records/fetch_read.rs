@@ -13,6 +13,9 @@ use broker_core::fetch::{
 use broker_core::fetch_session::{PartitionFetchParams, PartitionKey, SessionId, TopicKey};
 use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
 use broker_core::replica::FollowerFetch;
+use broker_storage::delayed_fetch::FetchWatcher;
+use broker_storage::event::Event;
+use broker_storage::partition_handle::{PartitionHandle, PartitionUnavailable};
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId};
 use metadata::image::Topic;
 use metadata::security::Operation;
@@ -22,9 +25,6 @@ use wire::ErrorCode;
 use super::fetch_from_follower::RackRole;
 use super::fetch_slice::{self, SliceRead};
 use crate::handlers::context::RequestContext;
-use crate::storage::delayed_fetch::FetchWatcher;
-use crate::storage::event::Event;
-use crate::storage::partition_handle::{PartitionHandle, PartitionUnavailable};
 use crate::tiering::reads::TieredLog;
 use crate::{disk_read, errors};
 

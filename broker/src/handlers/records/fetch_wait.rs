@@ -188,7 +188,7 @@ async fn read_or_wait(
     let max_wait = wait_limit(ctx, &reads, max_wait);
     drop(reads);
     let _gauge = ctx.node.metrics.purgatory.fetch();
-    let deadline = tokio::time::sleep(max_wait);
+    let deadline = task::sleep(max_wait);
     tokio::pin!(deadline);
     loop {
         let remaining = tokio::select! {

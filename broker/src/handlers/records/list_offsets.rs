@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use broker_core::fetch::{self, LeaderHint};
 use broker_core::replica::ServingState;
+use broker_storage::partition_handle::{PartitionHandle, ReplicaSnapshot};
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
 use metadata::image::Image;
 use metadata::security::{Operation, ResourceType};
@@ -21,7 +22,6 @@ use super::list_remote_offsets::{self, MAX_TIMESTAMP, is_search};
 use crate::errors;
 use crate::handlers::context::RequestContext;
 use crate::handlers::partitions;
-use crate::storage::partition_handle::{PartitionHandle, ReplicaSnapshot};
 
 const CONSUMER_REPLICA_ID: i32 = -1;
 /// The replica ID that lets tools query a follower.

@@ -63,7 +63,7 @@ async fn update_result(
     timeout: Duration,
     result: &mut ListOffsetsPartitionResponse,
 ) {
-    let searched = tokio::time::timeout(timeout, search_partition(ctx, id, timestamp, result)).await;
+    let searched = task::timeout(timeout, search_partition(ctx, id, timestamp, result)).await;
     match searched.unwrap_or(Err(ErrorCode::REQUEST_TIMED_OUT)) {
         Ok(None) => {}
         Ok(Some(found)) => {

@@ -9,6 +9,9 @@ use std::time::Duration;
 
 use broker_core::leader_hint::{self, ProduceRouting};
 use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
+use broker_storage::delayed_produce::{AppendState, DelayedProduce};
+use broker_storage::event::{AppendOptions, Event};
+use broker_storage::partition_handle::PartitionUnavailable;
 use futures::FutureExt;
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId, PartitionIndex};
 use metadata::image::Topic;
@@ -31,9 +34,6 @@ use crate::handlers::partitions;
 use crate::handlers::response::{HandlerResult, HandlerState, HandlerStep, PendingStep, respond_throttled};
 use crate::metrics::AppendTimings;
 use crate::share::dead_letters::is_dead_letter_topic;
-use crate::storage::delayed_produce::{AppendState, DelayedProduce};
-use crate::storage::event::{AppendOptions, Event};
-use crate::storage::partition_handle::PartitionUnavailable;
 
 /// First version that names topics by id.
 const TOPIC_IDS_MIN_VERSION: i16 = 13;
@@ -168,7 +168,7 @@ async fn wait_for_leadership(
     let arrived = ctx.node.now();
     while hold_deadline(&ctx, request, arrived).is_some() {
         let pause = until.since(ctx.node.now());
-        if tokio::time::timeout(pause, ctx.node.wait_for_next_image(ctx.image.next_offset))
+        if task::timeout(pause, ctx.node.wait_for_next_image(ctx.image.next_offset))
             .await
             .is_err()
         {

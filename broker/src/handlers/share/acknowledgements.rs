@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use broker_core::share::{AcknowledgeRefusal, AcknowledgeType, Acknowledgement, SessionKey, ShareConfig};
 use ids::{Offset, PartitionId};
+use task::timeout;
 use tokio::sync::oneshot;
-use tokio::time::timeout;
 use wire::ErrorCode;
 
 use super::access::{self, ApiError};

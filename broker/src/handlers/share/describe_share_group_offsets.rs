@@ -146,7 +146,7 @@ async fn read_states(
         let reply = state_client::call_until_decided(&ctx.node, &key, share::Operation::Summarize).await;
         Some((*partition, reply.ok()??))
     });
-    let states = tokio::time::timeout(ctx.node.share.state_timeout, join_all(reads)).await;
+    let states = task::timeout(ctx.node.share.state_timeout, join_all(reads)).await;
     let unavailable = |_| {
         ApiError::new(
             ErrorCode::COORDINATOR_NOT_AVAILABLE,

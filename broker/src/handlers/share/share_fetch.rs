@@ -62,7 +62,7 @@ async fn fetch(
         .is_err_and(|refusal| *refusal == SessionRefusal::LimitReached)
     {
         // Delay the error, because the client retries without a backoff.
-        tokio::time::sleep(max_wait).await;
+        task::sleep(max_wait).await;
     }
     let (session, partitions) = joined?;
     let config = ShareConfig::resolve(&ctx.image, ctx.node.share.defaults, &key.group);

@@ -1,5 +1,6 @@
 //! DescribeProducers (D-3): the producer state of a local replica, leader or follower.
 
+use broker_storage::event::Event;
 use ids::{PartitionId, PartitionIndex};
 use metadata::image::Topic;
 use metadata::security::Operation;
@@ -15,7 +16,6 @@ use wire::messages::describe_producers::{
 use crate::errors;
 use crate::handlers::context::RequestContext;
 use crate::handlers::partitions;
-use crate::storage::event::Event;
 
 /// Handles the request. Repeated partitions are omitted because each result can be large.
 pub async fn handle(ctx: RequestContext, request: DescribeProducersRequest) -> DescribeProducersResponse {

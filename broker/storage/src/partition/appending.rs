@@ -1,0 +1,214 @@
+//! A leader's appends, from producers and from this broker's coordinators, and their completion.
+//!
+//! This module must not decide who may append. [`broker_core::replica`] decides that.
+
+use std::sync::Arc;
+
+use broker_core::fetch::WakeReason;
+use broker_core::offsets::LogEnd;
+use broker_core::produce::{ProduceRefusal, WaitOutcome};
+use ids::{LeaderEpoch, Offset};
+use partition_log::{
+    AppendError, AppendInfo, AppendOrigin, AppendOutcome, AppendRefusal, LeaderAppendParams, SyncAction,
+};
+use wire::batch::Batch;
+
+use super::{LocalPartition, UnsyncedAppend};
+use crate::delayed_produce::{AppendState, DelayedProduce};
+use crate::event::AppendOptions;
+use crate::observer::Change;
+use crate::shared::LaneContext;
+use crate::waiter::Waiter;
+
+impl LocalPartition {
+    /// Appends a producer's batch.
+    pub fn append(
+        &mut self,
+        shared: &LaneContext,
+        batch: &Batch,
+        options: AppendOptions,
+        delayed: (Arc<DelayedProduce>, usize),
+    ) {
+        let (acks, start) = (options.acks, shared.clock.now());
+        let leader_epoch = match self.check_append(shared, batch, options) {
+            Ok(epoch) => epoch,
+            Err(refusal) => {
+                self.handle.traffic.produce_rejected();
+                let log_start = Some(self.log.log_start());
+                delayed
+                    .0
+                    .report(delayed.1, AppendState::Rejected { refusal, log_start });
+                return;
+            }
+        };
+        self.touch(shared);
+        let params = LeaderAppendParams {
+            leader_epoch,
+            now: shared.wall(),
+            origin: options.origin,
+        };
+        let appended = self
+            .ensure_recovery_point(shared)
+            .map_err(AppendError::Fault)
+            .and_then(|()| self.log.append_as_leader(options.transaction, batch, params));
+        delayed.0.add_write_time(shared.clock.now().since(start));
+        match appended {
+            Ok(appended) => {
+                self.record_append(appended);
+                self.observe(shared, Change::Appended(batch, appended));
+                self.report_to_wal(shared, batch, appended);
+                let pending = UnsyncedAppend {
+                    appended,
+                    acks,
+                    delayed_produce: delayed,
+                };
+                match appended.sync {
+                    // A log's appends must complete in offset order.
+                    SyncAction::None | SyncAction::Background if self.unsynced_appends.is_empty() => {
+                        self.complete_append(shared, pending);
+                    }
+                    _ => self.unsynced_appends.push_back(pending),
+                }
+                self.write_back(shared);
+                if appended.sync == SyncAction::Background {
+                    self.sync_in_background(shared);
+                }
+            }
+            Err(error) => {
+                self.record_append_failure(&error, batch);
+                if let AppendError::Fault(fault) = &error {
+                    self.handle_fault(shared, "an append failed", fault);
+                }
+                self.report_failure(shared, error, acks, delayed);
+            }
+        }
+    }
+
+    fn record_append(&self, appended: AppendInfo) {
+        match appended.outcome {
+            AppendOutcome::Written => {
+                let records = appended.last_offset.next().0 - appended.first_offset.0;
+                let bytes = u64::from(appended.size_bytes);
+                self.handle
+                    .traffic
+                    .produced(u64::try_from(records).unwrap_or(0), bytes);
+            }
+            AppendOutcome::Duplicate => self.handle.traffic.produce_rejected(),
+        }
+    }
+
+    /// Counts a failed append. As in Kafka, only errors that clients do not expect count as failures.
+    fn record_append_failure(&self, error: &AppendError, batch: &Batch) {
+        let traffic = &self.handle.traffic;
+        match error {
+            AppendError::Rejected(AppendRefusal::BatchTooLarge { .. }) => {
+                traffic.too_large(batch.header.size() as u64);
+            }
+            AppendError::Rejected(_) => traffic.produce_failed(),
+            AppendError::Fault(_) => traffic.produce_rejected(),
+        }
+    }
+
+    fn check_append(
+        &self,
+        shared: &LaneContext,
+        batch: &Batch,
+        options: AppendOptions,
+    ) -> Result<LeaderEpoch, ProduceRefusal> {
+        let is_duplicate = || options.origin == AppendOrigin::Client && self.log.is_duplicate(batch);
+        self.replica.check_writable()?;
+        // The coordinator rejects a transactional producer that it does not know.
+        if 0 <= batch.header.producer_id && !batch.header.attributes.is_transactional() {
+            let producer = ids::ProducerId(batch.header.producer_id);
+            self.replica
+                .check_producer_origin(producer, |id| self.log.has_producer(id))?;
+        }
+        self.replica
+            .check_wal_backlog(shared.outbox.wal.is_backlogged(), is_duplicate)?;
+        match options.leader_epoch {
+            Some(leader_epoch) => {
+                self.replica
+                    .validate_append_in_epoch(leader_epoch, options.acks, is_duplicate)
+            }
+            None => self.replica.validate_append(options.acks, is_duplicate),
+        }
+    }
+
+    /// Returns true if appends are waiting for a sync.
+    pub fn awaits_sync(&self) -> bool {
+        !self.unsynced_appends.is_empty()
+    }
+
+    /// Syncs the log and completes the appends that waited for it. They keep waiting if a resource ran out.
+    pub fn sync_and_respond(&mut self, shared: &LaneContext) {
+        if self.retry_sync_at.is_some_and(|retry_at| shared.now() < retry_at) {
+            return;
+        }
+        let start = shared.clock.now();
+        if let Err(fault) = self.make_durable(shared) {
+            return self.on_sync_failed(shared, &fault);
+        }
+        let elapsed = shared.clock.now().since(start);
+        while let Some(pending) = self.unsynced_appends.pop_front() {
+            pending.delayed_produce.0.add_write_time(elapsed);
+            self.complete_append(shared, pending);
+        }
+    }
+
+    /// Fails the appends that wait for a sync, so that their senders retry. The batches stay in the log.
+    pub(super) fn fail_unsynced_appends(&mut self, shared: &LaneContext) {
+        while let Some(UnsyncedAppend {
+            appended,
+            delayed_produce: delayed,
+            ..
+        }) = self.unsynced_appends.pop_front()
+        {
+            let error = AppendError::Fault(self.pending_sync_fault());
+            let log_start = self.log.log_start();
+            delayed
+                .0
+                .report(delayed.1, AppendState::Failed { error, log_start });
+            self.on_log_appended(shared, appended);
+        }
+    }
+
+    /// Reports an append to the replica, and completes it unless it must wait for the ISR.
+    fn complete_append(&mut self, shared: &LaneContext, pending: UnsyncedAppend) {
+        let UnsyncedAppend {
+            appended,
+            acks,
+            delayed_produce: (delayed, index),
+        } = pending;
+        let end = appended.last_offset.next();
+        if self.replica.must_await_commit(acks) {
+            let waiter = shared.new_waiter_id();
+            self.waiters
+                .insert(waiter, Waiter::Produce(Arc::clone(&delayed), index));
+            delayed.report(index, AppendState::Waiting { appended, waiter });
+            self.on_log_appended(shared, appended);
+            let effects = match appended.outcome {
+                AppendOutcome::Written => self.replica.await_replication(waiter, end),
+                AppendOutcome::Duplicate => self.replica.await_duplicate_replication(waiter, end),
+            };
+            self.apply_effects(shared, effects);
+        } else {
+            let outcome = WaitOutcome::Replicated;
+            delayed.report(index, AppendState::Appended { appended, outcome });
+            self.on_log_appended(shared, appended);
+        }
+    }
+
+    fn on_log_appended(&mut self, shared: &LaneContext, appended: AppendInfo) {
+        if appended.outcome == AppendOutcome::Written {
+            self.on_log_extended(shared, appended.last_offset.next());
+        }
+    }
+
+    pub(super) fn on_log_extended(&mut self, shared: &LaneContext, end: Offset) {
+        let fetches = &self.handle.delayed_fetches;
+        fetches.for_each_idle_follower(|follower, at| self.replica.on_idle_fetch(follower, at));
+        let effects = self.replica.on_appended(LogEnd(end), shared.now());
+        self.apply_effects(shared, effects);
+        self.handle.delayed_fetches.wake(WakeReason::Appended);
+    }
+}
