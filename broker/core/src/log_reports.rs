@@ -38,10 +38,14 @@ fn sole_isr_partitions(image: &Image, me: BrokerId) -> impl Iterator<Item = Part
 fn has_sole_isr_member(image: &Image, id: PartitionId) -> bool {
     image
         .partition(id)
-        .is_some_and(|it| it.isr.len() == 1 && 1 < it.replicas.len())
+        .is_some_and(|partition| partition.isr.len() == 1 && 1 < partition.replicas.len())
 }
 
 fn leaderless(image: &Image, me: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
-    let is_local = move |id: &PartitionId| image.partition(*id).is_some_and(|it| it.replicas.contains(&me));
+    let is_local = move |id: &PartitionId| {
+        image
+            .partition(*id)
+            .is_some_and(|partition| partition.replicas.contains(&me))
+    };
     image.lookup().leaderless().filter(is_local)
 }

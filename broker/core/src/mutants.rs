@@ -46,7 +46,7 @@ metadata::define_mutants! {
     FailedWriteStaysQueued = "failed_write_stays_queued",
     /// A member of a consumer group gets a partition that another member still owns (breaks G-35).
     PartitionAssignedBeforeRelease = "partition_assigned_before_release",
-    /// A partition counts as released as soon as its owner is told to revoke it (breaks G-35).
+    /// A partition counts as released as soon as its owner is instructed to revoke it (breaks G-35).
     RevocationNotAwaited = "revocation_not_awaited",
     /// A member of a consumer group gets its assignment before the record is committed (breaks G-2).
     AssignmentSentBeforeCommit = "assignment_sent_before_commit",
@@ -66,7 +66,7 @@ metadata::define_mutants! {
     ShareLocksExpireTogether = "share_locks_expire_together",
     /// A member of a streams group gets an active task that another member still runs (breaks Z-6).
     TaskAssignedBeforeRelease = "task_assigned_before_release",
-    /// A task counts as released as soon as its member is told to revoke it (breaks Z-6).
+    /// A task counts as released as soon as its member is instructed to revoke it (breaks Z-6).
     TaskRevocationNotAwaited = "task_revocation_not_awaited",
     /// The leader of a promoted mirror topic does not abort the source's open transactions.
     MirroredTransactionsStayOpen = "mirrored_transactions_stay_open",

@@ -111,11 +111,10 @@ impl ReplicationQuota {
 fn parse_throttled_replicas(list: &str, me: BrokerId) -> Option<BTreeSet<PartitionIndex>> {
     let own = |entry: &str| {
         let (partition, broker) = entry.trim().split_once(':')?;
-        partition
-            .parse()
-            .ok()
-            .filter(|_| broker.parse() == Ok(me.0))
-            .map(PartitionIndex)
+        if broker.parse() != Ok(me.0) {
+            return None;
+        }
+        partition.parse().ok().map(PartitionIndex)
     };
     (list.trim() != ALL).then(|| list.split(',').filter_map(own).collect())
 }

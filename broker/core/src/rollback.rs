@@ -10,7 +10,7 @@ use metadata::record::Record;
 use metadata::snapshot::snapshot_records;
 
 /// Returns the partitions that are new on this broker and whose records the metadata expects it to have. If it has only a
-/// stray log of such a partition, an operator has adopted that log, and it must be put back before the partition is opened.
+/// stray log of such a partition, an operator has adopted that log, and it must be restored before the partition is opened.
 #[must_use]
 pub fn adopted_partitions(before: &Image, after: &Image, me: BrokerId) -> BTreeSet<PartitionId> {
     let Some(rollback) = after.rollback.last else {
@@ -18,9 +18,12 @@ pub fn adopted_partitions(before: &Image, after: &Image, me: BrokerId) -> BTreeS
     };
     let changed = Delta::between(before, after).partitions.into_iter();
     let adopted = changed.filter(|(id, change)| {
-        let was_here = change.before.as_ref().is_some_and(|it| it.replicas.contains(&me));
+        let was_here = change
+            .before
+            .as_ref()
+            .is_some_and(|before| before.replicas.contains(&me));
         let reported = after.rollback.deferred.get(id).and_then(|logs| logs.get(&me));
-        let has_records = reported.is_some_and(|it| it.log().is_some())
+        let has_records = reported.is_some_and(|report| report.log().is_some())
             || change.after.is_in_isr_or_elr(me)
             || change.after.last_known_leader == Some(me);
         // A partition that was created empty since the rollback is below the floor.

@@ -35,13 +35,15 @@ impl LogBeforeTruncation {
         let removed_below = |end: Offset| u64::try_from(end.min(self.log_end).0 - new_end.0).unwrap_or(0);
         let known = removed_below(self.high_watermark);
         let missed_unclean_election = self.last_epoch < last_unclean_epoch;
-        let possible = self
-            .recovered_end
-            .filter(|_| missed_unclean_election)
-            .map_or(0, removed_below);
-        match known < possible {
-            true => Some(TruncationLoss::AtMost(possible)),
-            false => (0 < known).then_some(TruncationLoss::Exactly(known)),
+        let possible = if missed_unclean_election {
+            self.recovered_end.map_or(0, removed_below)
+        } else {
+            0
+        };
+        if known < possible {
+            Some(TruncationLoss::AtMost(possible))
+        } else {
+            (0 < known).then_some(TruncationLoss::Exactly(known))
         }
     }
 

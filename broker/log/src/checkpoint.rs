@@ -84,7 +84,9 @@ pub(crate) fn parse_partition_metadata(text: &str) -> Option<TopicId> {
     let mut lines = text.lines();
     let version = lines.next()?.strip_prefix("version:")?.trim();
     let topic = lines.next()?.strip_prefix("topic_id:")?.trim();
-    (version == "0").then_some(())?;
+    if version != "0" {
+        return None;
+    }
     topic.parse().ok()
 }
 
@@ -92,9 +94,10 @@ pub(crate) fn parse_partition_metadata(text: &str) -> Option<TopicId> {
 pub(crate) fn format_clean_shutdown(marker: &CleanShutdown) -> String {
     let epoch = marker.broker_epoch.unwrap_or(-1);
     let unserved: Vec<String> = marker.unserved.iter().map(|id| format!("\"{id}\"")).collect();
-    let unserved = match unserved.is_empty() {
-        true => String::new(),
-        false => format!(",\"unserved\":[{}]", unserved.join(",")),
+    let unserved = if unserved.is_empty() {
+        String::new()
+    } else {
+        format!(",\"unserved\":[{}]", unserved.join(","))
     };
     format!("{{\"version\":0,\"brokerEpoch\":{epoch}{unserved}}}")
 }

@@ -117,9 +117,10 @@ fn write_batch(
     let header = &batch.header;
     let is_valid = batch.check().is_ok();
     let last_sequence = sequence_at(batch, header.last_offset_delta);
-    let horizon = match header.attributes.has_delete_horizon() {
-        true => format!("OptionalLong[{}]", header.base_timestamp),
-        false => "OptionalLong.empty".to_owned(),
+    let horizon = if header.attributes.has_delete_horizon() {
+        format!("OptionalLong[{}]", header.base_timestamp)
+    } else {
+        "OptionalLong.empty".to_owned()
     };
     writeln!(
         out,

@@ -166,10 +166,12 @@ impl LazyFile {
     }
 
     fn open_file(&self, is_retired: &bool, mode: OpenMode) -> Result<Arc<dyn File>, LogFault> {
-        let file = match is_retired {
-            true => Err(std::io::ErrorKind::NotFound.into()),
-            false if self.is_created_on_open => self.disk.open(&self.path, OpenMode::CreateOrWrite),
-            false => self.disk.open(&self.path, mode),
+        let file = if *is_retired {
+            Err(std::io::ErrorKind::NotFound.into())
+        } else if self.is_created_on_open {
+            self.disk.open(&self.path, OpenMode::CreateOrWrite)
+        } else {
+            self.disk.open(&self.path, mode)
         };
         file.map_err(LogFault::io("open", &self.path))
     }

@@ -66,8 +66,10 @@ impl LeaderEpochCache {
     /// deleted every record, it is the remaining entry, which starts at the log end offset.
     pub fn last_written(&self, log_end: Offset) -> Option<EpochEntry> {
         let last = self.entries.iter().rfind(|entry| entry.start < log_end);
-        last.or(self.entries.first().filter(|_| Offset::ZERO < log_end))
-            .copied()
+        if last.is_none() && Offset::ZERO < log_end {
+            return self.entries.first().copied();
+        }
+        last.copied()
     }
 
     /// Records that `epoch` starts at `start`. Removes conflicting entries: those of the same or a later epoch, and
@@ -225,7 +227,8 @@ mod tests {
 
     #[test]
     fn a_log_keeps_its_last_epoch_when_retention_empties_it() {
-        let last = |epochs: &LeaderEpochCache, end| epochs.last_written(Offset(end)).map(|it| it.epoch.0);
+        let last =
+            |epochs: &LeaderEpochCache, end| epochs.last_written(Offset(end)).map(|entry| entry.epoch.0);
         let mut epochs = cache(&[(0, 0), (2, 10)]);
         assert_eq!(
             [0, 10, 14].map(|end| last(&epochs, end)),

@@ -75,8 +75,8 @@ fn batch_too_large_after_decompression_is_rejected_with_its_size() {
     };
     let (_disk, mut log) = new_log(config);
     let batch = highly_compressed_batch(Codec::Gzip);
-    let (refused, peak) = measure_peak(|| log.append_as_leader(None, &batch, leader_params(0)));
-    let AppendRefusal::BatchTooLarge { size_bytes, .. } = refusal(refused) else {
+    let (rejected, peak) = measure_peak(|| log.append_as_leader(None, &batch, leader_params(0)));
+    let AppendRefusal::BatchTooLarge { size_bytes, .. } = refusal(rejected) else {
         panic!("another refusal");
     };
     assert!(

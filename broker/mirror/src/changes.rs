@@ -36,7 +36,11 @@ pub struct Differences {
 /// Returns the broker that compares a mirror's topics with the source. Two brokers that do so at once do no harm.
 #[must_use]
 pub fn responsible_broker(image: &Image, mirror: &str) -> Option<BrokerId> {
-    let active: Vec<_> = image.brokers.iter().filter(|(_, it)| it.is_active()).collect();
+    let active: Vec<_> = image
+        .brokers
+        .iter()
+        .filter(|(_, broker)| broker.is_active())
+        .collect();
     let position = image.mirrors.by_name.keys().position(|name| name == mirror)?;
     Some(*active.get(position.checked_rem(active.len())?)?.0)
 }
@@ -58,32 +62,36 @@ pub fn compare(
     acls: Option<&SourceAcls>,
 ) -> Differences {
     let mut differences = Differences::default();
-    let Some(settings) = image.mirrors.by_name.get(mirror).map(|it| &it.settings) else {
+    let Some(settings) = image.mirrors.by_name.get(mirror).map(|found| &found.settings) else {
         return differences;
     };
     let is_foreign = |name: &str| {
         let local = image.topic_by_name(name);
-        local.is_some_and(|it| {
+        local.is_some_and(|topic| {
             image
                 .mirrors
-                .owner_of(it.id)
+                .owner_of(topic.id)
                 .is_none_or(|(owner, _)| owner != mirror)
         })
     };
-    let (conflicts, topics): (Vec<_>, Vec<_>) = topics.iter().partition(|it| is_foreign(&it.name));
-    differences.conflicts = conflicts.into_iter().map(|it| it.name.clone()).collect();
+    let (conflicts, topics): (Vec<_>, Vec<_>) = topics.iter().partition(|topic| is_foreign(&topic.name));
+    differences.conflicts = conflicts.into_iter().map(|topic| topic.name.clone()).collect();
     if let Some(acls) = acls {
         let owned = image
             .mirrors
             .topics_of(mirror)
             .map(|id| image.topics[&id].name.as_str());
-        let names = topics.iter().map(|it| it.name.as_str()).chain(owned).collect();
+        let names = topics
+            .iter()
+            .map(|topic| topic.name.as_str())
+            .chain(owned)
+            .collect();
         differences.commands = acl_changes(image, mirror, acls, &names);
     }
     let mut items = ITEMS_MAX;
     for topic in topics
         .into_iter()
-        .filter_map(|it| topic_change(image, it, &settings.topic_configs))
+        .filter_map(|topic| topic_change(image, topic, &settings.topic_configs))
     {
         let size = usize::try_from(topic.partitions).unwrap_or(0) + topic.configs.len();
         if ITEMS_MAX < items + size {
@@ -103,16 +111,21 @@ fn topic_change(
     source: &DescribedTopic,
     fixed: &BTreeMap<String, String>,
 ) -> Option<SourceTopic> {
-    let (local, none) = (image.topic_by_name(&source.name), BTreeMap::new());
-    let origin = local.and_then(|it| image.mirrors.topics.get(&it.id)?.source_id);
+    let local = image.topic_by_name(&source.name);
+    let none = BTreeMap::new();
+    let origin = local.and_then(|topic| image.mirrors.topics.get(&topic.id)?.source_id);
     // The partitions of a topic that was created again stop, and its local records keep their retention.
     if origin.is_some_and(|id| Some(id) != source.id) {
         return None;
     }
     let overrides = image.configs.get(&ConfigResource::Topic(source.name.clone()));
-    let configs = config_changes(&source.configs, fixed, overrides.map_or(&none, |it| it));
+    let configs = config_changes(
+        &source.configs,
+        fixed,
+        overrides.map_or(&none, |overrides| overrides),
+    );
     let lacks_partitions =
-        local.map_or(0, |it| it.partitions.len()) < usize::try_from(source.partitions).unwrap_or(0);
+        local.map_or(0, |topic| topic.partitions.len()) < usize::try_from(source.partitions).unwrap_or(0);
     (lacks_partitions || !configs.is_empty()).then(|| SourceTopic {
         name: source.name.clone(),
         id: source.id,

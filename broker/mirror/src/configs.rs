@@ -99,8 +99,11 @@ pub fn config_changes(
     fixed: &BTreeMap<String, String>,
     local: &BTreeMap<String, String>,
 ) -> Vec<(String, Option<String>)> {
-    let followed = source.iter().filter(|it| it.follows() && it.is_supported());
-    let mut wanted: BTreeMap<&String, &String> = followed.map(|it| (&it.key, &it.value)).collect();
+    let followed = source
+        .iter()
+        .filter(|config| config.follows() && config.is_supported());
+    let mut wanted: BTreeMap<&String, &String> =
+        followed.map(|config| (&config.key, &config.value)).collect();
     let size = |value: &String| value.parse::<u32>().ok();
     let is_inherited =
         |config: &SourceConfig| config.key == MIN_ISR_CONFIG && config.level != ConfigLevel::Topic;

@@ -1,6 +1,6 @@
 //! Compares the last batch of the local log with the batch that the source has at its offsets.
 //!
-//! The local log has this cluster's leader epochs, so a new leader cannot ask the source where their logs diverge. A source
+//! The local log has this cluster's leader epochs, so a new leader cannot query the source where their logs diverge. A source
 //! that has truncated below the local log end offset has lost the last batch too, so comparing that one is enough.
 
 use bytes::Bytes;
@@ -24,22 +24,24 @@ pub(crate) fn compare(last: &BatchHeader, fetched: &Batch) -> Overlap {
     }
     let source = mirrored_header(fetched);
     // Compaction, on either side, keeps these fields and changes the others.
-    let identity = |it: &BatchHeader| {
-        let producer = (it.producer_id, it.producer_epoch, it.base_sequence);
+    let identity = |header: &BatchHeader| {
+        let producer = (header.producer_id, header.producer_epoch, header.base_sequence);
         (
-            it.base_offset,
-            it.last_offset_delta,
+            header.base_offset,
+            header.last_offset_delta,
             producer,
-            it.attributes.is_control(),
+            header.attributes.is_control(),
         )
     };
-    let is_compacted =
-        |it: &BatchHeader| it.record_count <= it.last_offset_delta || it.attributes.has_delete_horizon();
-    match identity(last) == identity(&source)
+    let is_compacted = |header: &BatchHeader| {
+        header.record_count <= header.last_offset_delta || header.attributes.has_delete_horizon()
+    };
+    if identity(last) == identity(&source)
         && (last.crc == source.crc || is_compacted(last) || is_compacted(&source))
     {
-        true => Overlap::Same,
-        false => Overlap::Different,
+        Overlap::Same
+    } else {
+        Overlap::Different
     }
 }
 

@@ -53,12 +53,13 @@ impl Progress {
     }
 
     pub(crate) fn on_success(&mut self) {
-        (self.problem, self.failures) = (None, 0);
+        self.problem = None;
+        self.failures = 0;
     }
 
     /// A new leader of the source may report a high watermark that is too low.
     pub(crate) fn on_source_offsets(&mut self, offsets: SourceOffsets) {
-        let known = self.source.map_or(Offset::ZERO, |it| it.high_watermark);
+        let known = self.source.map_or(Offset::ZERO, |source| source.high_watermark);
         self.source = Some(SourceOffsets {
             high_watermark: known.max(offsets.high_watermark),
             ..offsets

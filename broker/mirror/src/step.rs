@@ -64,9 +64,9 @@ pub enum Step {
         offset: Offset,
         last_fetched_epoch: Option<LeaderEpoch>,
     },
-    /// Ask the source for the topic's `delete.retention.ms`.
+    /// Query the source for the topic's `delete.retention.ms`.
     DescribeTombstoneRetention,
-    /// Ask the controller to record that the partition may have missed a tombstone at or after this offset.
+    /// Request that the controller record that the partition may have missed a tombstone at or after this offset.
     MarkStale(Offset),
     Write(Write),
     /// Ask the controller to stop the partition.

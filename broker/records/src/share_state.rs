@@ -95,11 +95,9 @@ pub fn complete_count_to_wire(count: i64) -> i32 {
 /// Encodes a record's key and value.
 pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
     let (Record::Snapshot(key, _) | Record::Update(key, _)) = record;
-    let (group_id, topic_id, partition) = (
-        key.group.to_string(),
-        key.partition.topic.0,
-        key.partition.index.0,
-    );
+    let group_id = key.group.to_string();
+    let topic_id = key.partition.topic.0;
+    let partition = key.partition.index.0;
     match record {
         Record::Snapshot(_, snapshot) => encode_entry(
             &ShareSnapshotKey {

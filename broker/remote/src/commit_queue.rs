@@ -44,6 +44,7 @@ impl<Sender> CommitQueue<Sender> {
             }
             _ => self.waiting.push_back((change, sender)),
         }
+        self.assert_invariants();
     }
 
     /// Returns when the next commit is due, or `None` if nothing waits.
@@ -53,12 +54,23 @@ impl<Sender> CommitQueue<Sender> {
 
     /// Returns the changes of the next commit, if it is due.
     pub fn take_due(&mut self, now: Moment) -> Option<(Vec<RemoteChange>, Vec<Sender>)> {
-        self.due_at().filter(|due| *due <= now)?;
-        (self.next_at, self.urgent_at) = (now.after(COMMIT_INTERVAL), now.after(URGENT_INTERVAL));
+        if now < self.due_at()? {
+            return None;
+        }
+        self.next_at = now.after(COMMIT_INTERVAL);
+        self.urgent_at = now.after(URGENT_INTERVAL);
+        self.assert_invariants();
         Some(
             self.waiting
                 .drain(..self.waiting.len().min(COMMIT_CHANGES_MAX))
                 .unzip(),
         )
+    }
+
+    fn assert_invariants(&self) {
+        assert!(
+            self.urgent_at <= self.next_at,
+            "an urgent change never delays a commit"
+        );
     }
 }

@@ -79,23 +79,27 @@ impl StoreHealth {
         }
         self.next_request += 1;
         self.in_flight.insert(self.next_request, now);
+        self.assert_invariants();
         Some(self.next_request)
     }
 
     /// Frees a request's place. A failed request keeps it during its backoff, which limits the rate of retries.
     pub fn finish(&mut self, request: u64) {
         self.in_flight.remove(&request);
+        self.assert_invariants();
     }
 
     /// Records a success.
     pub fn on_success(&mut self) {
         self.failures = None;
         self.throttled_to = self.throttled_to.and_then(|limit| limit.checked_add(1));
+        self.assert_invariants();
     }
 
-    /// Halves the concurrency, because the store has asked for fewer requests.
+    /// Halves the concurrency, because the store has requested fewer requests.
     pub fn on_throttled(&mut self) {
         self.throttled_to = Some((self.in_flight.len() / 2).max(1));
+        self.assert_invariants();
     }
 
     /// Records a failure, and returns the time to wait before the next attempt. `random` adds jitter.
@@ -103,7 +107,7 @@ impl StoreHealth {
         let (count, first_at) = self
             .failures
             .as_ref()
-            .map_or((0, now), |it| (it.count, it.first_at));
+            .map_or((0, now), |failures| (failures.count, failures.first_at));
         self.failures = Some(Failures {
             count: count.saturating_add(1),
             first_at,
@@ -115,13 +119,15 @@ impl StoreHealth {
             .saturating_mul(2_u32.saturating_pow(count))
             .min(now.since(first_at));
         let half = backoff.clamp(2 * BACKOFF_MIN, BACKOFF_MAX) / 2;
+        self.assert_invariants();
         half + Duration::from_micros(random % half.as_micros() as u64)
     }
 
     /// Describes a lasting failure or a request that hangs.
     pub fn problem(&self, now: Moment) -> Option<String> {
-        let is_current = |it: &&Failures| {
-            FAILING_AFTER <= it.last_at.since(it.first_at) && now.since(it.last_at) < FAILURE_EXPIRY
+        let is_current = |failures: &&Failures| {
+            FAILING_AFTER <= failures.last_at.since(failures.first_at)
+                && now.since(failures.last_at) < FAILURE_EXPIRY
         };
         if let Some(failures) = self.failures.as_ref().filter(is_current) {
             return Some(format!(
@@ -132,6 +138,17 @@ impl StoreHealth {
         }
         let waited = now.since(*self.in_flight.values().next()?);
         (SLOW_AFTER <= waited).then(|| format!("a request has had no response for {} s", waited.as_secs()))
+    }
+
+    fn assert_invariants(&self) {
+        assert!(
+            self.in_flight.len() as u64 <= self.next_request,
+            "every request in flight has its own number"
+        );
+        assert!(
+            self.throttled_to != Some(0),
+            "throttling allows at least one request"
+        );
     }
 }
 

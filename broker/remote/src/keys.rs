@@ -63,9 +63,9 @@ impl ObjectName {
         part: Range<u64>,
     ) -> (String, Range<u64>) {
         match packed {
-            Some(it) => (
-                pack(it.pack),
-                part.start + u64::from(it.position)..part.end + u64::from(it.position),
+            Some(packed) => (
+                pack(packed.pack),
+                part.start + u64::from(packed.position)..part.end + u64::from(packed.position),
             ),
             None => (self.key(partition), part),
         }

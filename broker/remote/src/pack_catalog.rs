@@ -22,7 +22,10 @@ impl PackCatalog {
             written_at: MetadataOffset(0),
             random: 0,
         };
-        let later = self.manifests.range((partition, first)..).map(|(_, it)| it);
-        later.take_while(move |it| it.partition == partition)
+        let later = self
+            .manifests
+            .range((partition, first)..)
+            .map(|(_, manifest)| manifest);
+        later.take_while(move |manifest| manifest.partition == partition)
     }
 }

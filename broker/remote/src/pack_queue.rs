@@ -32,6 +32,7 @@ impl<Sender> PackQueue<Sender> {
     pub fn push(&mut self, item: PackItem, sender: Sender, now: Moment) {
         self.waiting_bytes += u64::from(item.size_bytes());
         self.waiting.push_back((now, item, sender));
+        self.assert_invariants();
     }
 
     /// Returns when the next pack is due, or `None` if nothing waits.
@@ -51,8 +52,12 @@ impl<Sender> PackQueue<Sender> {
         now: Moment,
         random: impl FnOnce() -> u64,
     ) -> Option<(StoreRequest, Vec<(Sender, PackPosition)>)> {
-        self.due_at().filter(|due| *due <= now)?;
-        let (mut items, mut senders, mut pack_bytes) = (Vec::new(), Vec::new(), 0);
+        if now < self.due_at()? {
+            return None;
+        }
+        let mut items = Vec::new();
+        let mut senders = Vec::new();
+        let mut pack_bytes = 0;
         let limit = u64::from(self.settings.segment_bytes);
         while let Some((_, item, sender)) = self.waiting.pop_front_if(|(_, item, _)| {
             items.is_empty() || pack_bytes + u64::from(item.size_bytes()) <= limit
@@ -68,9 +73,17 @@ impl<Sender> PackQueue<Sender> {
         };
         let (parts, positions) = PackItem::encode_all(id, items);
         let key = keys::pack(id);
+        self.assert_invariants();
         Some((
             StoreRequest::Put { key, parts },
             senders.into_iter().zip(positions).collect(),
         ))
+    }
+
+    fn assert_invariants(&self) {
+        assert!(
+            self.waiting_bytes == 0 || !self.waiting.is_empty(),
+            "an empty queue has no waiting bytes"
+        );
     }
 }

@@ -23,7 +23,9 @@ pub struct LocalLog {
 impl From<&ReadView> for LocalLog {
     fn from(view: &ReadView) -> Self {
         // The local start is read first. If both move meanwhile, deleted records then do not look remote.
-        let (local_start, epochs, bounds) = (view.local_start(), view.epochs(), view.bounds());
+        let local_start = view.local_start();
+        let epochs = view.epochs();
+        let bounds = view.bounds();
         Self {
             log_start: bounds.log_start,
             local_start,
@@ -80,11 +82,11 @@ pub fn may_lead(image: &Image, partition: PartitionId, local: &LocalLog) -> bool
     // Earlier compaction can leave equal logs with different epoch entries, so these count only if logs can diverge.
     let is_after_unclean_election = image
         .partition(partition)
-        .is_some_and(|it| log.last_epoch < it.last_unclean_epoch);
+        .is_some_and(|state| log.last_epoch < state.last_unclean_epoch);
     let is_after_rollback = image
         .rollback
         .last
-        .is_some_and(|it| log.last_epoch < Some(it.floor.leader_epoch));
+        .is_some_and(|rollback| log.last_epoch < Some(rollback.floor.leader_epoch));
     let has_diverged = log.manifest.is_some()
         && (is_after_unclean_election || is_after_rollback)
         && !local.continues(log.end, log.last_epoch);

@@ -119,12 +119,12 @@ impl From<&TopicSettings> for TopicPolicy {
         // As in Kafka, the remote segments of a tiered topic also expire with an empty `cleanup.policy`.
         let expires = topic.cleanup.delete || !(topic.cleanup.compact || topic.is_diskless);
         Self {
-            retention: topic.retention.filter(|_| expires),
-            retention_bytes: topic.retention_bytes.filter(|_| expires),
+            retention: if expires { topic.retention } else { None },
+            retention_bytes: if expires { topic.retention_bytes } else { None },
             copy_lag: topic
                 .tiering
-                .filter(|it| !it.is_copy_disabled)
-                .map(|it| it.copy_lag),
+                .filter(|tiering| !tiering.is_copy_disabled)
+                .map(|tiering| tiering.copy_lag),
             compaction: (topic.is_diskless && topic.cleanup.compact).then_some(CompactionPolicy {
                 dirty_ppm_min: topic.dirty_ppm_min,
                 lag_min: topic.compaction_lag_min,

@@ -84,10 +84,10 @@ pub fn partition_for(key: &str, count: i32) -> Option<i32> {
         hash.wrapping_mul(31).wrapping_add(i32::from(unit))
     });
     // `i32::MIN` has no absolute value; Kafka uses 0 for it.
-    hash.checked_abs()
-        .unwrap_or(0)
-        .checked_rem(count)
-        .filter(|_| 0 < count)
+    if count <= 0 {
+        return None;
+    }
+    hash.checked_abs().unwrap_or(0).checked_rem(count)
 }
 
 /// Returns the partition of `key` if the image makes this broker its coordinator. If that partition has no context yet,

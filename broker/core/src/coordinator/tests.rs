@@ -124,14 +124,14 @@ fn commit_status_is_valid_only_in_the_same_leader_epoch() {
         log: log(9, 5),
         epoch_start: log(9, 5).end,
     };
-    let ask = |view: &ReplicaView, high_watermark| {
+    let status_at = |view: &ReplicaView, high_watermark| {
         commit_status(view, LeaderEpoch(3), Offset(high_watermark), Offset(9))
     };
-    assert_eq!(ask(&view(3, leader), 8), CommitStatus::Pending);
-    assert_eq!(ask(&view(3, leader), 9), CommitStatus::Committed);
-    assert_eq!(ask(&view(4, leader), 9), CommitStatus::LeadershipLost);
+    assert_eq!(status_at(&view(3, leader), 8), CommitStatus::Pending);
+    assert_eq!(status_at(&view(3, leader), 9), CommitStatus::Committed);
+    assert_eq!(status_at(&view(4, leader), 9), CommitStatus::LeadershipLost);
     let follower = ServingState::Follower { log: log(9, 9) };
-    assert_eq!(ask(&view(3, follower), 9), CommitStatus::LeadershipLost);
+    assert_eq!(status_at(&view(3, follower), 9), CommitStatus::LeadershipLost);
     assert_eq!(
         load_end_offset(log(9, 5)),
         Offset(9),

@@ -70,7 +70,8 @@ impl LeaderLog {
     }
 
     fn check_offset_available(&self, caller: ListOffsetsCaller) -> Result<(), OffsetNotAvailable> {
-        let (high_watermark, epoch_start) = (self.log.high_watermark.0, self.epoch_start.0);
+        let high_watermark = self.log.high_watermark.0;
+        let epoch_start = self.epoch_start.0;
         match caller {
             ListOffsetsCaller::Consumer(_) if high_watermark < epoch_start => Err(OffsetNotAvailable {
                 high_watermark,

@@ -87,7 +87,11 @@ impl ReplicaSelector {
         if !assignment.is_local_leader() {
             // A replica outside the ISR may get no data for a long time, and clients go back to the leader only after
             // minutes.
-            return state.leader.filter(|_| !state.isr.contains(&assignment.me));
+            return if state.isr.contains(&assignment.me) {
+                None
+            } else {
+                state.leader
+            };
         }
         if from < start.0 || is_in_client_rack(assignment.me) {
             return None;

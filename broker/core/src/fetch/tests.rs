@@ -201,7 +201,7 @@ fn a_diverging_fetch_gets_the_diverging_epoch() {
         Ok(found(3, 6)),
         "we never had that epoch"
     );
-    assert!(compare(6, None).is_err(), "our history has no answer");
+    assert!(compare(6, None).is_err(), "our history has no such epoch");
     assert!(
         compare(1, found(3, 6)).is_err(),
         "before the log: checked before the histories"

@@ -39,7 +39,7 @@ impl SessionEpoch {
     }
 }
 
-/// The session operation that a fetch request asks for.
+/// The session operation that a fetch request specifies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SessionRequest {
     /// A full request without a session. The session `close` is removed.

@@ -229,7 +229,7 @@ fn an_incremental_response_lists_only_changed_partitions() {
     assert_eq!(
         inclusion(PartitionReadResult::Failed),
         ResponseInclusion::Included,
-        "an error is told each time"
+        "an error is reported each time"
     );
     assert_eq!(
         inclusion(read(6, RecordsPresent::No)),

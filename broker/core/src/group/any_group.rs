@@ -1,7 +1,7 @@
 //! A group of any type: its committed offsets, and its members under one of the rebalance protocols.
 //!
 //! Offsets, expiry, deletion and listing work on [`Group`], so a new type of group only adds a [`Membership`] variant
-//! and answers the questions below. A group keeps its offsets when its type changes.
+//! and supports the queries below. A group keeps its offsets when its type changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -31,8 +31,10 @@ impl Shard {
             let reply = Reply::Fetch(Err(reason));
             return out.push(Effect::Reply { to, reply });
         }
-        let last = self.services.writes.queue.back_mut();
-        match last.filter(|_| fetch.stability == OffsetStability::RequireStable) {
+        if fetch.stability != OffsetStability::RequireStable {
+            return self.fetch_now(out, to, fetch, EarlierWrites::Completed);
+        }
+        match self.services.writes.queue.back_mut() {
             None => self.fetch_now(out, to, fetch, EarlierWrites::Completed),
             Some(last) if last.status == WriteStatus::TimedOut => {
                 self.fetch_now(out, to, fetch, EarlierWrites::Stalled)
@@ -67,10 +69,11 @@ impl Shard {
         let Some(write) = writes.get(id) else {
             return;
         };
-        let failed_queue = write
-            .queued_by
-            .clone()
-            .filter(|_| outcome != WriteOutcome::Committed);
+        let failed_queue = if outcome == WriteOutcome::Committed {
+            None
+        } else {
+            write.queued_by.clone()
+        };
         match outcome {
             WriteOutcome::Committed => write.status = WriteStatus::Committed,
             WriteOutcome::TimedOut if write.status == WriteStatus::InFlight => {

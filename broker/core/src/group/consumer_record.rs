@@ -136,7 +136,10 @@ impl ConsumerRecord {
             Self::Target(_, Some(target)) => partitions_bytes(target.iter().copied()),
             Self::Current(_, Some(current)) => partitions_bytes(current.owned()),
             Self::Regex(regex, resolved) => {
-                regex.len() + resolved.as_ref().map_or(0, |it| names_bytes(&it.topics))
+                regex.len()
+                    + resolved
+                        .as_ref()
+                        .map_or(0, |resolved| names_bytes(&resolved.topics))
             }
             _ => 0,
         };
@@ -165,9 +168,12 @@ pub(super) fn names_bytes(names: &BTreeSet<TopicName>) -> usize {
 /// A topic takes an ID and a few lengths, and a partition takes an index and an epoch.
 pub(super) fn partitions_bytes(partitions: impl Iterator<Item = PartitionId>) -> usize {
     let mut topic = None;
-    let size = |partition: PartitionId| match topic.replace(partition.topic) == Some(partition.topic) {
-        true => 8,
-        false => 8 + 32,
+    let size = |partition: PartitionId| {
+        if topic.replace(partition.topic) == Some(partition.topic) {
+            8
+        } else {
+            8 + 32
+        }
     };
     partitions.map(size).sum()
 }

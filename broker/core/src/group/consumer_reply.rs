@@ -62,7 +62,7 @@ pub struct ConsumerMemberDescription {
     pub metadata: MemberMetadata,
     pub current: CurrentAssignment,
     pub target: Arc<Partitions>,
-    /// The time since the member was told to revoke partitions, or since this coordinator loaded the group.
+    /// The time since the member was instructed to revoke partitions, or since this coordinator loaded the group.
     pub revoking_for: Option<Duration>,
     pub rebalance_timeout_left: Option<Duration>,
     pub session_timeout_left: Option<Duration>,

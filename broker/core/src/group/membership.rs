@@ -50,7 +50,7 @@ impl Shard {
             return None;
         }
         let mut group = self.groups.get_mut(id);
-        if let Some(group) = group.as_mut().filter(|_| replaces_empty_group) {
+        if replaces_empty_group && let Some(group) = &mut group {
             group.reset_to_classic(&mut ctx);
         }
         let has_queue =
@@ -149,7 +149,8 @@ impl Shard {
         to: ReplyId,
         result: RegexMatches,
     ) {
-        let (group, reply) = (result.group.clone(), Reply::RegexesResolved);
+        let group = result.group.clone();
+        let reply = Reply::RegexesResolved;
         out.push(Effect::Reply { to, reply });
         self.update_consumer_group(out, at, &group, |consumer, ctx| {
             consumer.on_regexes_resolved(ctx, result)
@@ -221,10 +222,12 @@ impl Shard {
         match &mut group.membership {
             Membership::Classic(classic) => {
                 classic.join(&mut ctx, to, join);
-                let record = (is_new && ctx.last_write.is_none()).then(|| classic.empty_group_record());
-                if let Some(record) = record.filter(|_| !group.is_removable()) {
-                    // Write the group immediately so that it is visible to all clients.
-                    ctx.append(vec![record], AfterWrite::GroupCreated(id.clone()));
+                if is_new && ctx.last_write.is_none() {
+                    let record = classic.empty_group_record();
+                    if !group.is_removable() {
+                        // Write the group immediately so that it is visible to all clients.
+                        ctx.append(vec![record], AfterWrite::GroupCreated(id.clone()));
+                    }
                 }
                 self.remove_if_unused(&id);
             }

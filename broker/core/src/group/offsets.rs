@@ -81,7 +81,8 @@ pub(super) fn fetch(
     is_unstable: impl Fn(&OffsetKey) -> bool,
     fetch: OffsetFetch,
 ) -> Vec<FetchedTopic> {
-    let (name, stability) = (fetch.group.clone(), fetch.stability);
+    let name = fetch.group.clone();
+    let stability = fetch.stability;
     let mut topics = committed_offsets(group, fetch);
     if stability == OffsetStability::RequireStable {
         for topic in &mut topics {
@@ -153,7 +154,8 @@ pub(super) fn delete(
     group: &Group,
     partitions: Vec<(TopicName, i32)>,
 ) -> Result<Vec<Result<(), Refusal>>, Refusal> {
-    let (subscribed, pending) = (group.subscribed_topics()?, tombstones::pending(ctx));
+    let subscribed = group.subscribed_topics()?;
+    let pending = tombstones::pending(ctx);
     let mut removed = BTreeSet::new();
     let check = |topic_partition: (TopicName, i32)| {
         if subscribed

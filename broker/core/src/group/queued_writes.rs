@@ -120,7 +120,7 @@ impl Shard {
         self.update_share_group(out, at, group, |_, _| ());
     }
 
-    /// Gives up a record that is too large for the log, because a retry would block the group for ever. Its member
+    /// Discards a record that is too large for the log, because a retry would block the group for ever. Its member
     /// cannot be stored, and is removed. Only a share group's list of partitions is retried until it fits.
     fn drop_rejected_record(&mut self, out: &mut Vec<Effect>, at: Now, group: &GroupId) {
         let Some(queue) = self.services.write_queues.get_mut(group) else {

@@ -117,7 +117,11 @@ impl Shard {
         for (id, mut loaded) in loading.share {
             let is_taken = self.is_taken(&loading.classic, &id);
             let mut ctx = self.services.context(&mut out, at);
-            let share = (!is_taken).then(|| loaded.take_group(&mut ctx, &id)).flatten();
+            let share = if is_taken {
+                None
+            } else {
+                loaded.take_group(&mut ctx, &id)
+            };
             ctx.enqueue(&id, loaded.into_tombstones(&id));
             if let Some(share) = share {
                 self.get_or_create_persisted_group(id.clone(), at.wall_ms)
@@ -128,7 +132,11 @@ impl Shard {
         for (id, mut loaded) in loading.streams {
             let is_taken = self.is_taken(&loading.classic, &id);
             let mut ctx = self.services.context(&mut out, at);
-            let streams = (!is_taken).then(|| loaded.take_group(&mut ctx, &id)).flatten();
+            let streams = if is_taken {
+                None
+            } else {
+                loaded.take_group(&mut ctx, &id)
+            };
             ctx.enqueue(&id, loaded.into_tombstones(&id));
             if let Some(streams) = streams {
                 self.get_or_create_persisted_group(id.clone(), at.wall_ms)

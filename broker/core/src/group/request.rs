@@ -29,7 +29,7 @@ pub enum Request {
     Describe(GroupId),
     ConsumerHeartbeat(Box<ConsumerHeartbeat>),
     ConsumerDescribe(GroupId),
-    /// Stores the matches of the regular expressions that a heartbeat reply asked for.
+    /// Stores the matches of the regular expressions that a heartbeat reply requested.
     RegexesResolved(RegexMatches),
     ShareHeartbeat(Box<ShareHeartbeat>),
     ShareDescribe(GroupId),
@@ -288,7 +288,7 @@ pub struct OffsetFetch {
     /// `None` requests all topics.
     pub topics: Option<Vec<OffsetFetchTopic>>,
     pub stability: OffsetStability,
-    /// Set if a member asks. A consumer group checks its epoch (G-52).
+    /// Set if a member sends it. A consumer group checks its epoch (G-52).
     pub member: Option<(MemberId, Epoch)>,
 }
 

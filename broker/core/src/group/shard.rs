@@ -165,12 +165,15 @@ impl Shard {
             Request::StreamsHeartbeat(heartbeat) => self.streams_heartbeat(out, at, to, *heartbeat),
             Request::UpdateTopologyDescription(update) => {
                 let streams = self.groups.get_mut(&update.group).and_then(Group::streams);
-                let result = streams.map_or(Err(Refusal::NoStreamsGroup), |it| it.store_description(update));
+                let result = streams.map_or(Err(Refusal::NoStreamsGroup), |group| {
+                    group.store_description(update)
+                });
                 ctx.reply(to, Reply::UpdateTopologyDescription(result));
             }
             Request::StreamsDescribe(id) => {
                 let streams = visible(&mut self.groups, &id).and_then(Group::streams);
-                ctx.reply(to, Reply::StreamsDescribe(streams.map(|it| it.describe(&ctx))));
+                let description = streams.map(|group| group.describe(&ctx));
+                ctx.reply(to, Reply::StreamsDescribe(description));
             }
             Request::Describe(id) => {
                 let classic = visible(&mut self.groups, &id).and_then(Group::classic);
@@ -178,7 +181,8 @@ impl Shard {
             }
             Request::ConsumerDescribe(id) => {
                 let consumer = visible(&mut self.groups, &id).and_then(Group::consumer);
-                ctx.reply(to, Reply::ConsumerDescribe(consumer.map(|it| it.describe(&ctx))));
+                let description = consumer.map(|group| group.describe(&ctx));
+                ctx.reply(to, Reply::ConsumerDescribe(description));
             }
             Request::ShareDescribe(id) => {
                 let share = visible(&mut self.groups, &id).and_then(Group::share);

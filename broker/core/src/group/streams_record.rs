@@ -86,15 +86,18 @@ impl StreamsAssignment {
             .into_iter()
             .chain(self.pending_revocation.get(task));
         owned
-            .find(|it| it.role == TaskRole::Active)
-            .map(|it| it.assigned_at)
+            .find(|owned| owned.role == TaskRole::Active)
+            .map(|owned| owned.assigned_at)
     }
 }
 
 /// Returns the tasks without their epochs.
 #[must_use]
 pub fn task_roles(owned: &OwnedTasks) -> Tasks {
-    owned.iter().map(|(task, it)| (task.clone(), it.role)).collect()
+    owned
+        .iter()
+        .map(|(task, owned)| (task.clone(), owned.role))
+        .collect()
 }
 
 impl StreamsRecord {

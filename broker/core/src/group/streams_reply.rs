@@ -37,7 +37,7 @@ pub enum StreamsStatus {
     StaleTopology(i32),
     /// The shell must create the missing internal topics with the member's permissions.
     NotReady(Arc<TopologyProblem>),
-    /// This member has asked for a shutdown.
+    /// This member has requested a shutdown.
     ShutdownApplication(MemberId),
     /// The next target assignment waits for the time that this group config sets.
     AssignmentDelayed(&'static str),
@@ -97,7 +97,7 @@ pub struct StreamsMemberDescription {
     pub target: Arc<Tasks>,
     pub task_offsets: TaskOffsets,
     pub task_end_offsets: TaskOffsets,
-    /// The time since the member was told to revoke tasks, or since this coordinator loaded the group.
+    /// The time since the member was instructed to revoke tasks, or since this coordinator loaded the group.
     pub revoking_for: Option<Duration>,
     pub rebalance_timeout_left: Option<Duration>,
     pub session_timeout_left: Option<Duration>,

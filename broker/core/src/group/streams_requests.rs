@@ -62,7 +62,8 @@ impl Shard {
         at: Now,
         request: &StreamsHeartbeat,
     ) -> Result<(), Refusal> {
-        let (mut ctx, id) = (self.services.context(out, at), &request.group);
+        let mut ctx = self.services.context(out, at);
+        let id = &request.group;
         let classic = match self.groups.get_mut(id).map(|group| &mut group.membership) {
             Some(Membership::Streams(_)) => return Ok(()),
             _ if request.epoch != Epoch::JOIN => return Err(Refusal::NoStreamsGroup),

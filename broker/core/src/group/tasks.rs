@@ -65,6 +65,6 @@ pub fn task_ids<'a>(subtopology: &str, partitions: &'a [i32]) -> impl Iterator<I
 pub fn tasks_in_role(tasks: &Tasks, role: TaskRole) -> impl Iterator<Item = &TaskId> {
     tasks
         .iter()
-        .filter(move |(_, it)| **it == role)
+        .filter(move |(_, held)| **held == role)
         .map(|(task, _)| task)
 }

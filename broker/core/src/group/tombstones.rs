@@ -48,11 +48,13 @@ pub(super) fn for_group(group: GroupId) -> Record {
 /// Appends tombstones in order, in as many writes as needed.
 pub(super) fn append(ctx: &mut GroupContext<'_>, tombstones: Vec<Record>) {
     let parts = ctx.batch_limit.split_tombstones(tombstones, name_bytes);
-    let (count, last) = (parts.len(), ctx.writes.id_after(parts.len()));
+    let count = parts.len();
+    let last = ctx.writes.id_after(parts.len());
     for (number, part) in (1..).zip(parts) {
-        let after_write = match number < count {
-            true => AfterWrite::ContinuesUntil(last),
-            false => AfterWrite::Nothing,
+        let after_write = if number < count {
+            AfterWrite::ContinuesUntil(last)
+        } else {
+            AfterWrite::Nothing
         };
         ctx.append(part, after_write);
     }

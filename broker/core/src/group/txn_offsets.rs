@@ -52,10 +52,12 @@ impl PendingTxnOffsets {
             let Some(index) = pending_offsets.iter().position(|(other, _)| *other == producer) else {
                 continue;
             };
-            let value = pending_offsets
-                .remove(index)
-                .1
-                .filter(|_| txn_result == TxnResult::Commit);
+            let (_, pending) = pending_offsets.remove(index);
+            let value = if txn_result == TxnResult::Commit {
+                pending
+            } else {
+                None
+            };
             if value.is_some() {
                 pending_offsets[..index]
                     .iter_mut()

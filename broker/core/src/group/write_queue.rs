@@ -73,11 +73,12 @@ impl WriteQueue {
         if 0 < self.in_flight || self.records.is_empty() {
             return None;
         }
-        self.in_flight = match self.writes_singly {
-            true => 1,
-            false => limit
+        self.in_flight = if self.writes_singly {
+            1
+        } else {
+            limit
                 .count_fitting(self.records.iter().map(Record::size_bytes))
-                .max(1),
+                .max(1)
         };
         Some(self.records.range(..self.in_flight).cloned().collect())
     }

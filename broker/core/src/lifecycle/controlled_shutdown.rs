@@ -16,7 +16,7 @@ const SHUTDOWN_RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
 /// signal once for each of its threads.
 const SHUTDOWN_SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 
-/// The interval at which a broker asks again for the restart lease. The first retry is quicker, because the other brokers
+/// The interval at which a broker retries its restart lease request. The first retry is quicker, because the other brokers
 /// may be stopping too.
 const LEASE_RETRY: Duration = Duration::from_millis(250);
 const FIRST_LEASE_RETRY: Duration = Duration::from_millis(50);
@@ -49,9 +49,10 @@ impl BrokerLifecycle {
     }
 
     pub(super) fn on_lease_denied(&mut self, reason: String, now: Moment) -> Vec<Effect> {
-        let (true, BrokerState::ShuttingDown { lease_denial, .. }) =
-            (self.complete_heartbeat(now), &mut self.state)
-        else {
+        if !self.complete_heartbeat(now) {
+            return Vec::new();
+        }
+        let BrokerState::ShuttingDown { lease_denial, .. } = &mut self.state else {
             return Vec::new();
         };
         let previous = lease_denial.replace(reason.clone());
@@ -62,9 +63,10 @@ impl BrokerLifecycle {
         });
         self.extend_response_deadline(next_request_at);
         self.session.schedule_request(next_request_at);
-        match previous.as_ref() == Some(&reason) {
-            true => Vec::new(),
-            false => vec![Effect::WaitingForLease(reason)],
+        if previous.as_ref() == Some(&reason) {
+            Vec::new()
+        } else {
+            vec![Effect::WaitingForLease(reason)]
         }
     }
 

@@ -40,7 +40,7 @@ impl ControllerProbe {
 
     /// Returns when the next probe is due, if there is still no session then.
     pub fn next_tick(&self) -> Option<Moment> {
-        self.next_at.filter(|_| !self.in_flight)
+        if self.in_flight { None } else { self.next_at }
     }
 
     /// Records a probe result. Returns true once all controllers have been unreachable for the whole timeout.

@@ -14,7 +14,7 @@ pub enum Effect {
     ProbeControllers,
     /// Send a registration request.
     Register,
-    /// Recover the logs unless that is done or under way, and send their ends with every later registration.
+    /// Recover the logs unless that is done or in progress, and send their ends with every later registration.
     PrepareRejoin,
     Heartbeat(BrokerHeartbeat),
     /// The broker has caught up. Recover the logs, start the lanes, and report [`super::Event::LogsRecovered`].

@@ -175,7 +175,11 @@ impl BrokerLifecycle {
             .unreported_failure
             .map(|(_, failed_at)| failed_at.after(self.config.directory_failure_timeout));
         let session = self.session.next_tick(self.config.heartbeat_interval);
-        let probe_at = self.probe.next_tick().filter(|_| self.needs_controller_probe());
+        let probe_at = if self.needs_controller_probe() {
+            self.probe.next_tick()
+        } else {
+            None
+        };
         let due = [deadline, report_by, Some(session), probe_at];
         due.into_iter().flatten().min()
     }
@@ -255,9 +259,10 @@ impl BrokerLifecycle {
         } else {
             ProbeOutcome::Reachable
         };
-        match self.probe.on_result(outcome, now) {
-            true => self.stop(StopCause::NoControllerAnswers),
-            false => Vec::new(),
+        if self.probe.on_result(outcome, now) {
+            self.stop(StopCause::NoControllerAnswers)
+        } else {
+            Vec::new()
         }
     }
 
@@ -355,7 +360,11 @@ impl BrokerLifecycle {
             BrokerState::Registering { deadline } => {
                 // The operator needs this broker's inventory, so it must not exit while it waits.
                 *deadline = now.after(self.config.registration_timeout);
-                must_rejoin.then_some(Effect::PrepareRejoin).into_iter().collect()
+                if must_rejoin {
+                    vec![Effect::PrepareRejoin]
+                } else {
+                    Vec::new()
+                }
             }
             _ if must_rejoin => self.stop(StopCause::Rejoin),
             _ => Vec::new(),
@@ -402,14 +411,14 @@ impl BrokerLifecycle {
                 return self.stop(StopCause::Released);
             }
             BrokerState::ShuttingDown {
-                retries: refused,
+                retries,
                 lease_denial,
                 ..
             } => {
                 *lease_denial = None;
-                let doubled = FIRST_SHUTDOWN_RETRY * (1 << (*refused).min(10));
+                let doubled = FIRST_SHUTDOWN_RETRY * (1 << (*retries).min(10));
                 interval = doubled.min(SHUTDOWN_RETRY_MAX);
-                *refused += 1;
+                *retries += 1;
             }
             BrokerState::Registering { .. }
             | BrokerState::Recovering(_)

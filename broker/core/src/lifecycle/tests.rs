@@ -144,7 +144,11 @@ fn a_broker_starts_step_by_step() {
         fixture.respond(9, CatchUp::Behind, Fencing::Fenced, Shutdown::Pending),
         ""
     );
-    assert_eq!(fixture.due(), at(19), "asks often until it is caught up");
+    assert_eq!(
+        fixture.due(),
+        at(19),
+        "sends frequent heartbeats until it is caught up"
+    );
     assert_eq!(fixture.step(15, Event::Applied(MetadataOffset(40))), "");
     assert_eq!(fixture.step(19, Event::Tick), "heartbeat StayFenced applied=40");
     assert_eq!(
@@ -220,7 +224,7 @@ fn a_duplicate_registration_is_retried_until_the_timeout() {
     assert_eq!(
         fixture.step(60_001, Event::Registered(EPOCH)),
         "",
-        "a stopped broker stands still"
+        "a stopped broker does nothing"
     );
 }
 
@@ -289,7 +293,7 @@ fn a_broken_session_is_replaced_at_once() {
 }
 
 #[test]
-fn a_fenced_broker_asks_to_be_unfenced() {
+fn a_fenced_broker_requests_to_be_unfenced() {
     let mut fixture = Fixture::running();
     fixture.step(2100, Event::Tick);
     assert_eq!(
@@ -388,7 +392,7 @@ fn an_unapproved_shutdown_times_out_after_five_minutes() {
 /// R1.27: a broker whose controllers are gone must not hold its ports for five minutes. A healthy quorum has a leader
 /// well within six seconds. Nine seconds is too long for a container with a ten-second grace period.
 #[test]
-fn a_shutdown_that_no_controller_answers_ends_after_six_seconds() {
+fn a_shutdown_that_no_controller_responds_to_ends_after_six_seconds() {
     let mut fixture = Fixture::running();
     fixture.step(900, Event::SessionClosed);
     fixture.step(1000, Event::ShutdownRequested);
@@ -449,7 +453,7 @@ fn a_shutdown_waits_for_controllers_that_come_back() {
     assert_eq!(
         fixture.step(6890, Event::ControllersProbed(ProbeOutcome::Unreachable)),
         "",
-        "the time begins anew"
+        "the time starts again"
     );
     fixture.step(6891, Event::SessionOpened);
     assert_eq!(
@@ -473,7 +477,7 @@ fn a_response_from_an_inactive_controller_does_not_extend_a_shutdown() {
 
 /// The response timeout counts from the next request, even if requests are further apart than the timeout.
 #[test]
-fn a_shutdown_goes_on_while_the_controller_answers() {
+fn a_shutdown_goes_on_while_the_controller_responds() {
     let mut fixture = Fixture::running();
     fixture.step(1000, Event::ShutdownRequested);
     fixture.respond(6000, CatchUp::Done, Fencing::Unfenced, Shutdown::Pending);
@@ -489,7 +493,7 @@ fn a_shutdown_goes_on_while_the_controller_answers() {
     assert_eq!(
         fixture.step(15_002, Event::Tick),
         "goodbye, stop NoControllerAnswers",
-        "asked again two seconds after the refusal, and silent for six"
+        "retried two seconds after the rejection, then no response for six"
     );
 }
 

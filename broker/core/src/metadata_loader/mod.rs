@@ -309,7 +309,8 @@ impl MetadataLoader {
             .initial_committed_end
             .is_some_and(|end| end <= self.image.next_offset);
         let loading = matches!(self.stream, StreamState::Loading { .. });
-        let (current, next) = (self.published.snapshot_header(), self.image.snapshot_header());
+        let current = self.published.snapshot_header();
+        let next = self.image.snapshot_header();
         if !caught_up || loading || current == next || next.next_offset < current.next_offset {
             return Vec::new();
         }
@@ -380,7 +381,8 @@ impl MetadataLoader {
     fn open(&mut self, now: Moment) -> Vec<Effect> {
         if self.published.is_empty() && self.incarnation.is_some() {
             // The broker's lineage covers only published metadata, so no controller would notice if this was rolled back.
-            (self.image, self.initial_committed_end) = (Arc::default(), None);
+            self.image = Arc::default();
+            self.initial_committed_end = None;
         }
         self.last_stream = StreamId(self.last_stream.0 + 1);
         self.stream = StreamState::Opening;

@@ -185,11 +185,7 @@ fn the_loader_switches_controllers_without_progress() {
         loader.step(Event::Tick, at(1700)),
         [Effect::Close { stream: StreamId(1) }, opened]
     );
-    assert_eq!(
-        loader.step(noop(1, 1), at(1701)),
-        [],
-        "the old stream is no longer heard"
-    );
+    assert_eq!(loader.step(noop(1, 1), at(1701)), [], "the old stream is ignored");
 }
 
 #[test]

@@ -32,7 +32,7 @@ fn a_produce_overlaps_the_wait_of_the_one_before() {
     assert_eq!(
         pipeline.step(Event::Completed(TWO, RequestOutcome::Respond)),
         [],
-        "the first is answered first"
+        "the first gets its response first"
     );
     assert_eq!(
         pipeline.step(Event::Completed(ONE, RequestOutcome::Respond)),
@@ -56,7 +56,7 @@ fn any_other_request_is_a_barrier() {
     assert_eq!(
         pipeline.step(Event::Sent(ONE)),
         [Effect::Start(TWO)],
-        "once the answer is out"
+        "once the response is sent"
     );
     assert_eq!(
         pipeline.step(Event::Completed(TWO, RequestOutcome::Respond)),
@@ -114,7 +114,7 @@ fn a_close_waits_until_earlier_responses_are_sent() {
     assert_eq!(
         pipeline.step(Event::Sent(THREE)),
         [],
-        "a closed connection stands still"
+        "a closed connection does nothing"
     );
 }
 

@@ -112,9 +112,9 @@ impl ProducerIdManager {
     pub fn on_block_allocated(&mut self, block: ProducerIdsBlock, now: Moment) {
         let first = block.first.0;
         let count = i64::from(block.count);
-        let Some(end) = first.checked_add(count).filter(|_| 0 < count && 0 <= first) else {
-            self.on_request_failed(now);
-            return;
+        let end = match first.checked_add(count) {
+            Some(end) if 0 < count && 0 <= first => end,
+            _ => return self.on_request_failed(now),
         };
         self.request_state = RequestState::Idle;
         let range = IdRange {

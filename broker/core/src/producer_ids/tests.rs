@@ -20,7 +20,7 @@ fn generating_an_id_fails_until_the_first_block_arrives() {
     assert_eq!(
         ids.generate(at(1)),
         (Err(NoProducerIdAvailable), None),
-        "one question at a time"
+        "one request at a time"
     );
     ids.on_block_allocated(block(5000), at(2));
     assert_eq!(ids.generate(at(3)), (Ok(ProducerId(5000)), None));

@@ -129,7 +129,8 @@ impl QuotaBucket {
         if self.throttle_time(now).is_zero() {
             self.largest_cost = Duration::ZERO;
         }
-        let (cost, outstanding) = (limit.time_for(amount), self.outstanding(now));
+        let cost = limit.time_for(amount);
+        let outstanding = self.outstanding(now);
         self.largest_cost = self.largest_cost.max(cost);
         let debt_max = self
             .windows

@@ -63,9 +63,10 @@ impl Replica {
         is_backlogged: bool,
         is_duplicate: impl FnOnce() -> bool,
     ) -> Result<(), ProduceRefusal> {
-        match is_backlogged && self.assignment().is_diskless() && !is_duplicate() {
-            true => Err(ProduceRefusal::WalBacklog),
-            false => Ok(()),
+        if is_backlogged && self.assignment().is_diskless() && !is_duplicate() {
+            Err(ProduceRefusal::WalBacklog)
+        } else {
+            Ok(())
         }
     }
 }

@@ -12,9 +12,10 @@ impl Replica {
     /// # Errors
     /// This replica leads a partition of a mirror topic. Other replicas leave the error to [`Self::validate_append`].
     pub fn check_writable(&self) -> Result<(), ProduceRefusal> {
-        match matches!(self.role, Role::Leader(_)) && self.assignment().is_mirror {
-            true => Err(ProduceRefusal::MirrorTopic),
-            false => Ok(()),
+        if matches!(self.role, Role::Leader(_)) && self.assignment().is_mirror {
+            Err(ProduceRefusal::MirrorTopic)
+        } else {
+            Ok(())
         }
     }
 
@@ -43,12 +44,13 @@ impl Replica {
     pub fn validate_mirror_append(&self, epoch: LeaderEpoch) -> Result<(), ProduceRefusal> {
         self.validate_append_in_epoch(epoch, Acks::All, || false)?;
         let assignment = self.assignment();
-        match assignment.is_mirror {
-            true => Ok(()),
-            false => Err(ProduceRefusal::NotLeader {
+        if assignment.is_mirror {
+            Ok(())
+        } else {
+            Err(ProduceRefusal::NotLeader {
                 leader: assignment.state.leader,
                 epoch,
-            }),
+            })
         }
     }
 

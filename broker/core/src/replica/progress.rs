@@ -104,10 +104,8 @@ impl FollowerProgress {
 
     /// Records that the follower's fetch session repeated its last fetch at `at`, without reading the partition.
     pub fn on_idle_fetch(&mut self, leader_end: LogEnd, at: Moment) {
-        if let Some(last) = self
-            .last_fetch
-            .as_mut()
-            .filter(|_| self.log_end == Some(leader_end))
+        if let Some(last) = &mut self.last_fetch
+            && self.log_end == Some(leader_end)
         {
             *last = LastFetch {
                 at: at.max(last.at),
@@ -125,7 +123,8 @@ impl FollowerProgress {
 
     /// Resets the caught-up time after the controller removed the follower from the ISR.
     pub fn reset_caught_up(&mut self) {
-        (self.last_caught_up_at, self.last_fetch) = (None, None);
+        self.last_caught_up_at = None;
+        self.last_fetch = None;
     }
 
     /// Returns true if the follower is at the leader's log end offset, or was within the last `lag_max` (F-30).

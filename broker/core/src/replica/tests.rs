@@ -512,7 +512,7 @@ fn a_waiter_keeps_waiting_when_the_isr_shrinks() {
     assert_eq!(
         replica.remove(),
         [Effect::RoleChanged],
-        "forgotten: nobody is told"
+        "forgotten: no client is notified"
     );
 }
 
@@ -663,7 +663,7 @@ fn a_follower_adopts_the_leaders_high_watermark_and_log_start() {
         replica.apply_leader_offsets(HighWatermark(Offset(high_watermark)), LogStart(Offset(start)))
     };
     assert_eq!(apply_offsets(&mut replica, 15, 0), [high_watermark_moved(15)]);
-    assert_eq!(apply_offsets(&mut replica, 12, 0), [], "an older answer");
+    assert_eq!(apply_offsets(&mut replica, 12, 0), [], "an older response");
     let dropped = Effect::LogStartMoved {
         to: LogStart(Offset(6)),
     };

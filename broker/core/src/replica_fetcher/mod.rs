@@ -99,7 +99,7 @@ impl ReplicaFetcher {
     /// Returns true if the fetcher has no partitions and no in-flight requests, so that it can be dropped.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        self.partitions.is_empty() && self.sessions.iter().all(|it| it.in_flight().is_none())
+        self.partitions.is_empty() && self.sessions.iter().all(|session| session.in_flight().is_none())
     }
 
     /// Returns the partitions that are marked failed until their leader epoch changes.
@@ -169,7 +169,8 @@ impl ReplicaFetcher {
             Some(FetchStage::Appending) => self.appending.insert(partition),
             _ => self.appending.remove(&partition),
         };
-        let is_fetching = |it: &FetchSessionHandler| it.in_flight().is_some() && it.get(partition).is_some();
+        let is_fetching =
+            |session: &FetchSessionHandler| session.in_flight().is_some() && session.get(partition).is_some();
         match self.sessions.iter().position(is_fetching) {
             Some(index) => {
                 self.pending.remove(&partition);
@@ -242,7 +243,8 @@ impl ReplicaFetcher {
         now: Moment,
         mut throttling: impl FnMut(PartitionId, LogEnd) -> Throttling,
     ) -> Option<Moment> {
-        let (session, mut earliest) = (&mut self.sessions[index], None::<Moment>);
+        let session = &mut self.sessions[index];
+        let mut earliest = None::<Moment>;
         self.pending.retain(|partition| {
             let state = self.partitions.get(partition);
             if let Some(state) = state.filter(|state| state.is_ready(now)) {
@@ -266,7 +268,7 @@ impl ReplicaFetcher {
         let index = self
             .sessions
             .iter()
-            .position(|it| it.in_flight() == Some(request))?;
+            .position(|session| session.in_flight() == Some(request))?;
         self.sessions[index].on_response(session);
         self.pending
             .extend(std::mem::take(&mut self.changed_in_flight[index]));

@@ -64,9 +64,10 @@ impl PartitionFetchState {
 
     /// Returns when the backoff ends.
     pub fn ready_at(&self) -> Option<Moment> {
-        self.backoff
-            .filter(|_| self.stage == FetchStage::Ready)
-            .map(|backoff| backoff.until)
+        if self.stage != FetchStage::Ready {
+            return None;
+        }
+        self.backoff.map(|backoff| backoff.until)
     }
 
     /// Starts a backoff that doubles each time, up to `backoff_max`.

@@ -60,7 +60,9 @@ impl FetchSessionHandler {
     /// Builds the next request. It lists every partition until the leader has created a session.
     pub fn build_request(&mut self, request: FetchRequestId) -> FetchPlan {
         self.in_flight = Some(request);
-        let (session, mut fetches, mut forgotten) = (self.session, Vec::new(), Vec::new());
+        let session = self.session;
+        let mut fetches = Vec::new();
+        let mut forgotten = Vec::new();
         match &mut self.session {
             Some((_, epoch)) => *epoch = epoch.next_epoch(),
             None => fetches = self.list_all(),

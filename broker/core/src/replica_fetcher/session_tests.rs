@@ -172,7 +172,7 @@ proptest! {
             }
             let ready = fetcher.partitions.iter().filter(|(id, state)| state.is_ready(now) && !leader.is_fetching(**id));
             let ready: BTreeMap<_, _> = ready.map(|(id, state)| (*id, state.fetch_params())).collect();
-            let is_appending = fetcher.partitions.values().any(|it| it.stage == FetchStage::Appending);
+            let is_appending = fetcher.partitions.values().any(|partition| partition.stage == FetchStage::Appending);
             match fetcher.next_action(now) {
                 FetchAction::Send(plan) => prop_assert_eq!((leader.receive(plan), is_appending), (&ready, false)),
                 _ => prop_assert!(ready.is_empty() || is_appending || leader.in_flight.len() == MAX_IN_FLIGHT_REQUESTS),

@@ -78,7 +78,7 @@ fn a_fetch_starts_at_the_log_end_and_carries_the_last_epoch() {
     assert_eq!(
         fetcher.next_action(at(0)),
         FetchAction::Wait,
-        "it is asked for already"
+        "it is already requested"
     );
 
     let effects = respond(&mut fetcher, &plan, records(), 1);
@@ -228,7 +228,7 @@ fn a_log_without_epochs_is_first_truncated_to_its_high_watermark() {
 fn out_of_range_above_the_leaders_end_truncates_the_log() {
     let mut fetcher = with_partition();
     let plan = next_plan(&mut fetcher, 0);
-    let ask = Effect::FetchLatestOffset {
+    let query = Effect::FetchLatestOffset {
         partition: partition(0),
         leader_epoch: EPOCH,
     };
@@ -239,7 +239,7 @@ fn out_of_range_above_the_leaders_end_truncates_the_log() {
             PartitionResponse::Error(PartitionError::OutOfRange),
             1
         ),
-        [ask]
+        [query]
     );
     let cut = Effect::TruncateTo {
         partition: partition(0),
@@ -263,13 +263,13 @@ fn out_of_range_below_the_leaders_start_truncates_fully() {
         PartitionResponse::Error(PartitionError::OutOfRange),
         1,
     );
-    let ask = Effect::FetchEarliestOffset {
+    let query = Effect::FetchEarliestOffset {
         partition: partition(0),
         leader_epoch: EPOCH,
     };
     assert_eq!(
         fetcher.on_latest_offset(partition(0), EPOCH, Ok(LogEnd(Offset(90))), at(2)),
-        [ask]
+        [query]
     );
     let start = LogStart(Offset(50));
     let restart = Effect::TruncateFullyAndStartAt {
@@ -380,7 +380,7 @@ fn a_retriable_error_backs_off_exponentially_up_to_the_maximum() {
     assert_eq!(
         fetcher.next_action(at(now)),
         FetchAction::WaitUntil(at(now + 20)),
-        "a good answer ends the series"
+        "a good response ends the series"
     );
 }
 

@@ -48,7 +48,8 @@ impl BatchLimit {
         tombstones: Vec<T>,
         name_bytes: impl Fn(&T) -> usize,
     ) -> Vec<Vec<T>> {
-        let (mut batches, mut size): (Vec<Vec<T>>, usize) = (Vec::new(), 0);
+        let mut batches: Vec<Vec<T>> = Vec::new();
+        let mut size: usize = 0;
         for tombstone in tombstones {
             let more = RECORD_OVERHEAD_BYTES + name_bytes(&tombstone);
             match batches.last_mut() {

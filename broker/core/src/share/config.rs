@@ -85,9 +85,10 @@ impl ShareConfig {
                     .map_or(defaults.in_flight_max, i64::from),
             },
             offset_reset: text("share.auto.offset.reset").map_or(OffsetReset::Latest, parse_offset_reset),
-            isolation: match is("share.isolation.level", "read_committed") {
-                true => IsolationLevel::ReadCommitted,
-                false => IsolationLevel::ReadUncommitted,
+            isolation: if is("share.isolation.level", "read_committed") {
+                IsolationLevel::ReadCommitted
+            } else {
+                IsolationLevel::ReadUncommitted
             },
             allows_renew: !is("share.renew.acknowledge.enable", "false"),
             dead_letters: dead_letter_topic.map(|topic| DeadLetterConfig {

@@ -114,7 +114,7 @@ impl Shard {
         self.has_new_records = true;
         match record {
             Record::Snapshot(key, Some(current)) => {
-                drop(self.entries.insert(key, Entry { current, updates: 0 }))
+                self.entries.insert(key, Entry { current, updates: 0 });
             }
             Record::Snapshot(key, None) => drop(self.entries.remove(&key)),
             Record::Update(..) if mutants::is_selected(Mutant::ShareUpdatesNotLoaded) => {}
@@ -160,6 +160,7 @@ impl Shard {
                     return vec![append, Effect::Reply(to, Ok(state))];
                 }
                 self.held_replies.insert(self.last_write, (to, state));
+                self.assert_invariants();
                 vec![append]
             }
             Err(reason) => vec![Effect::Reply(to, Err(reason))],
@@ -180,6 +181,7 @@ impl Shard {
             };
             Effect::Reply(to, reply)
         });
+        self.assert_invariants();
         reply.into_iter().collect()
     }
 
@@ -228,6 +230,7 @@ impl Shard {
             }
             self.snapshot_round = Some(round);
         }
+        self.assert_invariants();
         effects
     }
 
@@ -333,7 +336,19 @@ impl Shard {
         }
         let topic = self.image.topics.get(&key.partition.topic);
         let exists = topic.is_some_and(|topic| topic.partitions.contains_key(&key.partition.index));
-        exists.then_some(()).ok_or(Refusal::UnknownPartition)
+        if exists {
+            Ok(())
+        } else {
+            Err(Refusal::UnknownPartition)
+        }
+    }
+
+    fn assert_invariants(&self) {
+        let last_held = self.held_replies.keys().next_back();
+        assert!(
+            last_held <= Some(&self.last_write),
+            "a reply waits only for a write that has started"
+        );
     }
 }
 

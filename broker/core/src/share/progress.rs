@@ -104,6 +104,7 @@ impl Progress {
         if end.0 < i64::MAX {
             self.batches.remove(end..Offset(i64::MAX));
         }
+        self.assert_invariants();
     }
 
     /// Returns the number of records in `log` that are not complete.
@@ -137,6 +138,16 @@ impl Progress {
             self.advance_start(start);
         }
         change.batches().for_each(|batch| self.add(batch));
+        self.assert_invariants();
+    }
+
+    fn assert_invariants(&self) {
+        if let Some((first, _)) = self.batches.first_range_value() {
+            assert!(
+                self.start <= Some(first.start),
+                "no range lies below the start offset"
+            );
+        }
     }
 }
 

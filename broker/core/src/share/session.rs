@@ -101,6 +101,7 @@ impl<T> ShareSessions<T> {
             handle,
         };
         self.sessions.insert(key, session);
+        self.assert_invariants();
         Ok(replaced)
     }
 
@@ -149,6 +150,7 @@ impl<T> ShareSessions<T> {
         let first = session.fetches.checked_rem(ordered.len()).unwrap_or(0);
         session.fetches += 1;
         ordered.rotate_left(first);
+        self.assert_invariants();
         Ok(ordered)
     }
 
@@ -156,6 +158,18 @@ impl<T> ShareSessions<T> {
     pub fn close(&mut self, key: &SessionKey) -> Option<T> {
         let session = self.sessions.remove(key)?;
         self.partition_count -= session.partitions.len();
+        self.assert_invariants();
         Some(session.handle)
+    }
+
+    fn assert_invariants(&self) {
+        assert!(
+            self.sessions.len() <= self.sessions_max,
+            "the sessions stay within their limit"
+        );
+        assert!(
+            self.partition_count <= PARTITIONS_MAX,
+            "the partitions stay within their limit"
+        );
     }
 }

@@ -229,7 +229,8 @@ impl Shard {
         if is_selected(Mutant::MarkersBeforeDecision)
             && let Some(marker) = self.marker_for(&value)
         {
-            let (id, partitions) = (id.clone(), value.partitions.iter().cloned().collect());
+            let id = id.clone();
+            let partitions = value.partitions.iter().cloned().collect();
             ctx.effects.push(Effect::WriteMarkers(MarkerRequest {
                 id,
                 marker,
@@ -314,7 +315,8 @@ impl Shard {
             self.write(ctx, id, completed);
             return self.resume_deferred(ctx, id);
         }
-        let (id, partitions) = (id.clone(), pending.start_attempt());
+        let id = id.clone();
+        let partitions = pending.start_attempt();
         if pending.has_become_stuck() {
             ctx.effects
                 .push(Effect::Notice(TxnNotice::Stuck(id.clone(), partitions.clone())));

@@ -79,10 +79,13 @@ impl TxnStateMachine {
                 };
                 Ok(Transition::Write(aborted, Err(Refusal::ConcurrentTransactions)))
             }
-            (_, Some(given)) if given != txn.producer => match is_init_retry(txn, given) {
-                true => initialize(txn.producer, txn.previous_producer_id, expected_epoch),
-                false => Err(Refusal::ProducerFenced),
-            },
+            (_, Some(given)) if given != txn.producer => {
+                if is_init_retry(txn, given) {
+                    initialize(txn.producer, txn.previous_producer_id, expected_epoch)
+                } else {
+                    Err(Refusal::ProducerFenced)
+                }
+            }
             _ if txn.producer.is_epoch_exhausted() => {
                 initialize(self.new_producer()?, Some(txn.producer.id), expected_epoch)
             }
@@ -98,11 +101,14 @@ impl TxnStateMachine {
         now_ms: i64,
     ) -> Result<Transition, Refusal> {
         let txn = txn.ok_or(Refusal::InvalidProducerIdMapping)?;
-        let (given, bumps_epoch) = (end.producer, end.version == TransactionVersion::Two);
-        let is_retry = match bumps_epoch {
+        let given = end.producer;
+        let bumps_epoch = end.version == TransactionVersion::Two;
+        let is_retry = if bumps_epoch {
             // Only the end of a version 2 transaction bumps the epoch. After any other bump, `given` was fenced.
-            true => txn.is_previous_epoch(given) && txn.version == TransactionVersion::Two,
-            false => given == txn.producer,
+
+            txn.is_previous_epoch(given) && txn.version == TransactionVersion::Two
+        } else {
+            given == txn.producer
         };
         match txn.state {
             TxnState::Prepare(previous_result) | TxnState::Complete(previous_result)
@@ -192,7 +198,11 @@ pub(super) fn add_partitions(
         AddMode::Add(version) if !(is_ongoing && missing.is_empty()) => {
             let mut ongoing = TransactionMetadata {
                 state: TxnState::Ongoing,
-                started_ms: txn.started_ms.filter(|_| is_ongoing).or(Some(now_ms)),
+                started_ms: if is_ongoing {
+                    txn.started_ms.or(Some(now_ms))
+                } else {
+                    Some(now_ms)
+                },
                 updated_ms: now_ms,
                 version,
                 ..txn.clone()
@@ -235,10 +245,11 @@ fn prepare_abort_or_commit(
     TransactionMetadata {
         last_epoch: None,
         state: TxnState::Prepare(txn_result),
-        started_ms: txn
-            .started_ms
-            .filter(|_| txn.state == TxnState::Ongoing)
-            .or(Some(now_ms)),
+        started_ms: if txn.state == TxnState::Ongoing {
+            txn.started_ms.or(Some(now_ms))
+        } else {
+            Some(now_ms)
+        },
         updated_ms: now_ms,
         version,
         ..txn.clone()

@@ -121,9 +121,10 @@ impl Witness {
     /// Returns when the next [`Event::Tick`] is due, or `None` if there are no neighbours and no reports to withdraw.
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
-        let due = match self.has_recent_suspicion(&self.last_reports) {
-            true => self.next_probe_at.min(self.next_report_at),
-            false => self.next_probe_at,
+        let due = if self.has_recent_suspicion(&self.last_reports) {
+            self.next_probe_at.min(self.next_report_at)
+        } else {
+            self.next_probe_at
         };
         (!self.neighbours.is_empty() || !self.last_reports.is_empty()).then_some(due)
     }
@@ -145,7 +146,8 @@ impl Witness {
             }
             Event::ProbeFailed(neighbour, kind) => {
                 if let Some(state) = self.neighbours.get_mut(&neighbour) {
-                    (state.probe_in_flight, state.is_port_closed) = (false, kind == FailureKind::ClosedPort);
+                    state.probe_in_flight = false;
+                    state.is_port_closed = kind == FailureKind::ClosedPort;
                 }
             }
             Event::Tick if self.next_probe_at <= now => effects = self.send_probes(now),
@@ -158,7 +160,11 @@ impl Witness {
     fn send_probes(&mut self, now: Moment) -> Vec<Effect> {
         self.next_probe_at = now.after(PROBE_INTERVAL);
         let mut effects = Vec::new();
-        for (neighbour, state) in self.neighbours.iter_mut().filter(|(_, it)| !it.probe_in_flight) {
+        for (neighbour, state) in self
+            .neighbours
+            .iter_mut()
+            .filter(|(_, state)| !state.probe_in_flight)
+        {
             state.probe_in_flight = true;
             state.unresponsive_since.get_or_insert(self.uptime);
             effects.push(Effect::Probe(*neighbour));
@@ -172,7 +178,7 @@ impl Witness {
         let witness_reports = self.witness_reports();
         let kinds = |all: &[WitnessReport]| -> Vec<(BrokerId, FailureKind)> {
             all.iter()
-                .filter_map(|it| Some((it.broker, it.suspicion?.kind)))
+                .filter_map(|report| Some((report.broker, report.suspicion?.kind)))
                 .collect()
         };
         let is_due = self.has_recent_suspicion(&witness_reports) && self.next_report_at <= now;
@@ -192,15 +198,16 @@ impl Witness {
     fn witness_reports(&self) -> Vec<WitnessReport> {
         let suspicion = |state: &NeighbourState| {
             let duration = self.uptime - state.unresponsive_since?;
-            match state.is_port_closed {
-                true => Some(Suspicion {
+            if state.is_port_closed {
+                Some(Suspicion {
                     kind: FailureKind::ClosedPort,
                     duration,
-                }),
-                false => (duration >= SUSPECT_AFTER).then_some(Suspicion {
+                })
+            } else {
+                (duration >= SUSPECT_AFTER).then_some(Suspicion {
                     kind: FailureKind::Unresponsive,
                     duration,
-                }),
+                })
             }
         };
         let known = self.neighbours.iter().filter(|(_, state)| state.has_responded);
@@ -216,7 +223,7 @@ impl Witness {
     fn has_recent_suspicion(&self, witness_reports: &[WitnessReport]) -> bool {
         witness_reports
             .iter()
-            .filter_map(|it| it.suspicion)
+            .filter_map(|report| report.suspicion)
             .any(|suspicion| suspicion.duration < self.urgent_window)
     }
 }

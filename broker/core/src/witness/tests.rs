@@ -36,9 +36,10 @@ impl Fixture {
                 } => {
                     let suspicions = witness_reports
                         .iter()
-                        .filter_map(|it| Some((it.broker, it.suspicion?)));
-                    let suspicions =
-                        suspicions.map(|(id, it)| format!("{id} {:?} {}", it.kind, it.duration.as_millis()));
+                        .filter_map(|report| Some((report.broker, report.suspicion?)));
+                    let suspicions = suspicions.map(|(id, suspicion)| {
+                        format!("{id} {:?} {}", suspicion.kind, suspicion.duration.as_millis())
+                    });
                     self.urgent.push(suspicions.collect::<Vec<_>>().join(", "));
                 }
                 Effect::Report { .. } => {}
@@ -62,7 +63,11 @@ impl Fixture {
     }
 
     fn reported_brokers(&self) -> Vec<i32> {
-        self.witness.last_reports.iter().map(|it| it.broker.0).collect()
+        self.witness
+            .last_reports
+            .iter()
+            .map(|report| report.broker.0)
+            .collect()
     }
 }
 

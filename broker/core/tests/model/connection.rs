@@ -141,7 +141,7 @@ impl Connection {
             }
             Effect::Send(id) => {
                 if self.requests[&id].1 != State::Ended(RequestOutcome::Respond) {
-                    return Err(format!("only what has an answer is sent: {id:?}"));
+                    return Err(format!("only a request that has a response is sent: {id:?}"));
                 }
                 let unsent = |state: &State| {
                     !matches!(
@@ -150,7 +150,7 @@ impl Connection {
                     )
                 };
                 if self.requests.range(..id).any(|(_, (_, state))| unsent(state)) {
-                    return Err(format!("answers leave in request order: {id:?}"));
+                    return Err(format!("responses leave in request order: {id:?}"));
                 }
                 self.set(id, State::Writing);
             }
@@ -164,7 +164,7 @@ impl Connection {
                     .range(..closing)
                     .any(|(_, (_, state))| unsent(state))
                 {
-                    return Err("earlier answers are out before a close".to_owned());
+                    return Err("earlier responses are sent before a close".to_owned());
                 }
                 self.closed = true;
             }

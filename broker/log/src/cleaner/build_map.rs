@@ -78,7 +78,9 @@ struct OffsetMapBuilder {
 impl OffsetMapBuilder {
     fn add_batch(&mut self, batch: &Batch, plan: &CleaningPlan) -> Result<(), BatchError> {
         for_each_record(batch, plan.limits.max_record_bytes(), |offset, record, _| {
-            if let Some(key) = record.key.filter(|_| plan.dirty.start <= offset) {
+            if let Some(key) = record.key
+                && plan.dirty.start <= offset
+            {
                 self.pending.push((self.map.hash_key(key), offset));
             }
             if self.pending.len() == PUT_BATCH_SIZE {

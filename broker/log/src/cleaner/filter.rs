@@ -70,9 +70,11 @@ impl BatchFilter<'_> {
             })?;
             return Ok(FilterResult {
                 retention: self.keep_epoch_start(header, retention),
-                aborted: completed
-                    .aborted
-                    .filter(|_| completed.batches != TxnBatches::NoneSeen),
+                aborted: if completed.batches == TxnBatches::NoneSeen {
+                    None
+                } else {
+                    completed.aborted
+                },
             });
         }
         let retention =
@@ -104,9 +106,10 @@ impl BatchFilter<'_> {
         match retention {
             BatchRetention::Delete if 0 < start.epoch.0 && starts_epoch() => {
                 let placeholder = FilteredBatch::placeholder(header);
-                match placeholder.header == *header {
-                    true => BatchRetention::Retain,
-                    false => BatchRetention::Rewrite(placeholder),
+                if placeholder.header == *header {
+                    BatchRetention::Retain
+                } else {
+                    BatchRetention::Rewrite(placeholder)
                 }
             }
             retention => retention,
@@ -187,9 +190,10 @@ impl BatchFilter<'_> {
                 }
             }
         }
-        match retained.count == header.record_count {
-            true => Ok(BatchRetention::Retain),
-            false => Ok(finish_rewrite(retained.rewriter)),
+        if retained.count == header.record_count {
+            Ok(BatchRetention::Retain)
+        } else {
+            Ok(finish_rewrite(retained.rewriter))
         }
     }
 
@@ -262,7 +266,12 @@ impl BatchFilter<'_> {
     fn rewriter(&self, header: &BatchHeader) -> BatchRewriter {
         let compression = self.plan.config.compression;
         let is_topics_codec = compression.codec() == header.attributes.codec();
-        BatchRewriter::new(header, compression.level().filter(|_| is_topics_codec))
+        let level = if is_topics_codec {
+            compression.level()
+        } else {
+            None
+        };
+        BatchRewriter::new(header, level)
     }
 
     /// L-38: the first pass only sets the delete horizon, after which a later pass may remove the record.

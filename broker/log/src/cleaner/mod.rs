@@ -194,12 +194,12 @@ impl CleaningPass {
             && source.end.0 - output.segment().base.0 <= i64::from(i32::MAX)
             && output.segment().indexes().offsets.count() * 12 * 2 < config.segment_index_bytes as usize;
         let has_time_retention = config.cleanup.deletes() && config.retention_ms.is_some();
-        Ok(
-            match output.first_timestamp.filter(|_| fits && has_time_retention) {
-                Some(first) => source.segment.largest_timestamp()?.abs_diff(first) <= config.segment_ms,
-                None => fits,
-            },
-        )
+        match output.first_timestamp {
+            Some(first) if fits && has_time_retention => {
+                Ok(source.segment.largest_timestamp()?.abs_diff(first) <= config.segment_ms)
+            }
+            _ => Ok(fits),
+        }
     }
 
     /// Reads a segment until the first change, and returns true if there is none. Most of a large, already compacted
@@ -234,7 +234,8 @@ impl CleaningPass {
         output: &mut SegmentWriter,
         throttler: &mut Throttler<'_>,
     ) -> Result<(), CleaningError> {
-        let (plan, state) = (&self.plan, &mut self.state);
+        let plan = &self.plan;
+        let state = &mut self.state;
         let mut batch_filter = BatchFilter { plan, key_map, state };
         output.old.push(source.clone());
         let mut reader = SegmentReader::new(source, throttler)?;
@@ -264,8 +265,9 @@ fn batch_position(plan: &CleaningPlan, source: &SourceSegment, reader: &SegmentR
         let mut non_empty = plan.sources.iter().filter(|source| 0 < source.segment.size());
         non_empty.next_back().is_some_and(|last| last.end == source.end)
     };
-    match reader.is_at_end() && is_last_with_batches() {
-        true => BatchPosition::Last,
-        false => BatchPosition::Inner,
+    if reader.is_at_end() && is_last_with_batches() {
+        BatchPosition::Last
+    } else {
+        BatchPosition::Inner
     }
 }

@@ -56,9 +56,10 @@ impl OffsetMap {
     pub(super) fn new(map_size: OffsetMapSize, secret: [u8; 16]) -> OffsetMap {
         let max_slots = usize::try_from(map_size.size_bytes / SLOT_BYTES).unwrap_or(usize::MAX);
         let max_slots = max_slots.max(MIN_SLOTS);
-        let slots = match max_slots < INITIAL_SLOTS * GROWTH_FACTOR * GROWTH_FACTOR {
-            true => max_slots,
-            false => INITIAL_SLOTS,
+        let slots = if max_slots < INITIAL_SLOTS * GROWTH_FACTOR * GROWTH_FACTOR {
+            max_slots
+        } else {
+            INITIAL_SLOTS
         };
         OffsetMap {
             hasher: SipHasher13::new_with_key(&secret),
@@ -113,9 +114,10 @@ impl OffsetMap {
     fn next_size(&self) -> Option<usize> {
         let current = self.slots.len();
         let remaining = self.max_slots - current;
-        match current.saturating_mul(GROWTH_FACTOR * GROWTH_FACTOR * 2) <= self.max_slots {
-            true => Some(current * GROWTH_FACTOR),
-            false => (current < remaining).then_some(remaining),
+        if current.saturating_mul(GROWTH_FACTOR * GROWTH_FACTOR * 2) <= self.max_slots {
+            Some(current * GROWTH_FACTOR)
+        } else {
+            (current < remaining).then_some(remaining)
         }
     }
 

@@ -111,7 +111,8 @@ impl SegmentWriter {
             .extend(paths.iter().map(|path| with_suffix(path, CLEANED)));
         self.new
             .push(Segment::create_cleaned(&plan.host.disk, &plan.dir, base)?);
-        (self.bytes_since_index, self.written_back) = (0, 0);
+        self.bytes_since_index = 0;
+        self.written_back = 0;
         Ok(())
     }
 
@@ -139,9 +140,10 @@ impl SegmentWriter {
         self.first_timestamp = self
             .first_timestamp
             .or(Some(header.max_timestamp).filter(|time| 0 <= *time));
-        match self.buffer.len() < throttler.buffer_bytes as usize {
-            true => Ok(()),
-            false => self.flush(plan, throttler),
+        if self.buffer.len() < throttler.buffer_bytes as usize {
+            Ok(())
+        } else {
+            self.flush(plan, throttler)
         }
     }
 
@@ -166,7 +168,9 @@ impl SegmentWriter {
             .new
             .last()
             .expect("the writer must have a segment, because it starts with one");
-        let (file, path, end) = (segment.log.get()?, segment.log.path(), u64::from(segment.size()));
+        let file = segment.log.get()?;
+        let path = segment.log.path();
+        let end = u64::from(segment.size());
         let free = plan.host.disk.free_bytes(&plan.dir);
         let needed = self.buffer.len() as u64 + self.size_bytes.min(RESERVED_DISK_BYTES);
         if free.map_err(LogFault::io("check the free space of", &plan.dir))? < needed {

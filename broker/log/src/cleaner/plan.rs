@@ -48,9 +48,10 @@ impl TombstonePolicy {
     /// Returns the policy for a partition with this ISR size. Followers use it too, because any of them may become
     /// leader.
     pub fn for_isr(isr_size: usize, replicas: usize) -> TombstonePolicy {
-        match isr_size < replicas {
-            true => TombstonePolicy::Retain,
-            false => TombstonePolicy::Expire,
+        if isr_size < replicas {
+            TombstonePolicy::Retain
+        } else {
+            TombstonePolicy::Expire
         }
     }
 }

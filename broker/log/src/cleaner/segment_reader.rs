@@ -67,17 +67,19 @@ impl<'a> Throttler<'a> {
 
     pub(super) fn record_bytes(&mut self, size_bytes: usize) -> Result<(), CleaningError> {
         self.unreported_bytes += size_bytes as u64;
-        match self.unreported_bytes < u64::from(self.buffer_bytes) {
-            true => Ok(()),
-            false => self.report(),
+        if self.unreported_bytes < u64::from(self.buffer_bytes) {
+            Ok(())
+        } else {
+            self.report()
         }
     }
 
     pub(super) fn report(&mut self) -> Result<(), CleaningError> {
         let flow = (self.throttle)(std::mem::take(&mut self.unreported_bytes));
-        match flow.is_break() || self.cancel_token.is_cancelled() {
-            true => Err(CleaningError::Cancelled),
-            false => Ok(()),
+        if flow.is_break() || self.cancel_token.is_cancelled() {
+            Err(CleaningError::Cancelled)
+        } else {
+            Ok(())
         }
     }
 }
@@ -105,7 +107,8 @@ impl<'a> SegmentReader<'a> {
         throttler: &Throttler<'_>,
     ) -> Result<SegmentReader<'a>, LogFault> {
         let file = &source.segment.log;
-        let (size, read_ahead) = (source.segment.size(), ReadAhead::Bytes(throttler.buffer_bytes));
+        let size = source.segment.size();
+        let read_ahead = ReadAhead::Bytes(throttler.buffer_bytes);
         Ok(SegmentReader {
             source,
             scanner: BatchScanner::new(
@@ -130,7 +133,8 @@ impl<'a> SegmentReader<'a> {
         };
         self.position = position;
         // The checksum does not cover the base offset.
-        let (first, last) = (batch.header.base_offset, batch.header.last_offset());
+        let first = batch.header.base_offset;
+        let last = batch.header.last_offset();
         if first < self.next_offset.0 || last < first || self.source.end.0 <= last {
             return Err(
                 self.corruption_error(format!("a batch has the invalid offset range {first} to {last}"))

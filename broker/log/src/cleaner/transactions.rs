@@ -74,12 +74,10 @@ impl CleanedTransactions {
 
     /// Returns true if a data batch belongs to an aborted transaction.
     pub(super) fn is_aborted(&mut self, header: &BatchHeader) -> bool {
-        let next = header
-            .attributes
-            .is_transactional()
-            .then(|| self.next_aborted(header));
-        next.flatten()
-            .is_some_and(|entry| entry.first_offset.0 <= header.last_offset())
+        header.attributes.is_transactional()
+            && self
+                .next_aborted(header)
+                .is_some_and(|entry| entry.first_offset.0 <= header.last_offset())
     }
 
     /// Records the decision for a data batch.

@@ -79,7 +79,8 @@ pub(super) fn verify_owner(
     owner: &DirOwner,
 ) -> Result<DirIdentity, LogDirError> {
     if meta.cluster_id != owner.cluster_id {
-        let (path, expected) = (path.to_owned(), owner.cluster_id.clone());
+        let path = path.to_owned();
+        let expected = owner.cluster_id.clone();
         return Err(LogDirError::ClusterIdMismatch {
             path,
             stored: meta.cluster_id,

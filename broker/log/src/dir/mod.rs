@@ -199,7 +199,8 @@ impl LogDir {
     /// # Errors
     /// I/O errors.
     pub fn create_future_dir(&self, partition: &TopicPartition) -> Result<PartitionDir, LogFault> {
-        let (disk, path) = (&*self.host.disk, self.unique_path(partition, FUTURE_SUFFIX));
+        let disk = &*self.host.disk;
+        let path = self.unique_path(partition, FUTURE_SUFFIX);
         disk.create_dir_all(&path)
             .map_err(LogFault::io("create", &path))?;
         disk.sync_dir(&self.path)
@@ -229,13 +230,12 @@ impl LogDir {
     /// # Errors
     /// I/O errors of either disk. The source then gets its name back, if the disks allow it.
     pub fn move_partition(&mut self, to: &mut LogDir, future: &PartitionDir) -> Result<PathBuf, LogFault> {
-        let (disk, partition) = (self.host.disk.clone(), &future.partition);
+        let disk = self.host.disk.clone();
+        let partition = &future.partition;
         // Checkpoint entries from an earlier stay in that directory do not apply to this log.
         to.remove_from_checkpoints(partition)?;
-        let (source_path, deleted_path) = (
-            self.partition_path(partition),
-            self.unique_path(partition, DELETE_SUFFIX),
-        );
+        let source_path = self.partition_path(partition);
+        let deleted_path = self.unique_path(partition, DELETE_SUFFIX);
         disk.rename(&source_path, &deleted_path)
             .map_err(LogFault::io("rename", &source_path))?;
         let synced = disk
@@ -288,9 +288,10 @@ impl LogDir {
     fn open_options(&self, partition: &TopicPartition) -> OpenOptions {
         let offset_in =
             |offsets: &BTreeMap<TopicPartition, Offset>| offsets.get(partition).copied().unwrap_or_default();
-        let recover_from = match self.cleanly_closed.contains(partition) {
-            true => None,
-            false => Some(offset_in(&self.recovery_points)),
+        let recover_from = if self.cleanly_closed.contains(partition) {
+            None
+        } else {
+            Some(offset_in(&self.recovery_points))
         };
         OpenOptions {
             recover_from,
@@ -435,9 +436,10 @@ impl LogDir {
     pub fn write_cleaner_offsets(&mut self, offsets: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
         let cleaned = offsets.iter().filter(|(_, offset)| Offset::ZERO < *offset);
         let cleaned: Vec<_> = cleaned.cloned().collect();
-        match cleaned.is_empty() && self.cleaner_offsets.is_empty() {
-            true => Ok(()),
-            false => self.replace_checkpoint(CLEANER_OFFSETS, |dir| &mut dir.cleaner_offsets, &cleaned),
+        if cleaned.is_empty() && self.cleaner_offsets.is_empty() {
+            Ok(())
+        } else {
+            self.replace_checkpoint(CLEANER_OFFSETS, |dir| &mut dir.cleaner_offsets, &cleaned)
         }
     }
 
@@ -529,10 +531,8 @@ impl LogDir {
     }
 
     fn rename_partition(&mut self, partition: &TopicPartition, suffix: &str) -> Result<PathBuf, LogFault> {
-        let (from, to) = (
-            self.partition_path(partition),
-            self.unique_path(partition, suffix),
-        );
+        let from = self.partition_path(partition);
+        let to = self.unique_path(partition, suffix);
         self.host
             .disk
             .rename(&from, &to)

@@ -158,7 +158,8 @@ impl Log {
         batch: &Batch,
         append: LeaderAppendParams,
     ) -> Result<(), AppendRefusal> {
-        let (producers, header) = (&self.producers, &batch.header);
+        let producers = &self.producers;
+        let header = &batch.header;
         match (transaction, EndTxnMarker::from_batch(batch)) {
             (Some(TxnAppend::Records(guard)), _) => {
                 self.guards.check(producers, header, guard, append.leader_epoch)?;
@@ -184,9 +185,10 @@ impl Log {
             outcome: AppendOutcome::Duplicate,
             size_bytes: 0,
             // The original append may still be waiting for its sync.
-            sync: match self.config.flush_messages < u64::MAX && self.recovery_point <= original.last_offset {
-                true => SyncAction::BeforeResponse,
-                false => SyncAction::None,
+            sync: if self.config.flush_messages < u64::MAX && self.recovery_point <= original.last_offset {
+                SyncAction::BeforeResponse
+            } else {
+                SyncAction::None
             },
         }
     }
@@ -208,7 +210,8 @@ impl Log {
         let mut rolled = Rolled::No;
         let mut size_bytes = 0;
         if let Some((first, _)) = stored.first() {
-            let (base, last) = (Offset(first.base_offset), Offset(first.last_offset()));
+            let base = Offset(first.base_offset);
+            let last = Offset(first.last_offset());
             let log_end = self.bounds.log_end;
             if base < log_end {
                 let empty = self.bounds.log_start == log_end;
@@ -260,7 +263,8 @@ impl Log {
             let span = header.last_offset() - stored[start].0.base_offset;
             if start < index && (limit < size + header.size() as u64 || i64::from(i32::MAX) < span) {
                 runs.push(&stored[start..index]);
-                (start, size) = (index, 0);
+                start = index;
+                size = 0;
             }
             size += header.size() as u64;
         }
@@ -370,7 +374,8 @@ pub(super) fn check_fetched(
     batches: &Bytes,
     leader_epoch: LeaderEpoch,
 ) -> Result<FetchedBatches, AppendRefusal> {
-    let (mut stored, mut markers) = (Vec::new(), Vec::new());
+    let mut stored = Vec::new();
+    let mut markers = Vec::new();
     let mut position = 0_u32;
     let mut expected = None;
     for batch in Batches::new(batches.clone()) {
@@ -386,7 +391,8 @@ pub(super) fn check_fetched(
         batch.check().map_err(|_| AppendRefusal::Corrupt {
             reason: "checksum mismatch",
         })?;
-        let (base, last) = (batch.header.base_offset, batch.header.last_offset());
+        let base = batch.header.base_offset;
+        let last = batch.header.last_offset();
         if last < base || base < 0 || last == i64::MAX {
             return Err(AppendRefusal::Malformed {
                 reason: "the last offset is below the base offset",
@@ -416,7 +422,8 @@ fn byte_range(run: &[(BatchHeader, u32)]) -> (usize, usize) {
 }
 
 fn contains_marker(marker: &Batch, run: &[(BatchHeader, u32)]) -> bool {
-    let (first, last) = (run[0].0.base_offset, run[run.len() - 1].0.base_offset);
+    let first = run[0].0.base_offset;
+    let last = run[run.len() - 1].0.base_offset;
     (first..=last).contains(&marker.header.base_offset)
 }
 

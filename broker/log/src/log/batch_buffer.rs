@@ -29,7 +29,8 @@ impl BatchBuffer {
     pub fn headers(&self) -> impl Iterator<Item = (usize, BatchHeader)> {
         let mut next = 0;
         std::iter::from_fn(move || {
-            let (position, header) = (next, BatchHeader::parse(self.0.get(next..)?).ok()?);
+            let position = next;
+            let header = BatchHeader::parse(self.0.get(next..)?).ok()?;
             next += header.size();
             (next <= self.0.len()).then_some((position, header))
         })
@@ -47,8 +48,8 @@ impl BatchBuffer {
     /// Like [`super::ReadView::list_batches`], if the log has no batch between `offsets.start` and this buffer.
     pub fn list_batches(&self, offsets: Range<Offset>, limits: ListLimits) -> BatchList {
         let first = self.slice(0);
-        let start = first.as_ref().map_or(offsets.start, |it| {
-            it.base_offset.min(offsets.end).max(offsets.start)
+        let start = first.as_ref().map_or(offsets.start, |header| {
+            header.base_offset.min(offsets.end).max(offsets.start)
         });
         let batches: Vec<_> = self
             .within(offsets.end, limits.bytes_max, limits.first)

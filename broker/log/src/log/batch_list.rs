@@ -63,9 +63,11 @@ impl BatchList {
         let is_aborted = |batch: &ListedBatch| {
             let mut of_producer = aborted
                 .iter()
-                .filter(|it| it.producer.0 == batch.header.producer_id);
+                .filter(|transaction| transaction.producer.0 == batch.header.producer_id);
             batch.header.attributes.is_transactional()
-                && of_producer.any(|it| (it.first_offset..it.last_offset).contains(&batch.offsets().start))
+                && of_producer.any(|transaction| {
+                    (transaction.first_offset..transaction.last_offset).contains(&batch.offsets().start)
+                })
         };
         self.batches.iter().map(is_aborted).collect()
     }
@@ -131,9 +133,10 @@ impl LogSnapshot {
         let Some((index, start)) = self.find(offsets.start)? else {
             return Ok(list);
         };
-        let read_ahead = match start.size < LARGE_BATCH_BYTES {
-            true => ReadAhead::Small,
-            false => ReadAhead::Bytes(HEADER_SIZE as u32),
+        let read_ahead = if start.size < LARGE_BATCH_BYTES {
+            ReadAhead::Small
+        } else {
+            ReadAhead::Bytes(HEADER_SIZE as u32)
         };
         let segment = &self.segments[index];
         let scanner = segment.scan(start.position, self.segment_size(index), read_ahead);

@@ -81,9 +81,10 @@ impl Log {
         if 0 < self.overdue_ms(self.segments.len() - 1, now)? {
             self.roll(self.bounds.log_end, now)?;
         }
-        Ok(match self.recovery_point < self.active_segment().base {
-            true => SyncAction::Background,
-            false => SyncAction::None,
+        Ok(if self.recovery_point < self.active_segment().base {
+            SyncAction::Background
+        } else {
+            SyncAction::None
         })
     }
 
@@ -148,22 +149,26 @@ impl Log {
         };
         let stable = self.bounds.last_stable;
         #[cfg(feature = "mutants")]
-        let stable = match crate::mutants::cleaned_past_watermark() {
-            true => self.bounds.log_end,
-            false => stable,
+        let stable = if crate::mutants::cleaned_past_watermark() {
+            self.bounds.log_end
+        } else {
+            stable
         };
         if stable.min(self.recovery_point) < next.base {
             return Ok(false);
         }
-        let (segment, lag_ms) = (&self.segments[index], self.config.compaction.min_lag_ms);
+        let segment = &self.segments[index];
+        let lag_ms = self.config.compaction.min_lag_ms;
         Ok(lag_ms == 0 || segment.size() == 0 || lag_ms <= age_ms(segment.largest_timestamp()?, now))
     }
 
     fn overdue_ms(&self, index: usize, now: WallMs) -> Result<u64, LogFault> {
         let segment = &self.segments[index];
-        match self.config.compaction.max_lag_ms.filter(|_| 0 < segment.size()) {
-            Some(lag_ms) => Ok(age_ms(segment.first_timestamp()?, now).saturating_sub(lag_ms)),
-            None => Ok(0),
+        match self.config.compaction.max_lag_ms {
+            Some(lag_ms) if 0 < segment.size() => {
+                Ok(age_ms(segment.first_timestamp()?, now).saturating_sub(lag_ms))
+            }
+            _ => Ok(0),
         }
     }
 

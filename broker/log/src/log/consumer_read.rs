@@ -60,7 +60,8 @@ impl ReadView {
 
 impl LogSnapshot {
     fn look_ahead(&self, from: Offset, upto: Offset) -> Result<Ahead, ScanError> {
-        let (mut next, mut ahead) = (from, Ahead::Records(from));
+        let mut next = from;
+        let mut ahead = Ahead::Records(from);
         while let Some((index, start)) = self.find(next)? {
             let scanner =
                 self.segments[index].scan(start.position, self.segment_size(index), ReadAhead::Small);
@@ -80,7 +81,8 @@ impl LogSnapshot {
     }
 
     fn without_empty_batches(&self, mut slice: FileSlice) -> Result<FileSlice, ScanError> {
-        let (index, end) = (self.segment_index(slice.base_offset), slice.end());
+        let index = self.segment_index(slice.base_offset);
+        let end = slice.end();
         let scanner =
             self.segments[index].scan(slice.position as u32, self.segment_size(index), ReadAhead::Small);
         let mut scanner = scanner.map_err(ScanError::Fault)?;

@@ -20,7 +20,8 @@ impl ReadView {
     /// I/O errors; `Corrupt` if a batch is damaged.
     pub fn read_verified(&self, offsets: Range<Offset>, max_bytes: u32) -> Result<(Bytes, Offset), LogFault> {
         self.with_snapshot(|log| {
-            let (mut index, mut start) = (log.segment_index(offsets.start), offsets.start);
+            let mut index = log.segment_index(offsets.start);
+            let mut start = offsets.start;
             loop {
                 let next = log.segments.get(index + 1);
                 let end = next.map_or(offsets.end, |next| next.base.min(offsets.end));
@@ -29,7 +30,8 @@ impl ReadView {
                 if !read.0.is_empty() || end == offsets.end {
                     return Ok(read);
                 }
-                (index, start) = (index + 1, end);
+                index += 1;
+                start = end;
             }
         })
     }
@@ -71,9 +73,10 @@ impl Log {
     /// # Errors
     /// I/O errors.
     pub fn roll_for_flush(&mut self, now: WallMs) -> Result<(), LogFault> {
-        match self.active_segment().base < self.bounds.log_end {
-            true => self.roll(self.bounds.log_end, now),
-            false => Ok(()),
+        if self.active_segment().base < self.bounds.log_end {
+            self.roll(self.bounds.log_end, now)
+        } else {
+            Ok(())
         }
     }
 
@@ -86,8 +89,8 @@ impl Log {
         let flushed = self
             .config
             .remote
-            .filter(|it| !it.is_stale)
-            .map_or(Offset::ZERO, |it| it.end);
+            .filter(|remote| !remote.is_stale)
+            .map_or(Offset::ZERO, |remote| remote.end);
         let end = flushed.max(self.bounds.log_start).min(self.bounds.high_watermark);
         let count = self.segments[1..].partition_point(|next| next.base <= end);
         self.delete_first_segments(vec![DeletionReason::LocalRetention; count])

@@ -53,13 +53,15 @@ impl ReadView {
     pub fn tail(&self, from: Offset) -> Result<LogTail, LogFault> {
         self.with_snapshot(|log| {
             let index = log.segment_index(from);
-            let (segment, size) = (&log.segments[index], log.segment_size(index));
-            let position = match from <= segment.base {
-                true => 0,
-                false => segment.find(from, size)?.map_or(size, |batch| batch.position),
+            let segment = &log.segments[index];
+            let size = log.segment_size(index);
+            let position = if from <= segment.base {
+                0
+            } else {
+                segment.find(from, size)?.map_or(size, |batch| batch.position)
             };
             let newer_bytes = (index + 1..log.segments.len())
-                .map(|it| u64::from(log.segment_size(it)))
+                .map(|later| u64::from(log.segment_size(later)))
                 .sum();
             let timestamp = log
                 .copyable_end(from)
@@ -135,8 +137,8 @@ impl LogSnapshot {
 
     fn excerpt(&self, offsets: Range<Offset>, max_bytes: u32) -> Result<LogExcerpt, ScanError> {
         let index = self.segment_index(offsets.start);
-        let (batches, end) = read_checked(&self.segments[index], &offsets, max_bytes, |it| {
-            0 < it.record_count
+        let (batches, end) = read_checked(&self.segments[index], &offsets, max_bytes, |header| {
+            0 < header.record_count
         })?;
         let mut epochs = (*self.epochs).clone();
         let _ = (
@@ -151,14 +153,16 @@ impl LogSnapshot {
                 .map_err(ScanError::Fault)?,
             // Nothing adds aborts to a tiered segment later. After a restart, the last stable offset can have passed a
             // transaction whose marker is still above the high watermark.
-            aborted: match self.is_diskless {
-                true => self.committed_aborts(offsets.start, end)?,
-                false => self.aborted_entries(offsets.start, end)?,
+            aborted: if self.is_diskless {
+                self.committed_aborts(offsets.start, end)?
+            } else {
+                self.aborted_entries(offsets.start, end)?
             },
             epochs,
-            producer_snapshot: match end == offsets.end {
-                true => snapshot::encode(&self.producers_before(index + 1).map_err(ScanError::Fault)?).into(),
-                false => Bytes::new(),
+            producer_snapshot: if end == offsets.end {
+                snapshot::encode(&self.producers_before(index + 1).map_err(ScanError::Fault)?).into()
+            } else {
+                Bytes::new()
             },
         })
     }
@@ -166,20 +170,22 @@ impl LogSnapshot {
     /// A marker above the high watermark may still be lost, and then written again at another offset.
     pub(super) fn committed_aborts(&self, from: Offset, upto: Offset) -> Result<Vec<AbortedTxn>, ScanError> {
         let mut aborted = self.aborted_entries(from, upto)?;
-        aborted.retain(|it| it.last_offset < self.bounds.high_watermark);
+        aborted.retain(|transaction| transaction.last_offset < self.bounds.high_watermark);
         Ok(aborted)
     }
 
     /// Returns the producer state at the base offset of a segment. It is rebuilt if a crash has lost that snapshot.
     fn producers_before(&self, index: usize) -> Result<ProducerStateTable, LogFault> {
-        let (mut producers, mut from) = (ProducerStateTable::default(), self.segments[0].base);
+        let mut producers = ProducerStateTable::default();
+        let mut from = self.segments[0].base;
         for segment in self.segments[..=index].iter().rev() {
             let path = segment
                 .log
                 .path()
                 .with_file_name(file_name(segment.base, ".snapshot"));
             if let Some(loaded) = read_snapshot(&**segment.log.disk(), &path)? {
-                (producers, from) = (loaded, segment.base);
+                producers = loaded;
+                from = segment.base;
                 break;
             }
         }
@@ -207,7 +213,9 @@ pub(super) fn read_checked(
             .map_err(LogFault::io("read", segment.log.path()))
     });
     read.map_err(ScanError::Fault)?;
-    let (mut position, mut kept, mut next) = (0, 0, first.base);
+    let mut position = 0;
+    let mut kept = 0;
+    let mut next = first.base;
     while let Ok(header) = BatchHeader::parse(&bytes[position..])
         && let Some(batch) = bytes.get(position..position + header.size())
         && checksum(batch) == header.crc

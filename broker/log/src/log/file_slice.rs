@@ -59,7 +59,8 @@ impl FileSlice {
     /// # Errors
     /// I/O errors; `UnexpectedEof` if the file was truncated meanwhile.
     pub fn read(&self) -> io::Result<Vec<u8>> {
-        let (mut bytes, mut filled) = (vec![0; self.size_bytes as usize], 0);
+        let mut bytes = vec![0; self.size_bytes as usize];
+        let mut filled = 0;
         for range in self.ranges() {
             let size = (range.end - range.start) as usize;
             self.file

@@ -92,7 +92,8 @@ impl FutureLog {
         };
         let index = log.segments.iter().position(|segment| !is_complete(segment));
         let index = index.unwrap_or(log.segments.len() - 1);
-        let (segment, end) = (&log.segments[index], log.segment_size(index));
+        let segment = &log.segments[index];
+        let end = log.segment_size(index);
         let copied = self
             .segments
             .entry(segment.base)
@@ -101,7 +102,8 @@ impl FutureLog {
                 size: 0,
                 is_complete: false,
             });
-        let (from, to) = (copied.size, end.min(copied.size.saturating_add(max_bytes)));
+        let from = copied.size;
+        let to = end.min(copied.size.saturating_add(max_bytes));
         let file = self.copy_records(segment, from, to)?;
         let is_last = index + 1 == log.segments.len();
         if to == end {
@@ -114,7 +116,8 @@ impl FutureLog {
             .segments
             .get_mut(&segment.base)
             .expect("the segment must exist, because it was inserted above");
-        (copied.size, copied.is_complete) = (to, to == end && !is_last);
+        copied.size = to;
+        copied.is_complete = to == end && !is_last;
         Ok(CopyProgress {
             has_caught_up: to == end && is_last,
             ..self.progress(log, u64::from(to - from))
@@ -282,7 +285,8 @@ impl Log {
         self.unsynced = UnsyncedFiles::default();
         self.recovery_point = self.bounds.log_end;
         self.snapshot_offset = Some(self.bounds.log_end);
-        (self.identity_state, self.sidecar_state) = (IdentityState::Durable, SidecarState::Trusted);
+        self.identity_state = IdentityState::Durable;
+        self.sidecar_state = SidecarState::Trusted;
         self.active.has_partial_write = false;
     }
 }

@@ -58,7 +58,8 @@ impl Log {
             // Only the record of a marker is read from its batch. The producer comes from the stored header.
             markers.extend(header.attributes.is_control().then_some(batch));
         }
-        let (mut rolled, mut size_bytes) = (Rolled::No, 0);
+        let mut rolled = Rolled::No;
+        let mut size_bytes = 0;
         let runs = self.split_by_segment(&stored);
         for run in runs
             .into_iter()
@@ -96,7 +97,7 @@ impl Log {
             .iter()
             .map(|(header, position)| (*header, position - run[0].1))
             .collect();
-        let marker_index = |offset| markers.partition_point(|it| it.header.base_offset < offset);
+        let marker_index = |offset| markers.partition_point(|marker| marker.header.base_offset < offset);
         let markers =
             &markers[marker_index(run[0].0.base_offset)..marker_index(run[run.len() - 1].0.base_offset + 1)];
         Ok(self.append_batches(&relative, &parts.collect::<Vec<_>>(), markers, now)?)

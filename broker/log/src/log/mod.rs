@@ -245,9 +245,10 @@ impl Log {
     pub(crate) fn from_parts(parts: LogParts) -> Log {
         let epochs = Arc::new(parts.epochs);
         // The identity of a log with records was synced before its first append.
-        let identity = match parts.segments.iter().all(|segment| segment.size() == 0) {
-            true => IdentityState::Written,
-            false => IdentityState::Durable,
+        let identity = if parts.segments.iter().all(|segment| segment.size() == 0) {
+            IdentityState::Written
+        } else {
+            IdentityState::Durable
         };
         let end_position = parts.segments[parts.segments.len() - 1].size();
         let snapshot = LogSnapshot {
@@ -399,9 +400,10 @@ impl Log {
                 .iter()
                 .zip(&self.segments)
                 .all(|(a, b)| Arc::ptr_eq(a, b));
-        self.publish_segments(match same {
-            true => published.segments.clone(),
-            false => self.segments.clone().into(),
+        self.publish_segments(if same {
+            published.segments.clone()
+        } else {
+            self.segments.clone().into()
         });
     }
 

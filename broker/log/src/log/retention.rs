@@ -39,15 +39,16 @@ impl Log {
         }
         self.apply_pending_renames()?;
         self.align_log_start()?;
-        let limits = match self.config.cleanup.deletes() {
-            true => RetentionLimits {
+        let limits = if self.config.cleanup.deletes() {
+            RetentionLimits {
                 bytes: self.config.retention_bytes,
                 ms: self
                     .config
                     .retention_ms
                     .filter(|ms| self.has_remote_expired(*ms, now)),
-            },
-            false => RetentionLimits::default(),
+            }
+        } else {
+            RetentionLimits::default()
         };
         let mut reasons = deletable_segments(&self.segments, self.bounds, limits, now)?;
         if reasons.len() == self.segments.len() {

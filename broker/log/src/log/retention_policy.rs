@@ -71,7 +71,7 @@ pub(super) fn deletable_segments(
     if let Some(limit) = limits.bytes {
         let mut remaining: u64 = segments[reasons.len()..]
             .iter()
-            .map(|it| u64::from(it.size()))
+            .map(|segment| u64::from(segment.size()))
             .sum();
         while let Some(segment) = candidate(reasons.len())
             && let Some(rest) = remaining

@@ -101,7 +101,9 @@ fn rewrite_segment(segment: &Segment, from: Offset) -> Result<(), LogFault> {
     let first = segment
         .find(from, segment.size())
         .map_err(ScanError::into_fault)?;
-    let (file, path, size) = (segment.log.get()?, segment.log.path(), u64::from(segment.size()));
+    let file = segment.log.get()?;
+    let path = segment.log.path();
+    let size = u64::from(segment.size());
     let mut position = first.map_or(size, |batch| {
         u64::from(batch.position) / CHUNK_BYTES * CHUNK_BYTES
     });

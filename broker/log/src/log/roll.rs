@@ -90,11 +90,11 @@ impl Log {
             RollTimestamp::Record(since) if 0 <= since => max_timestamp.saturating_sub(since),
             _ => now.0.saturating_sub(self.active.created.0),
         };
-        let max_lag_ms = self
-            .config
-            .compaction
-            .max_lag_ms
-            .filter(|_| self.config.cleanup.compacts());
+        let max_lag_ms = if self.config.cleanup.compacts() {
+            self.config.compaction.max_lag_ms
+        } else {
+            None
+        };
         let limit_ms = self.config.segment_ms.min(max_lag_ms.unwrap_or(u64::MAX));
         let limit_ms = limit_ms.saturating_sub(self.active.jitter_ms);
         Ok(i64::try_from(limit_ms).unwrap_or(i64::MAX) < age_ms)

@@ -60,7 +60,8 @@ impl ScratchLog {
             ..env.config.clone()
         };
         // The caller has chosen the records, and has decided that they are due.
-        (config.compaction.min_dirty_ppm, config.compaction.min_lag_ms) = (0, 0);
+        config.compaction.min_dirty_ppm = 0;
+        config.compaction.min_lag_ms = 0;
         let mut scratch = Self {
             log: Log::create(&host, &dir, config, env.topic, env.now)?,
             pass: None,
@@ -84,8 +85,9 @@ impl ScratchLog {
         let end = log
             .append_as_follower(batches, LeaderEpoch(i32::MAX), now)?
             .log_end;
-        let end = segment_end.map_or(end, |it| it.max(end));
-        (log.bounds.log_end, log.recovery_point) = (end, end);
+        let end = segment_end.map_or(end, |segment_end| segment_end.max(end));
+        log.bounds.log_end = end;
+        log.recovery_point = end;
         log.publish(end, log.last_stable_offset(end));
         if segment_end.is_some() {
             log.roll_for_flush(now)?;
@@ -104,10 +106,8 @@ impl ScratchLog {
     ) -> Result<Option<CleanerStats>, CleaningError> {
         let log = &mut self.log;
         if self.pass.is_none() {
-            (
-                log.cleaner_state.first_dirty_offset,
-                log.cleaner_state.delete_horizon,
-            ) = (first_dirty, DeleteHorizon::Unknown);
+            log.cleaner_state.first_dirty_offset = first_dirty;
+            log.cleaner_state.delete_horizon = DeleteHorizon::Unknown;
             self.pass = log.start_cleaning(env.now, TombstonePolicy::Expire, env.limits)?;
         }
         let Some(pass) = &mut self.pass else {

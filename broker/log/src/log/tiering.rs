@@ -80,11 +80,12 @@ impl Log {
     /// Returns true if no remote record before the first segment is within `retention.ms`. Deleting that segment moves
     /// the log start offset past all of them, and timestamps need not be in order.
     pub(super) fn has_remote_expired(&self, retention_ms: u64, now: WallMs) -> bool {
-        let remote = self
-            .config
-            .remote
-            .filter(|_| self.bounds.log_start < self.segments[0].base);
-        remote.is_none_or(|it| !it.is_stale && is_older(it.largest_timestamp, retention_ms, now))
+        match self.config.remote {
+            Some(remote) if self.bounds.log_start < self.segments[0].base => {
+                !remote.is_stale && is_older(remote.largest_timestamp, retention_ms, now)
+            }
+            _ => true,
+        }
     }
 
     /// Returns the number of segments from index `first` that are copied and past the local retention. An active segment
@@ -100,7 +101,10 @@ impl Log {
         } else {
             copied_end
         };
-        let mut remaining: u64 = self.segments[first..].iter().map(|it| u64::from(it.size())).sum();
+        let mut remaining: u64 = self.segments[first..]
+            .iter()
+            .map(|segment| u64::from(segment.size()))
+            .sum();
         let mut index = first;
         while 0 < remaining {
             let segment = &self.segments[index];
@@ -127,9 +131,9 @@ impl Log {
 
     /// Returns true if the remote log, as this log knows it, reaches the restart point.
     pub fn can_restart_at(&self, point: &RestartPoint) -> bool {
-        self.config
-            .remote
-            .is_some_and(|it| !it.is_stale && (it.start..=it.end.max(it.start)).contains(&point.offset))
+        self.config.remote.is_some_and(|remote| {
+            !remote.is_stale && (remote.start..=remote.end.max(remote.start)).contains(&point.offset)
+        })
     }
 
     /// Removes all local records and continues the remote log at `point`. See [`Log::truncate_to`] for the required sync
@@ -171,9 +175,11 @@ impl Log {
             }
         };
         self.segments[0] = Arc::new(segment);
-        (self.producers, self.snapshot_offset) = (producers, Some(point.offset));
+        self.producers = producers;
+        self.snapshot_offset = Some(point.offset);
         self.epochs = Arc::new(epochs);
-        (self.bounds.log_end, self.recovery_point) = (point.offset, point.offset);
+        self.bounds.log_end = point.offset;
+        self.recovery_point = point.offset;
         self.publish(point.offset, self.last_stable_offset(point.offset));
         Ok(SyncAction::BeforeResponse)
     }

@@ -121,7 +121,8 @@ impl Log {
     /// # Errors
     /// `OffsetOutOfRange` above the high watermark, or an I/O error.
     pub fn increment_log_start(&mut self, to: Offset) -> Result<Offset, ReadError> {
-        let (log_start, log_end) = (self.bounds.log_start, self.bounds.high_watermark);
+        let log_start = self.bounds.log_start;
+        let log_end = self.bounds.high_watermark;
         if log_end < to {
             return Err(ReadError::OffsetOutOfRange {
                 requested: to,
@@ -162,7 +163,8 @@ impl Log {
             if offset <= end
                 && let Some(loaded) = read_snapshot(&*self.host.disk, &path)?
             {
-                (producers, from) = (loaded, offset);
+                producers = loaded;
+                from = offset;
                 self.snapshot_offset = Some(offset);
                 break;
             }

@@ -200,9 +200,10 @@ impl ReadView {
     ) -> Result<Vec<AbortedTransaction>, LogFault> {
         self.with_snapshot(|snapshot| {
             let later = &snapshot.segments[snapshot.segment_index(from)..];
-            match later.iter().all(|segment| segment.txn_index.size_bytes() == 0) {
-                true => Ok(Vec::new()),
-                false => snapshot.aborted_transactions(from, snapshot.upper_bound_offset(slice)?.min(upto)),
+            if later.iter().all(|segment| segment.txn_index.size_bytes() == 0) {
+                Ok(Vec::new())
+            } else {
+                snapshot.aborted_transactions(from, snapshot.upper_bound_offset(slice)?.min(upto))
             }
         })
     }
@@ -279,11 +280,12 @@ impl LogSnapshot {
         let segment = &self.segments[index];
         // Compaction may leave nothing between the two offsets.
         let ends_here = self.segments.get(index + 1).is_none_or(|next| upto < next.base);
-        let end = match ends_here && upto < self.bounds.log_end {
-            true => segment
+        let end = if ends_here && upto < self.bounds.log_end {
+            segment
                 .find(upto, self.segment_size(index))?
-                .map_or(self.segment_size(index), |batch| batch.position),
-            false => self.segment_size(index),
+                .map_or(self.segment_size(index), |batch| batch.position)
+        } else {
+            self.segment_size(index)
         };
         if end <= start.position {
             return Ok(None);
@@ -359,7 +361,8 @@ impl LogSnapshot {
         lowest: Offset,
         matches_time: impl Fn(i64) -> bool,
     ) -> Result<Option<TimestampedOffset>, ScanError> {
-        let (segment, size) = (&self.segments[index], self.segment_size(index));
+        let segment = &self.segments[index];
+        let size = self.segment_size(index);
         let Some(start) = segment.find(start_offset, size)? else {
             return Ok(None);
         };

@@ -32,10 +32,8 @@ impl Log {
     /// Returns the chunks completed since the last call. Call it after an append.
     pub fn next_writeback(&mut self) -> Option<Writeback> {
         let segment = self.active_segment();
-        let (from, upto) = (
-            self.active.written_back,
-            segment.size() / CHUNK_BYTES * CHUNK_BYTES,
-        );
+        let from = self.active.written_back;
+        let upto = segment.size() / CHUNK_BYTES * CHUNK_BYTES;
         if upto <= from {
             return None;
         }

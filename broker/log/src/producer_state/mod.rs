@@ -242,7 +242,7 @@ impl ProducerStateTable {
         };
         let unknown_epoch = current.0 < 0;
         if header.base_sequence != expected && !unknown_epoch {
-            let current = last.filter(|_| actual == current);
+            let current = if actual == current { last } else { None };
             return Err(AppendRefusal::OutOfOrderSequence {
                 producer: id,
                 current,

@@ -48,19 +48,22 @@ pub(crate) fn replay_from(
                 continue;
             }
             recordless.on_batch(producers, &found.header);
-            let marker = match found.header.attributes.is_control() {
-                false => None,
-                true => {
-                    let mut marker_scanner = segment.scan(before as u32, segment.size(), ReadAhead::Small)?;
-                    marker_scanner
-                        .next_batch()
-                        .map_err(fault)?
-                        .map(|(_, batch)| batch)
-                }
+            let marker = if found.header.attributes.is_control() {
+                let mut marker_scanner = segment.scan(before as u32, segment.size(), ReadAhead::Small)?;
+                marker_scanner
+                    .next_batch()
+                    .map_err(fault)?
+                    .map(|(_, batch)| batch)
+            } else {
+                None
             };
             let index = (index_from.0 <= found.header.base_offset).then_some(&**segment);
             #[cfg(feature = "mutants")]
-            let index = index.filter(|_| !crate::mutants::aborted_not_indexed_again());
+            let index = if crate::mutants::aborted_not_indexed_again() {
+                None
+            } else {
+                index
+            };
             replay(producers, &found.header, marker.as_ref(), index)?;
         }
     }
@@ -83,9 +86,10 @@ pub(crate) fn replay(
     let Some(marker) = marker.and_then(EndTxnMarker::from_batch) else {
         return Ok(());
     };
-    let result = match marker.committed {
-        true => TransactionResult::Committed,
-        false => TransactionResult::Aborted,
+    let result = if marker.committed {
+        TransactionResult::Committed
+    } else {
+        TransactionResult::Aborted
     };
     let completed = producers.replay_marker(header, result, CoordinatorEpoch(marker.coordinator_epoch));
     if let (Some(completed), Some(segment)) = (completed, index)

@@ -28,7 +28,8 @@ pub(super) fn reload_recent_batches(
         return Ok(());
     }
     let before = segments.partition_point(|segment| segment.base < offset);
-    let (mut parts, mut remaining) = (Vec::new(), MAX_SCAN_BYTES);
+    let mut parts = Vec::new();
+    let mut remaining = MAX_SCAN_BYTES;
     for segment in segments[..before].iter().rev() {
         let end = match segment.find(offset, segment.size()) {
             Ok(location) => location.map_or(segment.size(), |location| location.position),

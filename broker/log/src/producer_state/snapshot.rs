@@ -98,7 +98,9 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<ProducerStateTable> {
 fn decode_producer(entry: &[u8]) -> Option<(ProducerId, ProducerStateEntry)> {
     let i64_at = |at: usize| entry[at..].first_chunk().map(|bytes| i64::from_be_bytes(*bytes));
     let i32_at = |at: usize| entry[at..].first_chunk().map(|bytes| i32::from_be_bytes(*bytes));
-    let (last_sequence, last, delta) = (i32_at(10)?, i64_at(14)?, i32_at(22)?);
+    let last_sequence = i32_at(10)?;
+    let last = i64_at(14)?;
+    let delta = i32_at(22)?;
     let timestamp = i64_at(26)?;
     let mut batches = VecDeque::new();
     if 0 <= last {

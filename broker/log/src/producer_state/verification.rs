@@ -95,7 +95,8 @@ impl VerificationGuards {
         leader_epoch: LeaderEpoch,
         now: WallMs,
     ) -> VerificationStatus {
-        let (producer, epoch) = (txn_producer.producer, txn_producer.epoch);
+        let producer = txn_producer.producer;
+        let epoch = txn_producer.epoch;
         if producers.has_open_txn(producer, epoch) || producers.check_epoch(producer, epoch).is_err() {
             return VerificationStatus::NotRequired(VerificationGuard::new(leader_epoch, 0));
         }
@@ -111,7 +112,8 @@ impl VerificationGuards {
             *entry = new;
         }
         entry.lowest_sequence = entry.lowest_sequence.min(txn_producer.sequence);
-        (entry.epoch_policy, entry.updated_at) = (txn_producer.epoch_policy, now);
+        entry.epoch_policy = txn_producer.epoch_policy;
+        entry.updated_at = now;
         VerificationStatus::Required(entry.guard)
     }
 
@@ -123,10 +125,8 @@ impl VerificationGuards {
         guard: VerificationGuard,
         leader_epoch: LeaderEpoch,
     ) -> Result<(), AppendRefusal> {
-        let (producer, epoch) = (
-            ProducerId(header.producer_id),
-            ProducerEpoch(header.producer_epoch),
-        );
+        let producer = ProducerId(header.producer_id);
+        let epoch = ProducerEpoch(header.producer_epoch);
         producers.check_epoch(producer, epoch)?;
         if producers.has_open_txn(producer, epoch) {
             return Ok(());
@@ -157,10 +157,8 @@ impl VerificationGuards {
     /// Removes guards after an append. Appended records no longer need theirs. A marker removes the guards of the
     /// transaction that it ends, but not those already issued for the next one.
     pub(crate) fn on_append(&mut self, header: &BatchHeader, txn_part: TxnAppend) {
-        let (producer, epoch) = (
-            ProducerId(header.producer_id),
-            ProducerEpoch(header.producer_epoch),
-        );
+        let producer = ProducerId(header.producer_id);
+        let epoch = ProducerEpoch(header.producer_epoch);
         let last = match txn_part {
             TxnAppend::Marker(EpochPolicy::Bumped) => ProducerEpoch(epoch.0.saturating_sub(1)),
             TxnAppend::Marker(EpochPolicy::Kept) | TxnAppend::Records(_) => epoch,
@@ -191,10 +189,8 @@ impl ProducerStateTable {
         marker: EndTxnMarker,
         epoch_policy: EpochPolicy,
     ) -> Result<(), AppendRefusal> {
-        let (id, epoch) = (
-            ProducerId(marker.producer_id),
-            ProducerEpoch(marker.producer_epoch),
-        );
+        let id = ProducerId(marker.producer_id);
+        let epoch = ProducerEpoch(marker.producer_epoch);
         self.check_epoch(id, epoch)?;
         // A marker with the current epoch is a late one from the previous transaction, and would end the open one.
         if epoch_policy == EpochPolicy::Bumped && self.has_open_txn(id, epoch) && epoch.0 != i16::MAX {

@@ -108,7 +108,9 @@ impl LogLoader<'_> {
         } = start;
         let mut scanner = segment.scan(position, end, ReadAhead::Large)?;
         segment.set_size(position);
-        let (mut bytes_since_index, mut newest_epoch, mut has_aborts) = (0, -1, false);
+        let mut bytes_since_index = 0;
+        let mut newest_epoch = -1;
+        let mut has_aborts = false;
         let corruption = loop {
             let (pos, batch) = match scanner.next_batch() {
                 Ok(Some(found)) => found,
@@ -122,7 +124,8 @@ impl LogLoader<'_> {
             let header = &batch.header;
             // Leader epochs never decrease. This is a remnant of data that was truncated before a power loss.
             if 0 <= header.partition_leader_epoch && header.partition_leader_epoch < newest_epoch {
-                let (actual, current) = (header.partition_leader_epoch, newest_epoch);
+                let actual = header.partition_leader_epoch;
+                let current = newest_epoch;
                 break Some((
                     pos,
                     format!("a batch of leader epoch {actual} follows a batch of leader epoch {current}"),
@@ -161,12 +164,11 @@ impl LogLoader<'_> {
     ) -> Result<ScanStart, LogFault> {
         let is_active = role == SegmentRole::Active && trusted.is_some();
         let [_, offsets, times, aborted] = Segment::paths(self.dir, base);
-        let indexes = [offsets, times]
-            .into_iter()
-            .filter(|_| !is_active || 0 < sizes.index);
-        for path in indexes.chain([aborted]) {
-            remove_if_exists(&*self.host.disk, &path)?;
+        if !is_active || 0 < sizes.index {
+            remove_if_exists(&*self.host.disk, &offsets)?;
+            remove_if_exists(&*self.host.disk, &times)?;
         }
+        remove_if_exists(&*self.host.disk, &aborted)?;
         let segment = Segment::without_indexes(&self.host.disk, self.dir, base, sizes.log);
         Ok(ScanStart {
             segment: Arc::new(segment),
@@ -252,7 +254,8 @@ fn keep_in_memory_if_full(written: Result<(), LogFault>) -> Result<(), LogFault>
 
 /// Returns why a complete batch cannot be the next one in the segment, if it cannot.
 fn invalid_batch_reason(batch: &Batch, base: Offset, expected: Offset) -> Option<String> {
-    let (first, last) = (batch.header.base_offset, batch.header.last_offset());
+    let first = batch.header.base_offset;
+    let last = batch.header.last_offset();
     if let Err(e) = batch.check() {
         return Some(e.to_string());
     }

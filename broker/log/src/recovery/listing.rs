@@ -29,9 +29,10 @@ impl DirListing {
         host: &LogHost,
         dir: &Path,
     ) -> Result<TxnIndexChecksums, LogFault> {
-        match self.has_txn_checkpoint {
-            true => txn_index_checkpoint::read(host, dir),
-            false => Ok(TxnIndexChecksums::new()),
+        if self.has_txn_checkpoint {
+            txn_index_checkpoint::read(host, dir)
+        } else {
+            Ok(TxnIndexChecksums::new())
         }
     }
 }
@@ -90,11 +91,13 @@ pub(super) fn list_and_clean_up(host: &LogHost, dir: &Path) -> Result<DirListing
             position: u64::from(u32::MAX),
             reason: "the segment is 4 GiB or larger".to_owned(),
         })?;
-        let (index, time_index) = (size(".index"), size(".timeindex"));
+        let index = size(".index");
+        let time_index = size(".timeindex");
         let is_aligned = |size: Option<u64>, entry| size.is_some_and(|size| size % entry == 0);
-        let indexes = match is_aligned(index, 8) && is_aligned(time_index, 12) {
-            true => IndexPresence::Present,
-            false => IndexPresence::Missing,
+        let indexes = if is_aligned(index, 8) && is_aligned(time_index, 12) {
+            IndexPresence::Present
+        } else {
+            IndexPresence::Missing
         };
         let sizes = FileSizes {
             log,

@@ -67,18 +67,16 @@ impl Log {
         let (producers, snapshot_offset) =
             recovery.rebuild_producer_state(&listing.snapshots, log_start, checked_from, now)?;
 
-        let (segments, log_end) = (recovery.segments, recovery.log_end);
-        let (epochs, report) = (recovery.epochs, recovery.report);
+        let segments = recovery.segments;
+        let log_end = recovery.log_end;
+        let epochs = recovery.epochs;
+        let report = recovery.report;
         let high_watermark = options
             .high_watermark
             .clamp(log_start.max(segments[0].base), log_end);
         let recovery_point = options.recover_from.unwrap_or(log_end).min(log_end);
         let active = ActiveSegment::new(host, &config, active_roll_timestamp(&segments), now);
-        // A log that was closed cleanly and is not changed needs no sync.
-        let dir_state = match options.recover_from.is_none() && report == OpenReport::default() {
-            true => DirState::Unchanged,
-            false => DirState::Changed,
-        };
+        let dir_state = dir_state_after_open(options, &report);
         let bounds = LogBounds {
             log_start,
             last_stable: log_start,
@@ -112,6 +110,15 @@ impl Log {
 fn read_topic_id(host: &LogHost, dir: &Path) -> Result<Option<ids::TopicId>, LogFault> {
     let text = read_text(host, &dir.join(PARTITION_METADATA))?;
     Ok(text.and_then(|text| checkpoint::parse_partition_metadata(&text)))
+}
+
+/// A log that was closed cleanly and is not changed needs no sync.
+fn dir_state_after_open(options: OpenOptions, report: &OpenReport) -> DirState {
+    if options.recover_from.is_none() && *report == OpenReport::default() {
+        DirState::Unchanged
+    } else {
+        DirState::Changed
+    }
 }
 
 fn active_roll_timestamp(segments: &[Arc<Segment>]) -> RollTimestamp {

@@ -107,12 +107,14 @@ impl LogLoader<'_> {
             }
         }
         // The checked range is replayed too, to rebuild its transaction indexes.
-        let (mut producers, mut from) = (ProducerStateTable::default(), self.segments[0].base);
+        let mut producers = ProducerStateTable::default();
+        let mut from = self.segments[0].base;
         let mut snapshot_offset = None;
         for offset in usable.iter().rev() {
             let path = self.dir.join(file_name(*offset, ".snapshot"));
             if let Some(loaded) = read_snapshot(disk, &path)? {
-                (producers, from) = (loaded, *offset);
+                producers = loaded;
+                from = *offset;
                 snapshot_offset = Some(*offset);
                 break;
             }

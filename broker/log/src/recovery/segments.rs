@@ -128,7 +128,11 @@ impl LogLoader<'_> {
                 break;
             }
             checked_from = checked_from.or(Some(base));
-            let trusted = options.recover_from.filter(|_| indexes == IndexPresence::Present);
+            let trusted = if indexes == IndexPresence::Present {
+                options.recover_from
+            } else {
+                None
+            };
             if let Some((removed, reason)) = self.recover_segment(base, sizes, trusted, candidate.role())? {
                 self.truncate_segments(&bases[index + 1..], listing, removed, reason)?;
                 break;

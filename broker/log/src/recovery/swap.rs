@@ -37,10 +37,12 @@ pub(super) fn complete_swap(
     let first_cleaned = names(CLEANED).map(|(base, _)| base).min();
     let mut new: Vec<(Offset, &str)> = Vec::new();
     for (base, name) in names(SWAP) {
-        match first_cleaned.is_some_and(|first_cleaned| first_cleaned <= base) {
+        if first_cleaned.is_some_and(|first_cleaned| first_cleaned <= base) {
             // Remove these before the `.cleaned` files, or they would look like a completed rename.
-            true => remove_if_exists(disk, &dir.join(format!("{name}{SWAP}")))?,
-            false => new.push((base, name)),
+
+            remove_if_exists(disk, &dir.join(format!("{name}{SWAP}")))?
+        } else {
+            new.push((base, name))
         }
     }
     let logs = || new.iter().filter(|(_, name)| name.ends_with(".log"));
@@ -76,7 +78,11 @@ pub(super) fn complete_swap(
 fn parse_base_offset(name: &str) -> Option<Offset> {
     let (digits, _) = name.split_once('.')?;
     let is_offset = digits.len() == 20 && digits.bytes().all(|b| b.is_ascii_digit());
-    is_offset.then(|| digits.parse().ok().map(Offset)).flatten()
+    if is_offset {
+        digits.parse().ok().map(Offset)
+    } else {
+        None
+    }
 }
 
 /// Returns the end offset of a file's batches, or `None` if the file cannot be scanned to its end.
@@ -115,10 +121,8 @@ fn rename_to_stray(host: &LogHost, dir: &Path, new: &[(Offset, &str)]) -> Result
     // Rename the indexes first. On their own they would be mistaken for those of the old segment.
     let (logs, indexes): (Vec<_>, Vec<_>) = new.iter().partition(|(_, name)| name.ends_with(".log"));
     for (_, name) in indexes.into_iter().chain(logs) {
-        let (path, stray) = (
-            dir.join(format!("{name}{SWAP}")),
-            dir.join(format!("{name}{SWAP}.stray")),
-        );
+        let path = dir.join(format!("{name}{SWAP}"));
+        let stray = dir.join(format!("{name}{SWAP}.stray"));
         host.disk
             .rename(&path, &stray)
             .map_err(LogFault::io("rename", &path))?;

@@ -174,7 +174,8 @@ impl<E: IndexEntry> SparseIndex<E> {
         if let IndexState::Loaded { entries, .. } = &self.state {
             return Ok(entries.partition_point(predicate));
         }
-        let (mut low, mut high) = (0, self.count());
+        let mut low = 0;
+        let mut high = self.count();
         while low < high {
             let middle = low + (high - low) / 2;
             if predicate(&self.get(middle)?) {
@@ -218,7 +219,11 @@ impl<E: IndexEntry> SparseIndex<E> {
     /// Returns the first entry that satisfies `predicate`. All later entries must satisfy it too.
     pub(crate) fn first_where(&self, predicate: impl Fn(&E) -> bool) -> Result<Option<E>, LogFault> {
         let index = self.partition_point(|entry| !predicate(entry))?;
-        (index < self.count()).then(|| self.get(index)).transpose()
+        if index < self.count() {
+            self.get(index).map(Some)
+        } else {
+            Ok(None)
+        }
     }
 
     pub(crate) fn push(&mut self, entry: E) -> Result<(), LogFault> {
@@ -327,9 +332,10 @@ impl<E: IndexEntry> SparseIndex<E> {
 
     /// Returns the handle if the file was written since it was last handed to a sync job.
     pub(crate) fn unsynced(&self) -> Result<Option<Arc<dyn File>>, LogFault> {
-        match self.unsynced {
-            true => self.file.get_or_create().map(Some),
-            false => Ok(None),
+        if self.unsynced {
+            self.file.get_or_create().map(Some)
+        } else {
+            Ok(None)
         }
     }
 

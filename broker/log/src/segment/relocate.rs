@@ -29,7 +29,8 @@ impl Segment {
     /// Returns this flushed segment under its final names. It is readable before the rename because its files are
     /// already open.
     pub(crate) fn with_final_names(&self, disk: &Arc<dyn Disk>, dir: &Path) -> Result<Segment, LogFault> {
-        let (sizes, indexes) = (self.file_sizes(), self.indexes());
+        let sizes = self.file_sizes();
+        let indexes = self.indexes();
         let [log, index, time_index, txn_index] = Segment::paths(dir, self.base);
         let files = [
             self.log.renamed(log)?,

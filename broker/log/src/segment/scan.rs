@@ -157,7 +157,8 @@ impl BatchScanner {
     }
 
     fn peek(&mut self) -> Result<Option<LocatedHeader>, ScanError> {
-        let (position, remaining) = (self.position, self.end.saturating_sub(self.position));
+        let position = self.position;
+        let remaining = self.end.saturating_sub(self.position);
         if remaining == 0 {
             return Ok(None);
         }

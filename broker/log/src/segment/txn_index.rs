@@ -126,16 +126,18 @@ impl TxnIndex {
             return Ok(false);
         }
         let count = self.count();
-        let (mut low, mut high) = (0, count);
+        let mut low = 0;
+        let mut high = count;
         while ENTRIES_PER_READ < high - low {
             let middle = low.midpoint(high);
-            match self
+            if self
                 .entries_at(middle..middle + 1)?
                 .iter()
                 .all(|entry| entry.last_offset < from)
             {
-                true => low = middle,
-                false => high = middle,
+                low = middle
+            } else {
+                high = middle
             }
         }
         while low < count {
@@ -204,7 +206,8 @@ impl TxnIndex {
             .iter()
             .take_while(|entry| entry.last_offset < end)
             .count();
-        let (size_bytes, state) = ((kept * ENTRY_BYTES) as u64, self.state());
+        let size_bytes = (kept * ENTRY_BYTES) as u64;
+        let state = self.state();
         let written_bytes = state.written_bytes.min(size_bytes);
         let prefix = TxnIndex::on_disk(self.file.duplicate(), written_bytes);
         prefix.state().unwritten = state.unwritten[..(size_bytes - written_bytes) as usize].to_vec();
@@ -234,7 +237,8 @@ impl TxnIndex {
     pub(crate) fn rewrite(&self) -> Result<(), LogFault> {
         let bytes = self.bytes_at(0..self.size_bytes())?;
         let mut state = self.state();
-        (state.written_bytes, state.unwritten) = (0, bytes);
+        state.written_bytes = 0;
+        state.unwritten = bytes;
         drop(state);
         self.truncate_file()?;
         self.flush()

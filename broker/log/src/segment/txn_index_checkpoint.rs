@@ -36,7 +36,8 @@ pub(crate) fn read(host: &LogHost, dir: &Path) -> Result<TxnIndexChecksums, LogF
 fn parse(line: &str) -> Option<(Offset, IndexChecksum)> {
     let mut fields = line.split(' ');
     let base = Offset(fields.next()?.parse().ok()?);
-    let (size_bytes, crc) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+    let size_bytes = fields.next()?.parse().ok()?;
+    let crc = fields.next()?.parse().ok()?;
     Some((base, IndexChecksum { size_bytes, crc }))
 }
 

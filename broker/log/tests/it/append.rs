@@ -133,10 +133,10 @@ fn is_duplicate_detects_a_retry_before_the_append() {
 fn sequence_gap_is_rejected_without_writing() {
     let (_disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &idempotent_batch(9, 0, 0, 3));
-    let refused = refusal(log.append_as_leader(None, &idempotent_batch(9, 0, 4, 1), leader_params(0)));
+    let rejected = refusal(log.append_as_leader(None, &idempotent_batch(9, 0, 4, 1), leader_params(0)));
 
     assert!(matches!(
-        refused,
+        rejected,
         AppendRefusal::OutOfOrderSequence {
             current: Some(2),
             actual: 4,
@@ -233,11 +233,11 @@ fn follower_rejects_corrupt_and_overlapping_batches_and_skips_newer_epochs() {
 
     let mut damaged = fetched.to_vec();
     damaged[80] ^= 1;
-    let refused = follower
+    let rejected = follower
         .append_as_follower(&Bytes::from(damaged), LeaderEpoch(5), NOW)
         .unwrap_err();
     assert!(matches!(
-        refused,
+        rejected,
         AppendError::Rejected(AppendRefusal::Corrupt { .. })
     ));
     assert_eq!(follower.log_end(), Offset(0));
@@ -302,7 +302,7 @@ fn full_disk_at_any_point_loses_no_appended_records() {
         index_interval_bytes: 100,
         ..LogConfig::default()
     };
-    let mut refused = 0;
+    let mut rejected = 0;
     for capacity in (200..4_000).step_by(37) {
         let (disk, mut log) = new_log(config.clone());
         disk.set_capacity(Some(capacity));
@@ -314,7 +314,7 @@ fn full_disk_at_any_point_loses_no_appended_records() {
                 leader_params(n / 10),
             ) {
                 Ok(appended) => assert_eq!(appended.first_offset, end),
-                Err(AppendError::Fault(LogFault::DiskFull { .. })) => refused += 1,
+                Err(AppendError::Fault(LogFault::DiskFull { .. })) => rejected += 1,
                 Err(other) => panic!("{other}"),
             }
         }
@@ -339,7 +339,7 @@ fn full_disk_at_any_point_loses_no_appended_records() {
             "{capacity}"
         );
     }
-    assert!(500 < refused, "{refused} appends met a full disk");
+    assert!(500 < rejected, "{rejected} appends met a full disk");
 }
 
 /// One fetch can span several segments. If the disk fills between two batches, the log and the producer state both end
@@ -358,7 +358,7 @@ fn follower_keeps_the_batches_appended_before_the_disk_filled() {
     }
     publish_all(&mut leader);
     let fetched = read_all(&leader.view(), Offset::ZERO);
-    let (mut in_part, mut refused) = (0, 0);
+    let (mut in_part, mut rejected) = (0, 0);
     for capacity in (200..4_000).step_by(7) {
         let (disk, mut log) = new_log(config.clone());
         disk.set_capacity(Some(capacity));
@@ -367,7 +367,7 @@ fn follower_keeps_the_batches_appended_before_the_disk_filled() {
         match appended {
             Ok(appended) => assert_eq!(appended.log_end, end, "{capacity}"),
             Err(AppendError::Fault(LogFault::DiskFull { .. })) => {
-                refused += 1;
+                rejected += 1;
                 assert_eq!(
                     end,
                     Offset::ZERO,
@@ -397,8 +397,8 @@ fn follower_keeps_the_batches_appended_before_the_disk_filled() {
         );
     }
     assert!(
-        50 < refused && 200 < in_part,
-        "{refused} refused, {in_part} in part"
+        50 < rejected && 200 < in_part,
+        "{rejected} rejected, {in_part} in part"
     );
 }
 
@@ -523,7 +523,7 @@ fn records_become_durable_when_index_entries_do_not_fit_on_disk() {
             .is_ok()
         {}
         let end = log.log_end();
-        let job = log.sync_job().expect("a full disk is no reason to give up");
+        let job = log.sync_job().expect("a full disk is no reason to stop syncing");
         if let Some(job) = job {
             log.finish_sync(job.run().unwrap());
         }

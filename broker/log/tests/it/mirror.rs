@@ -59,10 +59,13 @@ fn offsets_and_records_stay_while_epochs_and_producer_ids_become_ours() {
         .aborted_transactions(Offset::ZERO, Offset(far + 2))
         .unwrap();
     assert_eq!(
-        Vec::from_iter(aborted.iter().map(|it| it.producer)),
+        Vec::from_iter(aborted.iter().map(|transaction| transaction.producer)),
         [ProducerId(1).mirrored()]
     );
-    let open: Vec<_> = log.mirrored_abort_markers().map(|it| it.producer_id).collect();
+    let open: Vec<_> = log
+        .mirrored_abort_markers()
+        .map(|marker| marker.producer_id)
+        .collect();
     assert_eq!(open, [ProducerId(2).mirrored().0]);
 }
 

@@ -638,10 +638,10 @@ fn log_opens_and_reads_on_a_full_disk_and_appends_when_space_is_freed() {
             .append_as_leader(None, &nth_batch(59), leader_params(2))
             .unwrap();
         assert_eq!(repeated.outcome, AppendOutcome::Duplicate, "room {capacity}");
-        let refused = log.append_as_leader(None, &sized_batch(1, 900), leader_params(2));
+        let rejected = log.append_as_leader(None, &sized_batch(1, 900), leader_params(2));
         assert!(
-            matches!(refused, Err(AppendError::Fault(LogFault::DiskFull { .. }))),
-            "{refused:?}"
+            matches!(rejected, Err(AppendError::Fault(LogFault::DiskFull { .. }))),
+            "{rejected:?}"
         );
         // The release may fail on the full disk. Then the process is killed, and synced data is trusted.
         let _ = log.release_idle();

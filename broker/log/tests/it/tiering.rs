@@ -173,7 +173,7 @@ fn a_power_loss_at_any_step_of_a_restart_leaves_producer_state_that_matches_the_
         let next_sequence = log
             .active_producers()
             .next()
-            .map_or(0, |it| it.last_sequence.unwrap() + 1);
+            .map_or(0, |producer| producer.last_sequence.unwrap() + 1);
         assert_eq!(
             (log.log_start().0, log.log_end().0),
             (0, next_sequence.into()),

@@ -19,7 +19,7 @@ impl MirrorPartition {
             return;
         }
         // A deposed leader may lack records that were committed later.
-        let is_newest_leader = self.leader.map(|it| it.epoch) == self.newest_epoch;
+        let is_newest_leader = self.leader.map(|leader| leader.epoch) == self.newest_epoch;
         match (fetched, &self.phase) {
             (Fetched::Batches(batches, offsets), &Phase::Comparing { last, .. }) => {
                 self.progress.on_source_offsets(offsets);
@@ -34,13 +34,17 @@ impl MirrorPartition {
             }
             _ => self.locate_again(now.0),
         }
+        self.assert_invariants();
     }
 
     /// Records that a response in a fetch session has left the partition out, because nothing has changed.
     pub fn on_unchanged(&mut self, step_id: StepId, now: (Moment, i64)) {
-        if let (true, &Phase::Fetching(position)) = (step_id == self.step_id, &self.phase) {
+        if step_id == self.step_id
+            && let Phase::Fetching(position) = self.phase
+        {
             self.copy(position, Bytes::new(), now);
         }
+        self.assert_invariants();
     }
 
     fn locate_again(&mut self, now: Moment) {

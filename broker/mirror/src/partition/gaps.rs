@@ -10,7 +10,7 @@ use ids::{Moment, Offset};
 use partition_log::LogBounds;
 use wire::batch::BatchHeader;
 
-/// The time for which the source's `delete.retention.ms` is not asked for again.
+/// The time for which the source's `delete.retention.ms` is not requested again.
 const RETENTION_MAX_AGE: Duration = Duration::from_secs(5);
 
 /// The first offset that a response may lack, and the time of that response in ms since 1970.
@@ -27,7 +27,7 @@ pub(super) enum Risk {
     Tombstone,
     /// The marker of the transaction that is open at this offset.
     Marker(Offset),
-    /// The answer depends on the source's `delete.retention.ms`.
+    /// The risk depends on the source's `delete.retention.ms`.
     NeedsRetention,
     /// The open transactions are known only once the local log is committed.
     NeedsCommit,

@@ -115,11 +115,13 @@ impl MirrorPartition {
     /// Completes [`Step::MarkStale`].
     pub fn on_stale_recorded(&mut self) {
         self.is_stale_recorded = true;
+        self.assert_invariants();
     }
 
     /// Applies the result of [`Step::DescribeTombstoneRetention`].
     pub fn on_tombstone_retention(&mut self, retention: Duration, now: Moment) {
         self.gaps.on_retention(retention, now);
+        self.assert_invariants();
     }
 
     /// Returns true if the partition waits for [`Self::on_metadata`].
@@ -145,7 +147,11 @@ impl MirrorPartition {
         self.check_open_transaction(local);
         self.gaps.on_step(local.last_stable);
         let gap_step = self.check_gap(local, now);
-        let leader = self.leader.filter(|_| !self.progress.is_backing_off(now));
+        let leader = if self.progress.is_backing_off(now) {
+            None
+        } else {
+            self.leader
+        };
         let step = match (&self.phase, leader) {
             (Phase::Stopped(cause), _) => Step::Stop(*cause),
             (_, None) => Step::Wait,
@@ -160,9 +166,11 @@ impl MirrorPartition {
             (Phase::Fetching(at), Some(leader)) => Step::Fetch {
                 leader,
                 offset: at.fetch_offset,
-                last_fetched_epoch: at
-                    .last_epoch
-                    .filter(|_| !mutants::is_selected(Mutant::MirrorSendsNoEpoch)),
+                last_fetched_epoch: if mutants::is_selected(Mutant::MirrorSendsNoEpoch) {
+                    None
+                } else {
+                    at.last_epoch
+                },
             },
             (Phase::CheckingGap(..), _) => gap_step,
             (Phase::Writing(write), _) => Step::Write(Write {
@@ -171,30 +179,35 @@ impl MirrorPartition {
                 awaits_followers: UNCOMMITTED_BYTES_MAX < self.uncommitted.iter().map(|(_, size)| size).sum(),
             }),
         };
+        self.assert_invariants();
         (self.step_id, step)
     }
 
     /// Applies the source's metadata. `None` means that it does not list the partition.
     pub fn on_metadata(&mut self, found: Option<SourcePartition>, now: Moment) {
-        let ids = self.source_id.zip(found.and_then(|it| it.topic_id));
+        let ids = self.source_id.zip(found.and_then(|found| found.topic_id));
         if ids.is_some_and(|(expected, actual)| expected != actual)
             && !mutants::is_selected(Mutant::MirrorIgnoresTopicId)
         {
             self.fail(Problem::Missing, now);
             return self.suspect(StopCause::Recreated);
         }
-        self.suspected.take_if(|it| *it == StopCause::Recreated);
-        match (found.map(|it| it.leader), self.leader) {
+        if self.suspected == Some(StopCause::Recreated) {
+            self.suspected = None;
+        }
+        match (found.map(|found| found.leader), self.leader) {
             // The broker that responded may be behind. If the known leader is gone, its next request fails.
             (Some(Some(new)), Some(known)) if new.epoch <= known.epoch => {}
             (Some(Some(new)), _) => {
-                (self.leader, self.newest_epoch) = (Some(new), self.newest_epoch.max(Some(new.epoch)));
+                self.leader = Some(new);
+                self.newest_epoch = self.newest_epoch.max(Some(new.epoch));
                 self.step_id.0 += 1;
             }
             (_, Some(_)) => {}
             (Some(None), None) => self.fail(Problem::NoLeader, now),
             (None, None) => self.fail(Problem::Missing, now),
         }
+        self.assert_invariants();
     }
 
     /// Records that the source's metadata cannot be fetched.
@@ -202,6 +215,7 @@ impl MirrorPartition {
         if self.needs_metadata(now) {
             self.fail(Problem::Source(reason.to_owned()), now);
         }
+        self.assert_invariants();
     }
 
     /// Applies the result of [`Step::ListOffsets`].
@@ -216,15 +230,16 @@ impl MirrorPartition {
             return;
         }
         // Retention may have run between the two requests.
-        let (start, end) = (source.start, source.end.max(source.start));
+        let start = source.start;
+        let end = source.end.max(source.start);
         self.progress.source = Some(SourceOffsets {
             log_start: start,
             last_stable: start,
             high_watermark: end,
         });
-        let last = local.last_batch.filter(|it| !overlap::is_placeholder(it));
+        let last = local.last_batch.filter(|header| !overlap::is_placeholder(header));
         self.progress
-            .on_synced_until(last.map_or(-1, |it| it.max_timestamp), now.1);
+            .on_synced_until(last.map_or(-1, |header| header.max_timestamp), now.1);
         let comparable = if start < local.offset { last } else { None };
         self.gaps.on_located(comparable.as_ref(), now);
         if end < local.offset {
@@ -259,6 +274,7 @@ impl MirrorPartition {
             }),
             _ => Phase::Fetching(position),
         });
+        self.assert_invariants();
     }
 
     /// Records the source's latest offset, which was listed for a promotion.
@@ -266,6 +282,7 @@ impl MirrorPartition {
         if let Some(source) = &mut self.progress.source {
             source.high_watermark = source.high_watermark.max(latest);
         }
+        self.assert_invariants();
     }
 
     /// Applies the result of [`Step::Write`]: the new log end offset, or the reason why nothing was written.
@@ -286,6 +303,7 @@ impl MirrorPartition {
                 self.fail(Problem::Local(reason), now);
             }
         }
+        self.assert_invariants();
     }
 
     /// Records that a step has failed.
@@ -293,6 +311,7 @@ impl MirrorPartition {
         if step_id == self.step_id {
             self.fail(problem, now);
         }
+        self.assert_invariants();
     }
 
     /// Ends the check of a gap, or returns the step that it waits for. A missed marker stops the partition, because the
@@ -348,5 +367,12 @@ impl MirrorPartition {
             self.phase = phase;
             self.step_id.0 += 1;
         }
+    }
+
+    fn assert_invariants(&self) {
+        assert!(
+            self.leader.map(|leader| leader.epoch) <= self.newest_epoch,
+            "the source's leader epoch is at most the newest one seen"
+        );
     }
 }

@@ -41,7 +41,7 @@ pub fn target_from_wire(value: &TargetValue) -> Tasks {
     let tasks = lists.flat_map(|(list, role)| {
         let tasks = list
             .iter()
-            .flat_map(|it| task_ids(&it.subtopology_id, &it.partitions));
+            .flat_map(|entry| task_ids(&entry.subtopology_id, &entry.partitions));
         tasks.map(move |task| (task, role))
     });
     tasks.collect()
@@ -92,10 +92,10 @@ pub fn current_from_wire(value: &CurrentValue) -> Result<StreamsAssignment, Reco
 
 fn owned_to_wire(owned: &OwnedTasks) -> [Vec<current::TaskIds>; 3] {
     ROLES.map(|role| {
-        let in_role = || owned.iter().filter(|(_, it)| it.role == role);
+        let in_role = || owned.iter().filter(|(_, owned)| owned.role == role);
         let mut epochs = in_role()
-            .filter(|_| role == TaskRole::Active)
-            .map(|(_, it)| it.assigned_at.0);
+            .filter(|(_, owned)| owned.role == TaskRole::Active)
+            .map(|(_, owned)| owned.assigned_at.0);
         let grouped = group_by_subtopology(in_role().map(|(task, _)| task)).into_iter();
         let lists = grouped.map(|(subtopology_id, partitions)| current::TaskIds {
             subtopology_id,
@@ -109,9 +109,9 @@ fn owned_to_wire(owned: &OwnedTasks) -> [Vec<current::TaskIds>; 3] {
 fn owned_from_wire(lists: [&Vec<current::TaskIds>; 3]) -> OwnedTasks {
     let mut owned = OwnedTasks::new();
     for (list, role) in lists.into_iter().zip(ROLES) {
-        for it in list {
-            let mut epochs = it.assignment_epochs.iter().flatten().copied();
-            for task in task_ids(&it.subtopology_id, &it.partitions) {
+        for entry in list {
+            let mut epochs = entry.assignment_epochs.iter().flatten().copied();
+            for task in task_ids(&entry.subtopology_id, &entry.partitions) {
                 let assigned_at = Generation(epochs.next().unwrap_or(0));
                 owned.insert(task, OwnedTask { role, assigned_at });
             }

@@ -6,19 +6,23 @@ use wire::internal_topics::{StreamsGroupTopologyValue as TopologyValue, streams_
 /// Converts a topology to its record.
 pub fn topology_to_wire(topology: &Topology) -> TopologyValue {
     let names = |names: &[TopicName]| names.iter().map(ToString::to_string).collect();
-    let group = |it: &CopartitionGroup| stored::CopartitionGroup {
-        source_topics: it.source_topics.clone(),
+    let group = |group: &CopartitionGroup| stored::CopartitionGroup {
+        source_topics: group.source_topics.clone(),
         source_topic_regex: Vec::new(),
-        repartition_source_topics: it.repartition_source_topics.clone(),
+        repartition_source_topics: group.repartition_source_topics.clone(),
     };
-    let subtopology = |it: &Subtopology| stored::Subtopology {
-        subtopology_id: it.id.to_string(),
-        source_topics: names(&it.source_topics),
+    let subtopology = |subtopology: &Subtopology| stored::Subtopology {
+        subtopology_id: subtopology.id.to_string(),
+        source_topics: names(&subtopology.source_topics),
         source_topic_regex: Vec::new(),
-        state_changelog_topics: it.changelog_topics.iter().map(topic_to_wire).collect(),
-        repartition_sink_topics: names(&it.repartition_sink_topics),
-        repartition_source_topics: it.repartition_source_topics.iter().map(topic_to_wire).collect(),
-        copartition_groups: it.copartition_groups.iter().map(group).collect(),
+        state_changelog_topics: subtopology.changelog_topics.iter().map(topic_to_wire).collect(),
+        repartition_sink_topics: names(&subtopology.repartition_sink_topics),
+        repartition_source_topics: subtopology
+            .repartition_source_topics
+            .iter()
+            .map(topic_to_wire)
+            .collect(),
+        copartition_groups: subtopology.copartition_groups.iter().map(group).collect(),
     };
     TopologyValue {
         epoch: topology.epoch,
@@ -28,25 +32,29 @@ pub fn topology_to_wire(topology: &Topology) -> TopologyValue {
 
 /// Converts a record to a topology.
 pub fn topology_from_wire(value: TopologyValue) -> Topology {
-    let group = |it: stored::CopartitionGroup| CopartitionGroup {
-        source_topics: it.source_topics,
-        repartition_source_topics: it.repartition_source_topics,
+    let group = |group: stored::CopartitionGroup| CopartitionGroup {
+        source_topics: group.source_topics,
+        repartition_source_topics: group.repartition_source_topics,
     };
-    let subtopology = |it: stored::Subtopology| Subtopology {
-        id: it.subtopology_id.into(),
-        source_topics: it.source_topics.into_iter().map(Into::into).collect(),
-        repartition_source_topics: it
+    let subtopology = |subtopology: stored::Subtopology| Subtopology {
+        id: subtopology.subtopology_id.into(),
+        source_topics: subtopology.source_topics.into_iter().map(Into::into).collect(),
+        repartition_source_topics: subtopology
             .repartition_source_topics
             .into_iter()
             .map(topic_from_wire)
             .collect(),
-        repartition_sink_topics: it.repartition_sink_topics.into_iter().map(Into::into).collect(),
-        changelog_topics: it
+        repartition_sink_topics: subtopology
+            .repartition_sink_topics
+            .into_iter()
+            .map(Into::into)
+            .collect(),
+        changelog_topics: subtopology
             .state_changelog_topics
             .into_iter()
             .map(topic_from_wire)
             .collect(),
-        copartition_groups: it.copartition_groups.into_iter().map(group).collect(),
+        copartition_groups: subtopology.copartition_groups.into_iter().map(group).collect(),
     };
     let mut subtopologies: Vec<_> = value.subtopologies.into_iter().map(subtopology).collect();
     // Kafka stores them in the order of the request.

@@ -119,7 +119,10 @@ impl Pool {
             Some(Ok(Part::Batches(block))) => entry.end = key.position + block.bytes.len() as u64,
             Some(Ok(_)) => {}
             // The later chunks of the download may be intact.
-            Some(Err(_)) => (entry.end, entry.charged_bytes) = (key.position, ENTRY_BYTES),
+            Some(Err(_)) => {
+                entry.end = key.position;
+                entry.charged_bytes = ENTRY_BYTES;
+            }
         }
         self.insert(
             key,
@@ -146,13 +149,14 @@ impl Pool {
 
     /// Returns the bytes that no current reader needs.
     pub(super) fn spare_bytes(&self, now: Moment) -> u64 {
-        let is_needed =
-            |it: &&Entry| !it.is_evictable(now) || (it.usage == Usage::InUse && it.is_recent(now));
+        let is_needed = |entry: &&Entry| {
+            !entry.is_evictable(now) || (entry.usage == Usage::InUse && entry.is_recent(now))
+        };
         self.capacity_bytes.saturating_sub(
             self.entries
                 .values()
                 .filter(is_needed)
-                .map(|it| it.charged_bytes)
+                .map(|entry| entry.charged_bytes)
                 .sum(),
         )
     }

@@ -27,8 +27,12 @@ impl IdentityCheck {
     /// # Errors
     /// The reason why this broker must not use the store.
     pub(super) fn next_step(&mut self, ctx: &CollectorContext<'_>) -> Result<CollectorStep, String> {
-        let (key, is_attached) = (IDENTITY.to_owned(), ctx.image.remote.store.is_some());
-        match self.found.take().filter(|_| self.was_attached == is_attached) {
+        let key = IDENTITY.to_owned();
+        let is_attached = ctx.image.remote.store.is_some();
+        if self.was_attached != is_attached {
+            self.found = None;
+        }
+        match self.found.take() {
             None => {
                 self.was_attached = is_attached;
                 Ok(CollectorStep::Store(StoreRequest::Get {

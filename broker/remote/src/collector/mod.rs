@@ -129,7 +129,11 @@ impl Collector {
         let planned = match ctx.image.remote.store {
             _ if ctx.now < self.paused_until => Err(self.paused_until),
             // The newest copy may have topics that the operator is about to adopt.
-            _ if ctx.image.rollback.last.is_some_and(|it| !it.is_accepted)
+            _ if ctx
+                .image
+                .rollback
+                .last
+                .is_some_and(|rollback| !rollback.is_accepted)
                 && self.is_store_verified(ctx.image) =>
             {
                 Err(ctx.now.after(self.settings.task_interval))
@@ -159,7 +163,8 @@ impl Collector {
             (InFlight::Attach, _) => self.paused_until = now.after(self.settings.failure_pause() / 10),
             (InFlight::Upload, _) => self.must_commit = true,
             (InFlight::Commit, Outcome::Done) => {
-                (self.must_commit, self.old_copies) = (false, OldCopies::Unlisted)
+                self.must_commit = false;
+                self.old_copies = OldCopies::Unlisted;
             }
             (InFlight::Commit, _) => {
                 // The image shows meanwhile whether an earlier attempt or a newer copy was accepted.
@@ -186,15 +191,17 @@ impl Collector {
         let before = image
             .brokers
             .iter()
-            .filter(|(id, it)| **id < self.me && it.is_active() && it.has_object_store);
+            .filter(|(id, broker)| **id < self.me && broker.is_active() && broker.has_object_store);
         self.settings.takeover_delay.saturating_mul(before.count() as u32)
     }
 
     fn plan_identity(&mut self, ctx: &CollectorContext<'_>) -> Planned {
         if ctx.image.remote.store.is_none() {
-            (self.own_copy, self.must_commit) = (None, false);
+            self.own_copy = None;
+            self.must_commit = false;
             if ctx.image.tiered_topics().next().is_none() {
-                (self.problem, self.unattached_since) = (None, None);
+                self.problem = None;
+                self.unattached_since = None;
                 return Err(ctx.now.after(SWEEP_INTERVAL_MAX));
             }
             let since = *self.unattached_since.get_or_insert(ctx.now);
@@ -204,8 +211,8 @@ impl Collector {
             Ok(step @ CollectorStep::Commit(_)) => Ok((InFlight::Attach, step)),
             Ok(step) => Ok((InFlight::Identity, step)),
             Err(problem) => {
-                (self.problem, self.paused_until) =
-                    (Some(problem), ctx.now.after(self.settings.failure_pause()));
+                self.problem = Some(problem);
+                self.paused_until = ctx.now.after(self.settings.failure_pause());
                 Err(self.paused_until)
             }
         }
@@ -219,13 +226,17 @@ impl Collector {
                     copied_offset,
                     ..store
                 }));
-                return self
-                    .must_commit
-                    .then_some((InFlight::Commit, commit))
-                    .ok_or(never);
+                return if self.must_commit {
+                    Ok((InFlight::Commit, commit))
+                } else {
+                    Err(never)
+                };
             }
             // The response to the commit was lost, or another broker was faster.
-            _ if self.must_commit => (self.must_commit, self.old_copies) = (false, OldCopies::Unlisted),
+            _ if self.must_commit => {
+                self.must_commit = false;
+                self.old_copies = OldCopies::Unlisted;
+            }
             _ => {}
         }
         let due_at = self.schedule.due_at(self.settings.delete_delay).ok_or(never)?;
@@ -293,7 +304,8 @@ impl Collector {
             .is_some();
         if has_deleted_topics || self.sweep_at <= now {
             self.sweep_at = now.after(self.settings.sweep_interval.min(SWEEP_INTERVAL_MAX));
-            (self.old_copies, self.swept_wals) = (OldCopies::Unlisted, None);
+            self.old_copies = OldCopies::Unlisted;
+            self.swept_wals = None;
             self.packs.request_listing();
             self.topics = Some(TopicSweep::new(
                 image,

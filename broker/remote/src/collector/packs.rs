@@ -61,8 +61,8 @@ impl PackSweep {
             };
         }
         if self.copied_floor != copy.wal.pack_floor {
-            (self.copied_floor, self.deletable_at) =
-                (copy.wal.pack_floor, now.after(self.settings.delete_delay));
+            self.copied_floor = copy.wal.pack_floor;
+            self.deletable_at = now.after(self.settings.delete_delay);
         }
         // A cluster that has never had a diskless topic pays for no listing here.
         self.must_list |= self.copied_offset != copy.next_offset && copy.wal != WalImage::default();
@@ -116,7 +116,8 @@ impl PackSweep {
 
     fn on_listed(&mut self, keys: Vec<String>) {
         let is_page_full = self.settings.request_keys <= keys.len();
-        let is_deletable = |key: &String| parse_pack(key).is_some_and(|it| it.written_at < self.copied_floor);
+        let is_deletable =
+            |key: &String| parse_pack(key).is_some_and(|pack| pack.written_at < self.copied_floor);
         (self.to_delete, self.listed) = keys.into_iter().partition(is_deletable);
         self.must_list = is_page_full && !self.to_delete.is_empty();
     }
@@ -130,7 +131,7 @@ impl PackSweep {
         if listed
             .iter()
             .filter_map(|key| parse_pack(key))
-            .any(|it| unused.contains(&it.written_at))
+            .any(|pack| unused.contains(&pack.written_at))
         {
             self.next_floor = Some((unused.end, now.after(self.settings.packs.floor_delay)));
         }

@@ -45,10 +45,16 @@ impl CopySchedule {
             (&mut self.urgent, is_urgent),
             (&mut self.routine, !delta.is_empty()),
         ] {
-            let since = uncopied.filter(|_| !is_new_copy).map_or(now, |it| it.since);
-            let upto = has_changed
-                .then_some(image.next_offset)
-                .or(uncopied.map(|it| it.upto));
+            let since = if is_new_copy {
+                now
+            } else {
+                uncopied.map_or(now, |changes| changes.since)
+            };
+            let upto = if has_changed {
+                Some(image.next_offset)
+            } else {
+                uncopied.map(|changes| changes.upto)
+            };
             *uncopied = upto
                 .filter(|upto| copied < Some(*upto))
                 .map(|upto| Uncopied { since, upto });
@@ -56,10 +62,10 @@ impl CopySchedule {
     }
 
     pub(super) fn due_at(&self, routine_delay: Duration) -> Option<Moment> {
-        let urgent = self.urgent.map(|it| it.since.after(URGENT_DELAY));
+        let urgent = self.urgent.map(|change| change.since.after(URGENT_DELAY));
         urgent
             .into_iter()
-            .chain(self.routine.map(|it| it.since.after(routine_delay)))
+            .chain(self.routine.map(|change| change.since.after(routine_delay)))
             .min()
     }
 }

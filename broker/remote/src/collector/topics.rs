@@ -75,7 +75,11 @@ impl TopicSweep {
     }
 
     fn on_listed(&mut self, mut keys: Vec<String>) {
-        self.listed_to = keys.last().filter(|_| self.request_keys <= keys.len()).cloned();
+        self.listed_to = if self.request_keys <= keys.len() {
+            keys.last().cloned()
+        } else {
+            None
+        };
         let written_at = |key: &String| ObjectName::parse(key).map(|name| name.id.written_at);
         keys.retain(|key| written_at(key).is_some_and(|at| at <= self.image.next_offset));
         let topic = self.topics.as_ref().and_then(|topics| topics.last());
@@ -85,10 +89,13 @@ impl TopicSweep {
             .iter()
             .any(|key| rollback_floor(&self.image) <= written_at(key))
         {
-            (self.is_deletable, self.listed_to) = (true, None);
+            self.is_deletable = true;
+            self.listed_to = None;
             return;
         }
-        if let Some(topics) = self.topics.as_mut().filter(|_| self.listed_to.is_none()) {
+        if self.listed_to.is_none()
+            && let Some(topics) = &mut self.topics
+        {
             topics.pop();
             self.is_deletable = self.image.rollback.last.is_none();
         }
@@ -96,7 +103,7 @@ impl TopicSweep {
 }
 
 pub(super) fn rollback_floor(image: &Image) -> Option<MetadataOffset> {
-    image.rollback.last.map(|it| it.floor.next_offset)
+    image.rollback.last.map(|rollback| rollback.floor.next_offset)
 }
 
 /// Returns the offset below which packs, WALs and metadata copies are kept, because retention is paused. They may have

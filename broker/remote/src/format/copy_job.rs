@@ -51,7 +51,9 @@ impl CopyJob {
     /// Returns the parts of the object, and its description. The batches are not copied.
     pub fn encode(&self, excerpt: LogExcerpt) -> (Vec<Bytes>, CopiedSegment) {
         let mut segment = SegmentParts::from_excerpt(&excerpt, self.chunk_bytes);
-        segment.summary.aborted_from.take_if(|_| !self.is_diskless);
+        if !self.is_diskless {
+            segment.summary.aborted_from = None;
+        }
         let (parts, entry) = segment.encode(self.id);
         let epochs = excerpt.epochs;
         (parts, CopiedSegment { entry, epochs })

@@ -109,7 +109,11 @@ pub(super) fn to_u32(number: impl TryInto<u32>) -> u32 {
 }
 
 pub(super) fn require(condition: bool) -> Decoded<()> {
-    condition.then_some(()).ok_or(FormatError::Damaged)
+    if condition {
+        Ok(())
+    } else {
+        Err(FormatError::Damaged)
+    }
 }
 
 pub(super) fn put_list<T>(out: &mut Vec<u8>, items: &[T], put: impl Fn(&T, &mut Vec<u8>)) {
@@ -134,7 +138,7 @@ pub(super) fn get_offset(body: &mut &[u8]) -> Decoded<Offset> {
 
 /// Reads a number for which −1 means none.
 pub(super) fn get_optional(body: &mut &[u8]) -> Decoded<Option<i64>> {
-    Ok(Some(body.try_get_i64()?).filter(|it| 0 <= *it))
+    Ok(Some(body.try_get_i64()?).filter(|value| 0 <= *value))
 }
 
 pub(super) fn put_id(id: ObjectId, out: &mut Vec<u8>) {

@@ -123,15 +123,15 @@ impl Manifest {
     pub(crate) fn summaries(&self) -> impl Iterator<Item = Summary> + Clone {
         self.pages
             .iter()
-            .map(|it| it.summary)
-            .chain(self.segments.iter().map(|it| it.summary))
+            .map(|page| page.summary)
+            .chain(self.segments.iter().map(|segment| segment.summary))
     }
 
     /// Returns the offset at which the oldest pack with one of its segments was written.
     pub(crate) fn oldest_pack(&self) -> Option<MetadataOffset> {
         self.segments
             .iter()
-            .filter_map(|it| Some(it.packed?.pack.written_at))
+            .filter_map(|segment| Some(segment.packed?.pack.written_at))
             .min()
     }
 
@@ -146,7 +146,7 @@ impl Manifest {
         );
         let is_extended = self.cleaned != Cleaned::default()
             || self.oldest_pack().is_some()
-            || self.summaries().any(|it| it.aborted_from.is_some());
+            || self.summaries().any(|summary| summary.aborted_from.is_some());
         frame::encode_version(MANIFEST_MAGIC, if is_extended { 2 } else { 1 }, |out| {
             put_list(out, self.epochs.entries(), |entry, out| {
                 out.put_i32(entry.epoch.0);
@@ -186,23 +186,23 @@ impl Manifest {
     }
 
     fn put_extension(&self, out: &mut Vec<u8>) {
-        self.summaries().for_each(|it| it.put_extension(out));
+        self.summaries().for_each(|summary| summary.put_extension(out));
         out.put_i64(self.cleaned.end.0);
         out.put_i64(self.cleaned.delete_horizon.unwrap_or(-1));
         let numbered = self.segments.iter().zip(0..);
         let packed: Vec<_> = numbered
-            .filter_map(|(it, index)| Some((index, it.packed?)))
+            .filter_map(|(segment, index)| Some((index, segment.packed?)))
             .collect();
-        put_list(out, &packed, |(index, it), out| {
+        put_list(out, &packed, |(index, packed), out| {
             out.put_u32(*index);
-            put_id(it.pack, out);
-            out.put_u32(it.position);
+            put_id(packed.pack, out);
+            out.put_u32(packed.position);
         });
     }
 
     fn get_extension(&mut self, body: &mut &[u8]) -> Decoded<()> {
-        let pages = self.pages.iter_mut().map(|it| &mut it.summary);
-        for summary in pages.chain(self.segments.iter_mut().map(|it| &mut it.summary)) {
+        let pages = self.pages.iter_mut().map(|page| &mut page.summary);
+        for summary in pages.chain(self.segments.iter_mut().map(|segment| &mut segment.summary)) {
             summary.get_extension(body)?;
         }
         self.cleaned = Cleaned {
@@ -225,16 +225,21 @@ impl Page {
     pub fn live_segments(&self, entry: &PageEntry) -> &[SegmentEntry] {
         &self.0[self
             .0
-            .partition_point(|it| it.summary.start < entry.summary.start)..]
+            .partition_point(|segment| segment.summary.start < entry.summary.start)..]
     }
 
     /// Encodes the page.
     pub fn encode(&self) -> Bytes {
-        let is_extended = self.0.iter().any(|it| it.summary.aborted_from.is_some());
+        let is_extended = self
+            .0
+            .iter()
+            .any(|segment| segment.summary.aborted_from.is_some());
         frame::encode_version(PAGE_MAGIC, if is_extended { 2 } else { 1 }, |out| {
             put_list(out, &self.0, SegmentEntry::put);
             if is_extended {
-                self.0.iter().for_each(|it| it.summary.put_extension(out));
+                self.0
+                    .iter()
+                    .for_each(|segment| segment.summary.put_extension(out));
             }
         })
     }
@@ -249,11 +254,11 @@ impl Page {
             if version == 2 {
                 segments
                     .iter_mut()
-                    .try_for_each(|it| it.summary.get_extension(body))?;
+                    .try_for_each(|segment| segment.summary.get_extension(body))?;
             }
             Ok(segments)
         })?;
-        require(is_contiguous(segments.iter().map(|it| it.summary))).map(|()| Self(segments))
+        require(is_contiguous(segments.iter().map(|segment| segment.summary))).map(|()| Self(segments))
     }
 }
 
@@ -265,7 +270,9 @@ impl PageEntry {
     }
 
     fn get(body: &mut &[u8]) -> Decoded<Self> {
-        let (id, summary, size_bytes) = (get_id(body)?, Summary::get(body)?, body.try_get_u32()?);
+        let id = get_id(body)?;
+        let summary = Summary::get(body)?;
+        let size_bytes = body.try_get_u32()?;
         Ok(Self {
             object: ObjectRef { id, size_bytes },
             summary,
@@ -313,7 +320,10 @@ impl SegmentEntry {
 impl Summary {
     /// Returns the totals of consecutive segments, or `None` if there are none.
     pub fn from_segments(segments: &[SegmentEntry]) -> Option<Self> {
-        segments.iter().map(|it| it.summary).reduce(Self::followed_by)
+        segments
+            .iter()
+            .map(|segment| segment.summary)
+            .reduce(Self::followed_by)
     }
 
     pub(crate) fn followed_by(self, next: Self) -> Self {
@@ -329,7 +339,7 @@ impl Summary {
     }
 
     fn put_extension(&self, out: &mut Vec<u8>) {
-        out.put_i64(self.aborted_from.map_or(-1, |it| it.0));
+        out.put_i64(self.aborted_from.map_or(-1, |offset| offset.0));
     }
 
     fn get_extension(&mut self, body: &mut &[u8]) -> Decoded<()> {

@@ -138,9 +138,10 @@ impl SegmentIndex {
 }
 
 pub(super) fn encode_snapshot(producer_snapshot: &[u8]) -> Bytes {
-    match producer_snapshot.is_empty() {
-        true => Bytes::new(),
-        false => frame::encode(SNAPSHOT_MAGIC, |out| out.put_slice(producer_snapshot)),
+    if producer_snapshot.is_empty() {
+        Bytes::new()
+    } else {
+        frame::encode(SNAPSHOT_MAGIC, |out| out.put_slice(producer_snapshot))
     }
 }
 

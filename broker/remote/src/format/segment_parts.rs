@@ -25,7 +25,10 @@ impl SegmentParts {
         let chunks = split_into_chunks(&BatchBuffer(excerpt.batches.clone()), chunk_bytes);
         let max_timestamp = chunks.iter().map(|chunk| chunk.max_timestamp).max().unwrap_or(-1);
         let Range { start, end } = excerpt.offsets;
-        let ended_here = excerpt.aborted.iter().filter(|it| it.last_offset < end);
+        let ended_here = excerpt
+            .aborted
+            .iter()
+            .filter(|transaction| transaction.last_offset < end);
         Self {
             summary: Summary {
                 start,
@@ -39,9 +42,9 @@ impl SegmentParts {
                     excerpt.largest_timestamp
                 },
                 aborted_from: ended_here
-                    .map(|it| it.first_offset)
+                    .map(|transaction| transaction.first_offset)
                     .min()
-                    .filter(|it| *it < start),
+                    .filter(|first_offset| *first_offset < start),
             },
             batches: vec![excerpt.batches.clone()],
             index: SegmentIndex {
@@ -78,25 +81,27 @@ impl SegmentParts {
     /// Verifies every byte of a downloaded segment.
     pub(crate) fn decode(entry: &SegmentEntry, object: &Bytes) -> Decoded<Self> {
         let part = |range: Range<u64>| get_range(object, range).map(|bytes| object.slice_ref(bytes));
-        let (batches, index) = (
-            part(0..entry.summary.size_bytes)?,
-            SegmentIndex::decode(&part(entry.index_range())?)?,
-        );
-        require(index.matches(&entry.summary) && index.chunks.iter().all(|it| it.is_intact(&batches, 0)))?;
+        let batches = part(0..entry.summary.size_bytes)?;
+        let index = SegmentIndex::decode(&part(entry.index_range())?)?;
+        require(
+            index.matches(&entry.summary) && index.chunks.iter().all(|chunk| chunk.is_intact(&batches, 0)),
+        )?;
         Ok(Self {
             summary: entry.summary,
             batches: vec![batches],
             index,
-            producer_snapshot: match entry.has_snapshot() {
-                true => decode_snapshot(&part(entry.snapshot_range())?)?,
-                false => Bytes::new(),
+            producer_snapshot: if entry.has_snapshot() {
+                decode_snapshot(&part(entry.snapshot_range())?)?
+            } else {
+                Bytes::new()
             },
         })
     }
 
     /// Joins this segment and the next one.
     pub(crate) fn followed_by(mut self, next: Self) -> Self {
-        let (shift, boundary) = (self.summary.size_bytes, self.summary.end);
+        let shift = self.summary.size_bytes;
+        let boundary = self.summary.end;
         self.index
             .chunks
             .extend(next.index.chunks.into_iter().map(|chunk| Chunk {
@@ -105,7 +110,9 @@ impl SegmentParts {
                 ..chunk
             }));
         // A transaction that ends after the boundary overlaps the next segment, whose index is the one to list it.
-        self.index.aborted.retain(|it| it.last_offset < boundary);
+        self.index
+            .aborted
+            .retain(|transaction| transaction.last_offset < boundary);
         self.index.aborted.extend(next.index.aborted);
         self.index
             .aborted
@@ -125,7 +132,8 @@ impl SegmentParts {
 
     /// Returns the parts of the object, and its entry in a manifest.
     pub(crate) fn encode(self, id: ObjectId) -> (Vec<Bytes>, SegmentEntry) {
-        let (index, snapshot) = (self.index.encode(), encode_snapshot(&self.producer_snapshot));
+        let index = self.index.encode();
+        let snapshot = encode_snapshot(&self.producer_snapshot);
         let entry = SegmentEntry {
             id,
             summary: self.summary,
@@ -138,7 +146,9 @@ impl SegmentParts {
 }
 
 fn split_into_chunks(batches: &BatchBuffer, chunk_bytes: u32) -> Vec<Chunk> {
-    let (mut chunks, mut start, mut max_timestamp) = (Vec::new(), 0, -1);
+    let mut chunks = Vec::new();
+    let mut start = 0;
+    let mut max_timestamp = -1;
     for (position, header) in batches.headers() {
         let end = position.saturating_add(header.size());
         max_timestamp = header.max_timestamp.max(max_timestamp);
@@ -149,7 +159,8 @@ fn split_into_chunks(batches: &BatchBuffer, chunk_bytes: u32) -> Vec<Chunk> {
                 max_timestamp,
                 crc: crc32c::crc32c(&batches.0[start..end]),
             });
-            (start, max_timestamp) = (end, -1);
+            start = end;
+            max_timestamp = -1;
         }
     }
     chunks

@@ -130,7 +130,7 @@ impl Cleanup {
     pub(super) fn queued_segments(&self) -> usize {
         self.queue
             .iter()
-            .filter(|it| it.name.kind == ObjectKind::Segment)
+            .filter(|queued| queued.name.kind == ObjectKind::Segment)
             .count()
     }
 
@@ -142,7 +142,7 @@ impl Cleanup {
     pub(super) fn timers(&self) -> impl Iterator<Item = Moment> {
         [self.sweep_at, self.paused_until]
             .into_iter()
-            .chain(self.queue.front().map(|it| it.due_at))
+            .chain(self.queue.front().map(|queued| queued.due_at))
     }
 
     pub(super) fn is_sweep_due(&self, now: Moment) -> bool {
@@ -168,7 +168,7 @@ impl Cleanup {
         });
         let keys: Vec<_> = due
             .take(self.settings.request_keys)
-            .map(|it| it.name.key(ctx.partition))
+            .map(|queued| queued.name.key(ctx.partition))
             .collect();
         self.deleting = keys.len();
         if !keys.is_empty() {
@@ -177,7 +177,8 @@ impl Cleanup {
         self.continue_sweep(ctx, staged).unwrap_or_else(|error| {
             // An unreadable manifest or page deletes nothing.
             if error != RemoteError::Pending {
-                (self.sweep, self.sweep_at) = (None, ctx.now.after(self.settings.task_interval));
+                self.sweep = None;
+                self.sweep_at = ctx.now.after(self.settings.task_interval);
             }
             None
         })
@@ -216,7 +217,7 @@ impl Cleanup {
         let Some(mut sweep) = self.sweep.take() else {
             return;
         };
-        let queued: BTreeSet<_> = self.queue.iter().map(|it| it.name).collect();
+        let queued: BTreeSet<_> = self.queue.iter().map(|queued| queued.name).collect();
         for name in keys.iter().filter_map(|key| ObjectName::parse(key)) {
             sweep.unseen.remove(&name);
             if sweep.named.contains(&name) || queued.contains(&name) {

@@ -43,18 +43,18 @@ pub(super) struct Compaction {
 
 /// Returns the end of the cleanable segments if a compaction is due.
 fn due_end(ctx: &LeaderContext<'_>, policy: CompactionPolicy, manifest: &Manifest) -> Option<Offset> {
-    let age = |it: &Summary| {
+    let age = |summary: &Summary| {
         Duration::from_millis(
             ctx.wall_ms
-                .saturating_sub(it.largest_timestamp)
+                .saturating_sub(summary.largest_timestamp)
                 .max(0)
                 .unsigned_abs(),
         )
     };
-    let is_dirty = |it: &Summary| manifest.cleaned.end < it.end;
-    let cleanable = manifest
-        .summaries()
-        .take_while(|it| !is_dirty(it) || (it.end <= ctx.local.last_stable && policy.lag_min <= age(it)));
+    let is_dirty = |summary: &Summary| manifest.cleaned.end < summary.end;
+    let cleanable = manifest.summaries().take_while(|summary| {
+        !is_dirty(summary) || (summary.end <= ctx.local.last_stable && policy.lag_min <= age(summary))
+    });
     let all = cleanable.clone().reduce(Summary::followed_by)?;
     if manifest
         .cleaned
@@ -92,9 +92,10 @@ impl Compaction {
             .compactions
             .try_acquire(1, 1)
             .ok_or(RemoteError::Pending)?;
-        let producer_snapshot = match offset == ctx.log().end {
-            true => ctx.reader().restart_point(offset)?.producer_snapshot,
-            false => Bytes::new(),
+        let producer_snapshot = if offset == ctx.log().end {
+            ctx.reader().restart_point(offset)?.producer_snapshot
+        } else {
+            Bytes::new()
         };
         Ok(Some(Self {
             _permit: permit,
@@ -123,7 +124,10 @@ impl Compaction {
         &mut self,
         ctx: &mut LeaderContext<'_>,
     ) -> Result<Option<LeaderStep>, RemoteError> {
-        let rewritten_to = self.staged.last().map_or(self.start, |it| it.entry.summary.end);
+        let rewritten_to = self
+            .staged
+            .last()
+            .map_or(self.start, |segment| segment.entry.summary.end);
         Ok(Some(LeaderStep::Compact(match &self.phase {
             Phase::Begin => {
                 self.phase = Phase::Download(self.start);
@@ -191,8 +195,8 @@ impl Compaction {
     /// Builds the manifest that has the compacted segments, and those that were flushed after them.
     pub(super) fn update(&self, ctx: &mut LeaderContext<'_>) -> Result<Update, RemoteError> {
         let epochs = ctx.reader().manifest()?.epochs.clone();
-        let later = ctx.reader().segments(|it| self.end.offset < it.end)?;
-        let entries = self.staged.iter().map(|it| it.entry).chain(later);
+        let later = ctx.reader().segments(|summary| self.end.offset < summary.end)?;
+        let entries = self.staged.iter().map(|segment| segment.entry).chain(later);
         let segments: Vec<_> = entries.map(CopiedSegment::from).collect();
         let manifest = Manifest {
             epochs,

@@ -80,7 +80,7 @@ impl RangeEnd {
             BatchBuffer(batches.clone())
                 .headers()
                 .last()
-                .map(|(_, it)| Offset(it.base_offset))
+                .map(|(_, header)| Offset(header.base_offset))
         };
         let original = last_base(&self.last_batch);
         if original.is_some_and(|base| excerpt.offsets.contains(&base))

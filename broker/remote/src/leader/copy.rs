@@ -37,7 +37,10 @@ impl Copier {
     }
 
     pub(super) fn staged_bytes(&self) -> u64 {
-        self.staged.iter().map(|it| it.entry.summary.size_bytes).sum()
+        self.staged
+            .iter()
+            .map(|segment| segment.entry.summary.size_bytes)
+            .sum()
     }
 
     /// A remote log must end with a producer snapshot, so that a replica can restart there.
@@ -47,10 +50,10 @@ impl Copier {
 
     pub(super) fn next_job(&self, ctx: &mut LeaderContext<'_>, segment: ClosedSegment) -> Option<CopyJob> {
         let settings = ctx.settings();
-        let lag = ctx
-            .policy
-            .copy_lag
-            .filter(|_| ctx.image.is_tiered(ctx.partition.topic))?;
+        let lag = ctx.policy.copy_lag?;
+        if !ctx.image.is_tiered(ctx.partition.topic) {
+            return None;
+        }
         let is_due = lag.is_due(
             ctx.wall_ms.saturating_sub(segment.largest_timestamp),
             segment.newer_bytes,
@@ -72,8 +75,8 @@ impl Copier {
         let entries = manifest
             .segments
             .iter()
-            .chain(self.staged.iter().map(|it| &it.entry));
-        Ok(entries.filter(|it| it.packed.is_some()).count() < 2 * settings.merge_segments)
+            .chain(self.staged.iter().map(|segment| &segment.entry));
+        Ok(entries.filter(|entry| entry.packed.is_some()).count() < 2 * settings.merge_segments)
     }
 
     pub(super) fn on_copied(&mut self, segment: CopiedSegment, now: Moment) {

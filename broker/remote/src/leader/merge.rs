@@ -62,19 +62,19 @@ impl Merger {
 
     /// Returns the upload that this leader is going to commit.
     pub(super) fn staged(&self) -> &[CopiedSegment] {
-        self.merge.as_ref().map_or(&[], |it| it.merged.as_slice())
+        self.merge.as_ref().map_or(&[], |merge| merge.merged.as_slice())
     }
 
     /// Ends the merge, and returns true if it may have uploaded an object.
     pub(super) fn stop(&mut self) -> bool {
-        self.merge.take().is_some_and(|it| it.merged.is_some())
+        self.merge.take().is_some_and(|merge| merge.merged.is_some())
     }
 
     /// Returns true if retention has deleted a segment of the merge.
     pub(super) fn is_obsolete(&self, ctx: &LeaderContext<'_>) -> bool {
         self.merge
             .as_ref()
-            .is_some_and(|it| it.first_end <= ctx.log_start())
+            .is_some_and(|merge| merge.first_end <= ctx.log_start())
     }
 
     /// An unreadable segment is reported here and not as an error, which would also pause the flushes.
@@ -89,15 +89,16 @@ impl Merger {
             return Ok(None);
         };
         if let Some(merged) = &merge.merged {
-            return update(ctx, merged).map(|it| Some(MergeStep::Commit(it)));
+            return update(ctx, merged).map(|update| Some(MergeStep::Commit(update)));
         }
         match merge.next_step(ctx) {
             Err(RemoteError::Unreadable(object)) => {
-                (self.merge, self.problem) = (None, Some(object));
+                self.merge = None;
+                self.problem = Some(object);
                 self.paused_until = ctx.now.after(ctx.settings().task_interval);
                 Ok(None)
             }
-            step => step.map(|it| Some(MergeStep::Execute(it))),
+            step => step.map(|step| Some(MergeStep::Execute(step))),
         }
     }
 
@@ -114,7 +115,8 @@ impl Merger {
             }
             (Some(merge), Outcome::Rejected) => merge.uses_local_log = false,
             _ => {
-                (self.merge, self.paused_until) = (None, now.after(settings.failure_pause()));
+                self.merge = None;
+                self.paused_until = now.after(settings.failure_pause());
                 return false;
             }
         }
@@ -123,7 +125,8 @@ impl Merger {
 
     fn start(&mut self, ctx: &mut LeaderContext<'_>) -> Result<Option<Merge>, RemoteError> {
         let Some(packs) = ctx.log().packs else {
-            (self.oldest_pack, self.problem) = (None, None);
+            self.oldest_pack = None;
+            self.problem = None;
             return Ok(None);
         };
         self.oldest_pack.take_if(|(oldest, _)| *oldest != packs.oldest);
@@ -140,7 +143,7 @@ impl Merger {
         if can_grow && !self.is_urgent && ctx.now.since(since) < ctx.settings().packs.merge_interval {
             return Ok(None);
         }
-        let size_bytes: u64 = run.iter().map(|it| it.summary.size_bytes).sum();
+        let size_bytes: u64 = run.iter().map(|entry| entry.summary.size_bytes).sum();
         let count = (size_bytes * PERMITS_PER_SEGMENT).div_ceil(ctx.settings().segment_bytes.into());
         let permits = ctx
             .cache
@@ -161,7 +164,7 @@ impl Merge {
     fn next_step(&mut self, ctx: &mut LeaderContext<'_>) -> Result<LeaderStep, RemoteError> {
         let local_start = ctx.local.local_start;
         let uses_local_log = self.uses_local_log;
-        let is_local = |it: &SegmentEntry| uses_local_log && local_start <= it.summary.start;
+        let is_local = |entry: &SegmentEntry| uses_local_log && local_start <= entry.summary.start;
         while let Some(next) = self.unread.front() {
             if is_local(next) {
                 return Ok(LeaderStep::Read(CopyJob {
@@ -173,7 +176,7 @@ impl Merge {
                 .unread
                 .iter()
                 .take(DOWNLOADS_PER_PERMIT * self.permits.len())
-                .filter(|it| !is_local(it))
+                .filter(|entry| !is_local(entry))
             {
                 // The merge gets any error when it arrives there.
                 let _ = ctx.reader().prefetch_segment(segment);
@@ -192,9 +195,14 @@ impl Merge {
     }
 
     fn on_local_read(&mut self, parts: SegmentParts) {
-        match self.unread.front().is_some_and(|it| it.summary == parts.summary) {
-            true => self.append(parts),
-            false => self.uses_local_log = false,
+        if self
+            .unread
+            .front()
+            .is_some_and(|entry| entry.summary == parts.summary)
+        {
+            self.append(parts)
+        } else {
+            self.uses_local_log = false
         }
     }
 
@@ -209,37 +217,41 @@ impl Merge {
 
 fn segments_max(ctx: &LeaderContext<'_>) -> usize {
     let segments = ctx.settings().packs.merge_segments;
-    match INTERNAL_TOPICS.contains(&ctx.image.topics[&ctx.partition.topic].name.as_str()) {
-        true => segments.div_ceil(INTERNAL_TOPIC_DIVISOR).max(2),
-        false => segments,
+    if INTERNAL_TOPICS.contains(&ctx.image.topics[&ctx.partition.topic].name.as_str()) {
+        segments.div_ceil(INTERNAL_TOPIC_DIVISOR).max(2)
+    } else {
+        segments
     }
 }
 
 /// Returns the oldest consecutive packed segments that have not expired and that fit into one remote segment.
 fn first_packed_run(ctx: &LeaderContext<'_>, manifest: &Manifest) -> VecDeque<SegmentEntry> {
-    let (log_start, limit, mut size_bytes) = (ctx.log_start(), u64::from(ctx.settings().segment_bytes), 0);
+    let log_start = ctx.log_start();
+    let limit = u64::from(ctx.settings().segment_bytes);
+    let mut size_bytes = 0;
     let from_first = manifest
         .segments
         .iter()
-        .skip_while(|it| it.packed.is_none() || it.summary.end <= log_start);
-    let run = from_first.enumerate().take_while(|(index, it)| {
-        size_bytes += it.summary.size_bytes;
-        it.packed.is_some() && (*index == 0 || size_bytes <= limit)
+        .skip_while(|entry| entry.packed.is_none() || entry.summary.end <= log_start);
+    let run = from_first.enumerate().take_while(|(index, entry)| {
+        size_bytes += entry.summary.size_bytes;
+        entry.packed.is_some() && (*index == 0 || size_bytes <= limit)
     });
-    run.map(|(_, it)| *it).collect()
+    run.map(|(_, entry)| *entry).collect()
 }
 
 /// Builds the manifest that has the merged segment in place of the packed ones.
 fn update(ctx: &mut LeaderContext<'_>, merged: &CopiedSegment) -> Result<Update, RemoteError> {
-    let (mut manifest, replaced) = (Manifest::clone(&*ctx.reader().manifest()?), merged.entry.summary);
+    let mut manifest = Manifest::clone(&*ctx.reader().manifest()?);
+    let replaced = merged.entry.summary;
     let first = manifest
         .segments
-        .partition_point(|it| it.summary.start < replaced.start);
+        .partition_point(|entry| entry.summary.start < replaced.start);
     let later = manifest
         .segments
         .split_off(first)
         .into_iter()
-        .filter(|it| replaced.end < it.summary.end);
+        .filter(|entry| replaced.end < entry.summary.end);
     let segments: Vec<_> = [merged.entry]
         .into_iter()
         .chain(later)

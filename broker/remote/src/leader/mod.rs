@@ -96,7 +96,7 @@ pub struct LeaderTask {
     /// The number of steps so far.
     steps: u32,
     problem: Option<UnreadableObject>,
-    /// Someone else has replaced the pointer, and the shell has not been told yet.
+    /// A rebuild or another leader has replaced the pointer, and the shell has not been notified yet.
     was_pointer_replaced: bool,
 }
 
@@ -263,7 +263,10 @@ impl LeaderTask {
                 self.abandon_uploads(now);
                 self.paused_until = now.after(self.settings.task_interval);
             }
-            _ => (self.paused_until, self.copier.tail) = (now.after(self.settings.failure_pause()), None),
+            _ => {
+                self.paused_until = now.after(self.settings.failure_pause());
+                self.copier.tail = None;
+            }
         }
     }
 
@@ -272,7 +275,9 @@ impl LeaderTask {
         if before.version == log.version {
             return;
         }
-        (self.paused_until, self.recovery, self.problem) = (now, Recovery::default(), None);
+        self.paused_until = now;
+        self.recovery = Recovery::default();
+        self.problem = None;
         let is_own = |update: &Update| {
             update.log
                 == RemoteLog {
@@ -291,7 +296,10 @@ impl LeaderTask {
         }
         match update.kind {
             UpdateKind::Ordinary => {}
-            UpdateKind::Compaction => (self.compaction, self.must_evict) = (None, true),
+            UpdateKind::Compaction => {
+                self.compaction = None;
+                self.must_evict = true;
+            }
             UpdateKind::Merge => _ = self.merger.stop(),
         }
         if update.needs_sweep {
@@ -303,7 +311,8 @@ impl LeaderTask {
     fn continue_compaction(&mut self, outcome: Outcome, now: Moment) {
         match &mut self.compaction {
             Some(compaction) if compaction.is_fruitless(&outcome) => {
-                (self.fruitless_end, self.compaction) = (compaction.end.offset, None)
+                self.fruitless_end = compaction.end.offset;
+                self.compaction = None;
             }
             Some(compaction) if outcome != Outcome::Rejected => compaction.complete(outcome),
             _ => self.abandon_compaction(now),
@@ -317,7 +326,9 @@ impl LeaderTask {
     }
 
     fn abandon_uploads(&mut self, now: Moment) {
-        (self.update, self.copier, self.compaction) = (None, Copier::default(), None);
+        self.update = None;
+        self.copier = Copier::default();
+        self.compaction = None;
         self.merger.stop();
         self.cleanup.request_sweep(now);
     }

@@ -22,7 +22,8 @@ impl LeaderTask {
         if let Some(update) = self.update.take() {
             return self.continue_update(ctx, update);
         }
-        let (log, is_stale) = (ctx.log(), ctx.image.is_remote_log_stale(ctx.partition));
+        let log = ctx.log();
+        let is_stale = ctx.image.is_remote_log_stale(ctx.partition);
         if !ctx.image.is_tiered(ctx.partition.topic) && (is_stale || log.manifest.is_some()) {
             // A rollback has lost either the record that emptied the pointer, or one that turned tiering on. The operator
             // who resumes retention confirms that the topic is not tiered.
@@ -81,7 +82,8 @@ impl LeaderTask {
 
     /// Stores the producer snapshot at the log start offset, unless the next copy brings a later one.
     fn plan_producers(&mut self, ctx: &mut LeaderContext<'_>) -> Planned {
-        let (log, start) = (ctx.log(), ctx.log_start());
+        let log = ctx.log();
+        let start = ctx.log_start();
         let is_stored = log.keeps_only_producers() && log.end == start && log.size_bytes == 0;
         if is_stored || start == Offset::ZERO || start < ctx.local.flushable_end || !ctx.is_store_verified {
             return Ok(None);
@@ -124,7 +126,9 @@ impl LeaderTask {
         let position = self.copier.position(ctx);
         if self.next_round_at <= ctx.now && !self.is_turn_of_copies {
             self.next_round_at = ctx.now.after(self.settings.task_interval);
-            (self.is_retention_due, self.is_turn_of_copies, self.copier.tail) = (true, true, None);
+            self.is_retention_due = true;
+            self.is_turn_of_copies = true;
+            self.copier.tail = None;
             self.is_compaction_due = true;
         }
         let must_flush = position < ctx.local.flushable_end && ctx.is_diskless();
@@ -180,10 +184,12 @@ impl LeaderTask {
             let in_both = manifest
                 .segments
                 .iter()
-                .filter(|it| ctx.local.local_start < it.summary.end);
-            uncopied_bytes += in_both.map(|it| it.summary.size_bytes).sum::<u64>();
+                .filter(|entry| ctx.local.local_start < entry.summary.end);
+            uncopied_bytes += in_both.map(|entry| entry.summary.size_bytes).sum::<u64>();
         }
-        let (policy, log_start, wall_ms) = (ctx.policy, ctx.log_start(), ctx.wall_ms);
+        let policy = ctx.policy;
+        let log_start = ctx.log_start();
+        let wall_ms = ctx.wall_ms;
         let start = match ctx.reader().expiry(policy, log_start, uncopied_bytes, wall_ms) {
             Err(_) if log.start < log_start => log_start,
             expiry => expiry?.start,
@@ -200,7 +206,10 @@ impl LeaderTask {
         if self.cleanup.is_sweep_due(ctx.now) && ctx.log().version < self.cleanup.required_version {
             return self.continue_update(ctx, Update::for_pointer(ctx.log()));
         }
-        let compacted = self.compaction.as_ref().map_or(&[][..], |it| &it.staged);
+        let compacted = self
+            .compaction
+            .as_ref()
+            .map_or(&[][..], |compaction| &compaction.staged);
         let request = self
             .cleanup
             .next_request(ctx, [&self.copier.staged, compacted, self.merger.staged()]);
@@ -250,13 +259,17 @@ impl LeaderTask {
 
     fn plan_compaction(&mut self, ctx: &mut LeaderContext<'_>, _: LogTail) -> Planned {
         require_store(ctx)?;
-        if self.compaction.take_if(|it| it.is_obsolete(ctx)).is_some() {
+        if self
+            .compaction
+            .take_if(|compaction| compaction.is_obsolete(ctx))
+            .is_some()
+        {
             self.cleanup.request_sweep(ctx.now);
         }
-        if let Some(policy) = ctx
-            .policy
-            .compaction
-            .filter(|_| self.is_compaction_due && self.compaction.is_none() && !self.merger.is_running())
+        if let Some(policy) = ctx.policy.compaction
+            && self.is_compaction_due
+            && self.compaction.is_none()
+            && !self.merger.is_running()
         {
             self.compaction = Compaction::start(ctx, policy, self.fruitless_end)?;
             self.is_compaction_due = false;
@@ -286,7 +299,10 @@ impl LeaderTask {
             .first()
             .is_some_and(|page| page.summary.end <= start)
             || reader
-                .find_segment(|it| it.start < start, |it| it.summary.end <= start)?
+                .find_segment(
+                    |summary| summary.start < start,
+                    |segment| segment.summary.end <= start,
+                )?
                 .is_some();
         if !has_expired {
             self.trimmed_to = start;
@@ -297,5 +313,9 @@ impl LeaderTask {
 
 /// Nothing is written to or deleted from a store that may belong to another cluster.
 fn require_store(ctx: &LeaderContext<'_>) -> Result<(), RemoteError> {
-    ctx.is_store_verified.then_some(()).ok_or(RemoteError::Pending)
+    if ctx.is_store_verified {
+        Ok(())
+    } else {
+        Err(RemoteError::Pending)
+    }
 }

@@ -175,14 +175,14 @@ impl Recovery {
             .clone()
             .ok_or(RemoteError::Pending)?
             .map_err(RemoteError::Unreadable)?;
-        if ctx.image.rollback.last.map(|it| it.floor.next_offset) != Some(catalog.written_below) {
+        if ctx.image.rollback.last.map(|rollback| rollback.floor.next_offset) != Some(catalog.written_below) {
             return Err(RemoteError::Pending);
         }
-        let manifests = catalog.manifests_of(ctx.partition).filter(|it| {
-            !mutants::is_selected(Mutant::PackedManifestsIgnored) || ctx.log().manifest == Some(it.object)
+        let manifests = catalog.manifests_of(ctx.partition).filter(|packed| {
+            !mutants::is_selected(Mutant::PackedManifestsIgnored) || ctx.log().manifest == Some(packed.object)
         });
         self.packed_manifests = manifests
-            .map(|it| (ObjectKind::Manifest.named(it.object.id), *it))
+            .map(|packed| (ObjectKind::Manifest.named(packed.object.id), *packed))
             .collect();
         self.stored.extend(self.packed_manifests.keys());
         self.catalog = Some(catalog);
@@ -191,10 +191,10 @@ impl Recovery {
 
     fn has_segment(&self, segment: &SegmentEntry) -> bool {
         match segment.packed {
-            Some(it) => self
+            Some(packed) => self
                 .catalog
                 .as_ref()
-                .is_some_and(|catalog| catalog.packs.contains(&it.pack)),
+                .is_some_and(|catalog| catalog.packs.contains(&packed.pack)),
             None => self.stored.contains(&ObjectKind::Segment.named(segment.id)),
         }
     }
@@ -203,7 +203,7 @@ impl Recovery {
     fn newest_manifest(&self, ctx: &LeaderContext<'_>) -> Option<ObjectName> {
         let log = ctx.log();
         let is_current = |name: &ObjectName| {
-            log.version < name.id.written_at || log.manifest.is_some_and(|it| it.id == name.id)
+            log.version < name.id.written_at || log.manifest.is_some_and(|manifest| manifest.id == name.id)
         };
         self.stored
             .iter()

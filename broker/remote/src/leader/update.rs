@@ -105,10 +105,11 @@ impl Update {
         copied: &[CopiedSegment],
     ) -> Result<Self, RemoteError> {
         let mut update = Self::for_pointer(ctx.log());
-        let own_manifest = ctx.log().manifest.filter(|_| ctx.log().packs.is_none());
-        update
-            .dropped
-            .extend(own_manifest.map(|it| ObjectKind::Manifest.named(it.id)));
+        if let Some(own_manifest) = ctx.log().manifest
+            && ctx.log().packs.is_none()
+        {
+            update.dropped.push(ObjectKind::Manifest.named(own_manifest.id));
+        }
         update.trim_pages(ctx, &mut manifest.pages)?;
         let last = copied
             .last()
@@ -154,7 +155,8 @@ impl Update {
         let Some(oldest_pack) = manifest.oldest_pack() else {
             return self.add_upload(ctx, ObjectKind::Manifest, bytes);
         };
-        let (id, size_bytes) = (ctx.new_object_id(), bytes.len() as u32);
+        let id = ctx.new_object_id();
+        let size_bytes = bytes.len() as u32;
         let item = PackItem {
             partition: ctx.partition,
             name: ObjectKind::Manifest.named(id),
@@ -174,9 +176,12 @@ impl Update {
         let expired = pages.partition_point(|page| page.summary.end <= start);
         for (index, entry) in pages.drain(..expired).enumerate() {
             self.dropped.push(ObjectKind::Page.named(entry.object.id));
-            match (index == 0).then(|| ctx.reader().page(&entry)) {
-                Some(Ok(page)) => self.drop_expired(start, &mut page.live_segments(&entry).to_vec()),
-                _ => self.needs_sweep = true,
+            if index == 0
+                && let Ok(page) = ctx.reader().page(&entry)
+            {
+                self.drop_expired(start, &mut page.live_segments(&entry).to_vec());
+            } else {
+                self.needs_sweep = true;
             }
         }
         if let Some(entry) = pages.first_mut().filter(|entry| entry.summary.start < start) {
@@ -188,19 +193,21 @@ impl Update {
     }
 
     fn drop_expired(&mut self, start: Offset, segments: &mut Vec<SegmentEntry>) {
-        let expired = segments.partition_point(|it| it.summary.end <= start);
+        let expired = segments.partition_point(|segment| segment.summary.end <= start);
         self.dropped.extend(
             segments
                 .drain(..expired)
-                .filter(|it| it.packed.is_none())
-                .map(|it| ObjectKind::Segment.named(it.id)),
+                .filter(|segment| segment.packed.is_none())
+                .map(|segment| ObjectKind::Segment.named(segment.id)),
         );
     }
 
     fn write_pages(&mut self, ctx: &mut LeaderContext<'_>, manifest: &mut Manifest) {
         let count = ctx.settings().page_segments;
         while count < manifest.segments.len()
-            && manifest.segments[..count].iter().all(|it| it.packed.is_none())
+            && manifest.segments[..count]
+                .iter()
+                .all(|segment| segment.packed.is_none())
         {
             let page = Page(manifest.segments.drain(..count).collect());
             let summary = Summary::from_segments(&page.0).expect("a page must have at least one segment");

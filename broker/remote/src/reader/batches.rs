@@ -60,13 +60,17 @@ impl RemoteBatches {
 
     /// Returns the aborted transactions that overlap these offsets (F-8).
     pub fn aborted_transactions(&self, offsets: Range<Offset>) -> Vec<AbortedTransaction> {
+        if mutants::is_selected(Mutant::RemoteAbortsOmitted) {
+            return Vec::new();
+        }
         self.aborted()
             .iter()
-            .filter(|_| !mutants::is_selected(Mutant::RemoteAbortsOmitted))
-            .filter(|it| offsets.start <= it.last_offset && it.first_offset < offsets.end)
-            .map(|it| AbortedTransaction {
-                producer: it.producer,
-                first_offset: it.first_offset,
+            .filter(|transaction| {
+                offsets.start <= transaction.last_offset && transaction.first_offset < offsets.end
+            })
+            .map(|transaction| AbortedTransaction {
+                producer: transaction.producer,
+                first_offset: transaction.first_offset,
             })
             .collect()
     }
@@ -81,14 +85,14 @@ impl RemoteReader<'_> {
     /// Returns the transactions that began below `offset` and that the segments from there on abort.
     pub(super) fn aborts_after(&mut self, offset: Offset) -> Result<Vec<AbortedTxn>, RemoteError> {
         let mut aborted = Vec::new();
-        for segment in
-            self.segments(|it| offset < it.end && it.aborted_from.is_some_and(|from| from < offset))?
-        {
+        for segment in self.segments(|summary| {
+            offset < summary.end && summary.aborted_from.is_some_and(|from| from < offset)
+        })? {
             aborted.extend(
                 self.index(&segment)?
                     .aborted
                     .iter()
-                    .filter(|it| it.first_offset < offset),
+                    .filter(|transaction| transaction.first_offset < offset),
             );
         }
         Ok(aborted)

@@ -57,7 +57,8 @@ impl<'a> RemoteReader<'a> {
     /// # Errors
     /// A [`RemoteError`].
     pub fn restart_point(&mut self, lowest: Offset) -> Result<RestartPoint, RemoteError> {
-        let (log_start, epochs) = (self.log.start, self.manifest()?.epochs.clone());
+        let log_start = self.log.start;
+        let epochs = self.manifest()?.epochs.clone();
         if self.log.manifest.is_none() && lowest <= log_start {
             return Ok(RestartPoint {
                 log_start,
@@ -94,10 +95,10 @@ impl<'a> RemoteReader<'a> {
         let max = self
             .manifest()?
             .summary()
-            .map_or(at_least, |it| it.max_timestamp.max(at_least));
+            .map_or(at_least, |summary| summary.max_timestamp.max(at_least));
         Ok(self
-            .find_segment(|it| it.max_timestamp == max, |_| true)?
-            .map(|it| it.summary))
+            .find_segment(|summary| summary.max_timestamp == max, |_| true)?
+            .map(|segment| segment.summary))
     }
 
     /// A lookup of a recent timestamp does not need the store.
@@ -115,7 +116,7 @@ impl<'a> RemoteReader<'a> {
         let find = |segments: &[SegmentEntry]| {
             segments
                 .iter()
-                .find(|it| in_range(&it.summary) && is_wanted(it))
+                .find(|segment| in_range(&segment.summary) && is_wanted(segment))
                 .copied()
         };
         for entry in manifest.pages.iter().filter(|entry| in_range(&entry.summary)) {
@@ -131,16 +132,22 @@ impl<'a> RemoteReader<'a> {
         &mut self,
         is_wanted: impl Fn(&Summary) -> bool,
     ) -> Result<Vec<SegmentEntry>, RemoteError> {
-        let (manifest, mut found) = (self.manifest()?, Vec::new());
+        let manifest = self.manifest()?;
+        let mut found = Vec::new();
         for entry in manifest.pages.iter().filter(|entry| is_wanted(&entry.summary)) {
             found.extend(
                 self.page(entry)?
                     .live_segments(entry)
                     .iter()
-                    .filter(|it| is_wanted(&it.summary)),
+                    .filter(|segment| is_wanted(&segment.summary)),
             );
         }
-        found.extend(manifest.segments.iter().filter(|it| is_wanted(&it.summary)));
+        found.extend(
+            manifest
+                .segments
+                .iter()
+                .filter(|segment| is_wanted(&segment.summary)),
+        );
         Ok(found)
     }
 
@@ -153,7 +160,7 @@ impl<'a> RemoteReader<'a> {
         };
         match self.get(
             ObjectKind::Manifest.named(object.id),
-            self.log.packs.map(|it| it.manifest),
+            self.log.packs.map(|packs| packs.manifest),
             0..object.size_bytes.into(),
             PartKind::Manifest,
         )? {

@@ -42,8 +42,12 @@ impl Location {
 
     /// Returns the offset after the chunks that end at or before a position.
     fn offset_at(&self, position: u64) -> Offset {
-        let last = self.index.chunks.iter().rfind(|it| it.positions.end <= position);
-        last.map_or(self.segment.summary.start, |it| it.end)
+        let last = self
+            .index
+            .chunks
+            .iter()
+            .rfind(|chunk| chunk.positions.end <= position);
+        last.map_or(self.segment.summary.start, |chunk| chunk.end)
     }
 }
 
@@ -67,7 +71,7 @@ impl RemoteReader<'_> {
         let window_bytes = self
             .cache
             .sequential_window(self.partition, from)
-            .and_then(|it| self.affordable(it));
+            .and_then(|window| self.affordable(window));
         let block = self.block(&location, window_bytes.unwrap_or(first_window))?;
         let later_aborts = self.aborts_after(location.segment.summary.end)?;
         let next = location.offset_at(block.position + block.bytes.len() as u64);
@@ -139,11 +143,15 @@ impl RemoteReader<'_> {
         timestamp: i64,
     ) -> Result<Option<Location>, RemoteError> {
         while let Some(segment) = self.find_segment(
-            |it| offsets.start < it.end && it.start < offsets.end && timestamp <= it.max_timestamp,
-            |it| 0 < it.summary.size_bytes,
+            |summary| {
+                offsets.start < summary.end
+                    && summary.start < offsets.end
+                    && timestamp <= summary.max_timestamp
+            },
+            |segment| 0 < segment.summary.size_bytes,
         )? {
             let index = self.index(&segment)?;
-            let is_wanted = |it: &Chunk| offsets.start < it.end && timestamp <= it.max_timestamp;
+            let is_wanted = |chunk: &Chunk| offsets.start < chunk.end && timestamp <= chunk.max_timestamp;
             if let Some(chunk) = index.chunks.iter().position(is_wanted) {
                 return Ok(Some(Location {
                     segment,
@@ -158,12 +166,10 @@ impl RemoteReader<'_> {
 
     /// Returns the block that contains a chunk. A new download starts at the chunk and covers `window_bytes`.
     fn block(&mut self, location: &Location, window_bytes: u32) -> Result<Block, RemoteError> {
-        let (start, later) = (
-            location.chunk().positions.start,
-            &location.index.chunks[location.chunk..],
-        );
+        let start = location.chunk().positions.start;
+        let later = &location.index.chunks[location.chunk..];
         let count = later
-            .partition_point(|it| it.positions.start - start < window_bytes.into())
+            .partition_point(|chunk| chunk.positions.start - start < window_bytes.into())
             .max(1);
         let kind = PartKind::Batches {
             chunks: later[..count].to_vec(),

@@ -46,7 +46,8 @@ impl RemoteReader<'_> {
         uncopied_bytes: u64,
         wall_ms: i64,
     ) -> Result<Expiry, RemoteError> {
-        let (log, total_bytes) = (self.log, self.log.size_bytes + uncopied_bytes);
+        let log = self.log;
+        let total_bytes = self.log.size_bytes + uncopied_bytes;
         let mut expiry = Expiry {
             start: log_start,
             expired_bytes: 0,
@@ -77,7 +78,7 @@ impl RemoteReader<'_> {
                     .page(page)?
                     .live_segments(page)
                     .iter()
-                    .all(|it| expiry.expire(it.summary))
+                    .all(|segment| expiry.expire(segment.summary))
             {
                 return Ok(expiry);
             }

@@ -57,18 +57,27 @@ impl Discovery {
             .copied()
             .filter(|id| image.has_lost_wals(*id))
             .collect();
-        let rollback = image.rollback.last.filter(|_| !rolled_back.is_empty());
-        let lost_below = rollback.map(|it| it.floor.next_offset).unwrap_or_default();
-        let needed =
-            image.wal.logs.iter().filter(|(id, wal)| {
-                id.opened_at < lost_below || found.keys().any(|it| wal.pending.contains(it))
-            });
+        let rollback = if rolled_back.is_empty() {
+            None
+        } else {
+            image.rollback.last
+        };
+        let lost_below = rollback
+            .map(|rollback| rollback.floor.next_offset)
+            .unwrap_or_default();
+        let needed = image.wal.logs.iter().filter(|(id, wal)| {
+            id.opened_at < lost_below || found.keys().any(|partition| wal.pending.contains(partition))
+        });
         Self {
             settings,
             wals: image.wal.clone(),
             rolled_back,
             lost_below,
-            phase: rollback.map_or(Phase::Seal, |_| Phase::FindLost(None)),
+            phase: if rollback.is_some() {
+                Phase::FindLost(None)
+            } else {
+                Phase::Seal
+            },
             sealers: needed
                 .map(|(id, wal)| (*id, Sealer::new(*id, wal.first_live, id.opened_at < lost_below)))
                 .collect(),
@@ -82,7 +91,8 @@ impl Discovery {
 
     /// The discovery has finished when this returns nothing while no request is in flight.
     pub(super) fn next_requests(&mut self) -> Vec<(TakeoverPurpose, StoreRequest)> {
-        let (limit, mut requests) = (self.settings.request_keys, Vec::new());
+        let limit = self.settings.request_keys;
+        let mut requests = Vec::new();
         match &self.phase {
             Phase::FindLost(_) if 0 < self.in_flight => {}
             Phase::FindLost(after) => {
@@ -96,12 +106,16 @@ impl Discovery {
                 ));
             }
             Phase::Seal => {
-                requests.extend(self.sealers.values_mut().flat_map(|it| it.next_requests(limit)));
+                requests.extend(
+                    self.sealers
+                        .values_mut()
+                        .flat_map(|sealer| sealer.next_requests(limit)),
+                );
                 if requests.is_empty() && self.in_flight == 0 {
                     self.unread = self
                         .sealers
                         .iter()
-                        .flat_map(|(wal, it)| it.content().map(|number| (*wal, number)))
+                        .flat_map(|(wal, sealer)| sealer.content().map(|number| (*wal, number)))
                         .collect();
                     self.phase = Phase::ReadDirectories;
                     return self.next_requests();
@@ -172,18 +186,18 @@ impl Discovery {
     }
 
     fn on_listed(&mut self, objects: &[(String, u64)]) {
-        for (wal, _) in objects
-            .iter()
-            .filter(|(_, size)| 0 < *size)
-            .filter_map(|(key, _)| parse_wal_object(key))
-        {
-            if wal.opened_at < self.lost_below {
+        for (key, size) in objects {
+            if 0 < *size
+                && let Some((wal, _)) = parse_wal_object(key)
+                && wal.opened_at < self.lost_below
+            {
                 self.sealer(wal);
             }
         }
-        self.phase = match objects.len() < self.settings.request_keys {
-            true => Phase::Seal,
-            false => Phase::FindLost(objects.last().map(|(key, _)| key.clone())),
+        self.phase = if objects.len() < self.settings.request_keys {
+            Phase::Seal
+        } else {
+            Phase::FindLost(objects.last().map(|(key, _)| key.clone()))
         };
     }
 
@@ -196,20 +210,21 @@ impl Discovery {
         self.wals
             .logs
             .get(&wal)
-            .is_some_and(|it| it.pending.contains(&partition))
+            .is_some_and(|state| state.pending.contains(&partition))
             || (wal.opened_at < self.lost_below && self.rolled_back.contains(&partition))
     }
 
     fn add_slices(&mut self, wal: WalId, number: u64, bytes: Option<Bytes>) -> Result<(), FormatError> {
         let state = self.wals.logs.get(&wal);
         let object = ObjectPlace {
-            closed_at: state.and_then(|it| it.closed_at),
+            closed_at: state.and_then(|state| state.closed_at),
             wal,
             number,
         };
         for (slice, positions) in WalDirectory::decode(&bytes.ok_or(FormatError::Missing)?)?.0 {
-            let is_needed = self.needs(slice.partition, wal);
-            if let Some(pieces) = self.found.get_mut(&slice.partition).filter(|_| is_needed) {
+            if self.needs(slice.partition, wal)
+                && let Some(pieces) = self.found.get_mut(&slice.partition)
+            {
                 pieces.push(Piece {
                     object,
                     positions,

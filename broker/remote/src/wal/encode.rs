@@ -28,7 +28,9 @@ pub struct EncodeJob {
 impl EncodeJob {
     /// Reads the logs. This blocks, and may run on any thread.
     pub fn run(self) -> WalObject {
-        let (mut parts, mut unreadable, mut free_bytes) = (Vec::new(), Vec::new(), self.max_bytes);
+        let mut parts = Vec::new();
+        let mut unreadable = Vec::new();
+        let mut free_bytes = self.max_bytes;
         for mut source in self.sources {
             while 0 < free_bytes && !source.offsets.is_empty() {
                 match source.read(free_bytes) {

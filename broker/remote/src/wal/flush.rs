@@ -58,7 +58,8 @@ impl Flusher {
     }
 
     fn maybe_start(&mut self, poll: &mut Poll<'_>, writer: &Writer, serving: &[(Leadership, ReadView)]) {
-        let (new_bytes, now) = (writer.confirmed_bytes - self.started_bytes, poll.ctx.now);
+        let new_bytes = writer.confirmed_bytes - self.started_bytes;
+        let now = poll.ctx.now;
         if new_bytes == 0 {
             return;
         }
@@ -66,7 +67,8 @@ impl Flusher {
         if now < due_at && new_bytes < poll.settings.flush_bytes {
             return;
         }
-        (self.due_at, self.started_bytes) = (None, writer.confirmed_bytes);
+        self.due_at = None;
+        self.started_bytes = writer.confirmed_bytes;
         for (leadership, log) in serving {
             roll(poll, *leadership, log);
         }
@@ -74,7 +76,10 @@ impl Flusher {
         self.flushes.push(Flush {
             // This includes a partition whose log has just failed. Its next leader needs the WAL.
             ends: writer.confirmed_ends().collect(),
-            wal: writer.uploads.as_ref().map(|it| (it.wal, it.first_unconfirmed())),
+            wal: writer
+                .uploads
+                .as_ref()
+                .map(|uploads| (uploads.wal, uploads.first_unconfirmed())),
             confirmed_bytes: writer.confirmed_bytes,
         });
     }
@@ -85,9 +90,10 @@ impl Flusher {
                 .ends
                 .retain(|(leadership, end)| poll.leads(*leadership) && poll.flushed_end(leadership.0) < *end);
         }
-        while self.flushes.first().is_some_and(|it| it.ends.is_empty()) {
+        while self.flushes.first().is_some_and(|flush| flush.ends.is_empty()) {
             let flush = self.flushes.remove(0);
-            (self.flushed_bytes, self.trimmable) = (flush.confirmed_bytes, flush.wal);
+            self.flushed_bytes = flush.confirmed_bytes;
+            self.trimmable = flush.wal;
         }
         if let Some((wal, first_live)) = self.trimmable {
             let state = poll
@@ -96,7 +102,7 @@ impl Flusher {
                 .wal
                 .logs
                 .get(&wal)
-                .filter(|it| it.first_live < first_live);
+                .filter(|state| state.first_live < first_live);
             if state.is_some() {
                 poll.commit(
                     &mut self.trim,
@@ -105,17 +111,21 @@ impl Flusher {
                 );
             }
             // Only the controller can tell whether the WAL is still open. A request that it must reject is not repeated.
-            self.trimmable
-                .take_if(|_| state.is_none_or(|it| it.closed_at.is_some()));
+            if state.is_none_or(|state| state.closed_at.is_some()) {
+                self.trimmable = None;
+            }
         }
     }
 
     fn release_wals(&mut self, poll: &mut Poll<'_>, serving: &[(Leadership, ReadView)]) {
         let image = poll.ctx.image;
-        self.releases.retain(|leadership, it| {
-            poll.leads(*leadership) && image.wal.released_below(leadership.0) < it.upto
+        self.releases.retain(|leadership, release| {
+            poll.leads(*leadership) && image.wal.released_below(leadership.0) < release.upto
         });
-        for (leadership, log) in serving.iter().filter(|(it, _)| image.has_pending_wals(it.0)) {
+        for (leadership, log) in serving
+            .iter()
+            .filter(|(leadership, _)| image.has_pending_wals(leadership.0))
+        {
             let release = self.releases.entry(*leadership).or_insert_with(|| Release {
                 end: roll(poll, *leadership, log),
                 upto: image.next_offset,
@@ -155,8 +165,8 @@ fn evict(poll: &mut Poll<'_>, serving: &[(Leadership, ReadView)]) {
         return;
     }
     let flushed = serving.iter().map(|(leadership, log)| {
-        let [closed, unflushed] =
-            [Offset::ZERO, poll.flushed_end(leadership.0)].map(|from| log.closed_segments_from(from).1);
+        let (_, closed) = log.closed_segments_from(Offset::ZERO);
+        let (_, unflushed) = log.closed_segments_from(poll.flushed_end(leadership.0));
         (Reverse(closed.saturating_sub(unflushed)), *leadership)
     });
     let mut flushed: Vec<_> = flushed.collect();

@@ -109,27 +109,31 @@ impl WalManager {
     /// Records an append. Every append of a diskless leader must be reported, in order.
     pub fn on_appended(&mut self, appended: &Appended) {
         self.writer.on_appended(appended);
+        self.assert_invariants();
     }
 
     /// Confirms a leadership with the next WAL object. If no records wait, that object has no slices.
     pub fn check_leadership(&mut self, check: LeadershipCheck) {
         self.writer.check_leadership(check);
+        self.assert_invariants();
     }
 
     /// Returns the steps to execute. Call it after appends, completions and new images, and at [`Self::next_poll_at`].
     pub fn poll(&mut self, ctx: WalContext<'_>) -> Vec<(WalTicket, WalStep)> {
-        let (image, mut led) = (ctx.image, std::mem::take(&mut self.led));
+        let image = ctx.image;
+        let mut led = std::mem::take(&mut self.led);
         if self.seen != image.next_offset {
             let states = image
                 .diskless_partitions()
                 .filter_map(|id| Some((id, image.partition(id)?)));
             led = states
-                .filter(|(_, it)| it.leader == Some(self.me))
-                .map(|(id, it)| (id, it.leader_epoch))
+                .filter(|(_, state)| state.leader == Some(self.me))
+                .map(|(id, state)| (id, state.leader_epoch))
                 .collect();
             self.is_needed =
                 image.diskless_topics().next().is_some() || image.wal.open_log(self.me).is_some();
-            (self.seen, self.scan_at) = (image.next_offset, ctx.now);
+            self.seen = image.next_offset;
+            self.scan_at = ctx.now;
         }
         let mut poll = Poll {
             ctx,
@@ -152,11 +156,15 @@ impl WalManager {
         }
         let timers = [
             self.writer.due_at,
-            self.writer.uploads.as_ref().and_then(|it| it.next_hedge_at()),
+            self.writer
+                .uploads
+                .as_ref()
+                .and_then(|uploads| uploads.next_hedge_at()),
         ];
         self.writer.due_at = timers.into_iter().flatten().filter(|at| ctx.now < *at).min();
         let steps = poll.steps;
         self.led = led;
+        self.assert_invariants();
         steps
     }
 
@@ -168,10 +176,8 @@ impl WalManager {
 
     /// Returns the state after the last poll.
     pub fn status(&self) -> WalStatus {
-        let (unconfirmed_bytes, unflushed_bytes) = (
-            self.writer.unconfirmed_bytes(),
-            self.writer.confirmed_bytes - self.flusher.flushed_bytes,
-        );
+        let unconfirmed_bytes = self.writer.unconfirmed_bytes();
+        let unflushed_bytes = self.writer.confirmed_bytes - self.flusher.flushed_bytes;
         WalStatus {
             unconfirmed_bytes,
             unflushed_bytes,
@@ -191,9 +197,10 @@ impl WalManager {
     pub fn complete(&mut self, WalTicket(purpose): WalTicket, outcome: Outcome, now: Moment) {
         let paused = Retry::paused(now);
         match (purpose, &outcome) {
-            (Purpose::Log(it) | Purpose::Takeover(_, TakeoverPurpose::Log(it)), Outcome::Rejected) => {
-                self.resign(it, now)
-            }
+            (
+                Purpose::Log(leadership) | Purpose::Takeover(_, TakeoverPurpose::Log(leadership)),
+                Outcome::Rejected,
+            ) => self.resign(leadership, now),
             (Purpose::Takeover(..), Outcome::Failed) => self.prober.suspect(now, now),
             _ => {}
         }
@@ -205,24 +212,31 @@ impl WalManager {
             (Purpose::Report, _) => self.prober.report = paused,
             (Purpose::Open, _) => self.writer.open = paused,
             (Purpose::Trim, _) => self.flusher.trim = paused,
-            (Purpose::Release(it), _) => {
-                _ = self.flusher.releases.entry(it).and_modify(|it| it.retry = paused)
+            (Purpose::Release(leadership), _) => {
+                if let Some(release) = self.flusher.releases.get_mut(&leadership) {
+                    release.retry = paused;
+                }
             }
-            (Purpose::Resign(it), _) => _ = self.resignations.insert(it, paused),
+            (Purpose::Resign(leadership), _) => {
+                self.resignations.insert(leadership, paused);
+            }
             (Purpose::Encode(wal), Outcome::Encoded(object)) => {
-                object
-                    .unreadable
-                    .iter()
-                    .for_each(|(id, epoch, _)| self.resign((*id, *epoch), now));
+                for (id, epoch, _) in &object.unreadable {
+                    self.resign((*id, *epoch), now);
+                }
                 self.writer.on_encoded(wal, object, now);
             }
             (Purpose::Upload(wal, number), outcome) => {
-                if let Some(uploads) = self.writer.uploads.as_mut().filter(|it| it.wal == wal) {
+                if let Some(uploads) = self.writer.uploads.as_mut().filter(|uploads| uploads.wal == wal) {
                     uploads.complete(number, &outcome, now);
                 }
             }
             (Purpose::Takeover(number, purpose), outcome) => {
-                if let Some(takeover) = self.takeover.as_mut().filter(|it| it.number == number) {
+                if let Some(takeover) = self
+                    .takeover
+                    .as_mut()
+                    .filter(|takeover| takeover.number == number)
+                {
                     takeover.complete(purpose, outcome);
                 }
             }
@@ -232,19 +246,24 @@ impl WalManager {
             }
             (Purpose::Log(_) | Purpose::Encode(_), _) => {}
         }
+        self.assert_invariants();
     }
 
     fn can_write(&self, poll: &Poll<'_>) -> bool {
         poll.ctx.is_store_verified && self.prober.is_verified && !self.prober.ignores_conditions
     }
 
-    /// Asks for a new leader epoch. The pause limits the elections if every broker fails in the same way.
+    /// Requests a new leader epoch. The pause limits the elections if every broker fails in the same way.
     fn resign(&mut self, leadership: Leadership, now: Moment) {
         self.resignations.entry(leadership).or_insert(Retry::paused(now));
     }
 
     fn check_store(&mut self, poll: &mut Poll<'_>) {
-        let waiting_since = self.writer.uploads.as_ref().and_then(|it| it.waiting_since());
+        let waiting_since = self
+            .writer
+            .uploads
+            .as_ref()
+            .and_then(|uploads| uploads.waiting_since());
         if let Some(since) =
             waiting_since.filter(|at| self.settings.failing_after / 4 <= poll.ctx.now.since(*at))
         {
@@ -259,7 +278,8 @@ impl WalManager {
         let Some(takeover) = &mut self.takeover else {
             return;
         };
-        let (has_ended, retry_at) = (takeover.poll(poll), poll.ctx.now.after(RETRY_PAUSE));
+        let has_ended = takeover.poll(poll);
+        let retry_at = poll.ctx.now.after(RETRY_PAUSE);
         self.failed.extend(
             takeover
                 .failed
@@ -269,20 +289,26 @@ impl WalManager {
         if has_ended {
             self.failed
                 .retain(|(id, _), _| !takeover.partitions.contains_key(id));
-            (self.takeover, self.scan_at) = (None, poll.ctx.now);
+            self.takeover = None;
+            self.scan_at = poll.ctx.now;
         }
     }
 
     fn scan_partitions(&mut self, poll: &mut Poll<'_>) {
-        let (now, was_offline) = (poll.ctx.now, std::mem::take(&mut self.offline));
-        let (mut serving, mut waiting) = (Vec::new(), BTreeMap::new());
+        let now = poll.ctx.now;
+        let was_offline = std::mem::take(&mut self.offline);
+        let mut serving = Vec::new();
+        let mut waiting = BTreeMap::new();
         for leadership @ (id, epoch) in poll.led.iter().map(|(id, epoch)| (*id, *epoch)) {
             match poll.replica(leadership) {
                 Some(replica) if replica.is_serving => serving.push((leadership, replica.log)),
                 // After a rollback, the partition's task first finds the newest manifest.
                 Some(_)
                     if poll.ctx.image.is_remote_log_stale(id)
-                        || self.failed.get(&leadership).is_some_and(|it| now < it.0) => {}
+                        || self
+                            .failed
+                            .get(&leadership)
+                            .is_some_and(|(retry_at, _)| now < *retry_at) => {}
                 Some(_) => drop(waiting.insert(id, epoch)),
                 None => {
                     let since = *self
@@ -295,8 +321,8 @@ impl WalManager {
                 }
             }
         }
-        self.failed.retain(|it, _| poll.leads(*it));
-        self.resignations.retain(|it, _| poll.leads(*it));
+        self.failed.retain(|leadership, _| poll.leads(*leadership));
+        self.resignations.retain(|leadership, _| poll.leads(*leadership));
         for (&(id, epoch), retry) in &mut self.resignations {
             poll.commit(
                 retry,
@@ -310,5 +336,12 @@ impl WalManager {
             self.takeover = Some(Takeover::new(self.takeovers, waiting, poll));
             self.continue_takeover(poll);
         }
+    }
+
+    fn assert_invariants(&self) {
+        assert!(
+            self.flusher.flushed_bytes <= self.writer.confirmed_bytes,
+            "only confirmed bytes are flushed"
+        );
     }
 }

@@ -46,13 +46,15 @@ impl PackScanner {
         let written_below = image
             .rollback
             .last
-            .map(|it| it.floor.next_offset)
+            .map(|rollback| rollback.floor.next_offset)
             .unwrap_or_default();
         let is_needed =
             poll.ctx.is_store_verified && poll.led.keys().any(|id| image.is_remote_log_stale(*id));
         if !is_needed || self.written_below != written_below {
-            (self.result, self.scan, self.scan_at, self.written_below) =
-                (None, None, poll.ctx.now, written_below);
+            self.result = None;
+            self.scan = None;
+            self.scan_at = poll.ctx.now;
+            self.written_below = written_below;
         }
         if is_needed && self.scan.is_none() && self.scan_at <= poll.ctx.now {
             self.scans += 1;
@@ -98,7 +100,10 @@ impl PackScanner {
         settings: &WalSettings,
         now: Moment,
     ) {
-        let Some(mut scan) = self.scan.take_if(|_| number == self.scans) else {
+        if number != self.scans {
+            return;
+        }
+        let Some(mut scan) = self.scan.take() else {
             return;
         };
         scan.in_flight -= 1;
@@ -107,10 +112,8 @@ impl PackScanner {
             (PackRequest::Directory(pack, requested), Outcome::Read(bytes)) => {
                 if let Err(reason) = scan.on_read(pack, requested, bytes) {
                     let key = keys::pack(pack);
-                    (self.result, self.scan_at) = (
-                        Some(Err(UnreadableObject { key, reason })),
-                        now.after(RETRY_PAUSE),
-                    );
+                    self.result = Some(Err(UnreadableObject { key, reason }));
+                    self.scan_at = now.after(RETRY_PAUSE);
                     return;
                 }
             }
@@ -129,7 +132,7 @@ impl Scan {
     fn on_listed(&mut self, mut listed: Vec<String>, settings: &WalSettings) {
         let usable = self.pack_floor..self.catalog.written_below;
         let packs = listed.iter().filter_map(|key| keys::parse_pack(key));
-        for pack in packs.filter(|it| usable.contains(&it.written_at)) {
+        for pack in packs.filter(|pack| usable.contains(&pack.written_at)) {
             self.catalog.packs.insert(pack);
             self.unsent
                 .push(PackRequest::Directory(pack, settings.directory_bytes));
@@ -150,7 +153,7 @@ impl Scan {
         let manifests = PackDirectory::decode(pack, &bytes)?.0.into_iter();
         self.catalog
             .manifests
-            .extend(manifests.map(|it| ((it.partition, it.object.id), it)));
+            .extend(manifests.map(|manifest| ((manifest.partition, manifest.object.id), manifest)));
         Ok(())
     }
 }

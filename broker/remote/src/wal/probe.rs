@@ -36,14 +36,15 @@ impl Prober {
     }
 
     pub(super) fn poll(&mut self, poll: &mut Poll<'_>) {
-        let (image, now) = (poll.ctx.image, poll.ctx.now);
+        let image = poll.ctx.image;
+        let now = poll.ctx.now;
         // The controller moves partitions only to a broker whose store has worked since another one's failed.
         let is_outdated = |own: StoreReport| {
             image
                 .wal
                 .reports
                 .values()
-                .any(|it| !it.is_working && own.checked_at <= it.checked_at)
+                .any(|report| !report.is_working && own.checked_at <= report.checked_at)
         };
         if self.result.is_none_or(is_outdated) {
             self.suspect(now, now);
@@ -52,7 +53,7 @@ impl Prober {
             || self
                 .started_at
                 .is_some_and(|at| poll.settings.failing_after <= now.since(at));
-        if is_failing && self.result.is_none_or(|it| it.is_working) {
+        if is_failing && self.result.is_none_or(|report| report.is_working) {
             self.result = Some(StoreReport {
                 is_working: false,
                 checked_at: image.next_offset,
@@ -70,14 +71,19 @@ impl Prober {
             };
             poll.push(Purpose::Probe, WalStep::Store(request));
         }
-        let Some(result) = self
-            .result
-            .filter(|_| image.brokers.get(&poll.me).is_some_and(|it| it.is_active()))
-        else {
+        let Some(result) = self.result else {
             return;
         };
-        let is_known =
-            |it: &StoreReport| *it == result || (it.is_working && result.is_working && !is_outdated(*it));
+        if !image
+            .brokers
+            .get(&poll.me)
+            .is_some_and(|broker| broker.is_active())
+        {
+            return;
+        }
+        let is_known = |report: &StoreReport| {
+            *report == result || (report.is_working && result.is_working && !is_outdated(*report))
+        };
         if !image.wal.reports.get(&poll.me).is_some_and(is_known) {
             poll.commit(&mut self.report, Purpose::Report, WalRequest::Report(result));
         }
@@ -89,11 +95,14 @@ impl Prober {
             Outcome::Done => self.ignores_conditions = std::mem::replace(&mut self.has_created, true),
             Outcome::Exists => {
                 self.paused_until = now.after(settings.failing_after / 10);
-                if self.result.is_some_and(|it| !it.is_working) {
+                if self.result.is_some_and(|report| !report.is_working) {
                     // After an outage, the first broker to notice its end must not attract all partitions.
-                    (checked_at, self.paused_until) = (MetadataOffset(0), now.after(settings.failing_after));
+                    checked_at = MetadataOffset(0);
+                    self.paused_until = now.after(settings.failing_after);
                 }
-                (self.is_verified, self.has_created, self.started_at) = (true, false, None);
+                self.is_verified = true;
+                self.has_created = false;
+                self.started_at = None;
                 self.result = Some(StoreReport {
                     is_working: true,
                     checked_at,

@@ -68,14 +68,16 @@ impl Sealer {
             return Vec::new();
         } else {
             // A writer that is still running cannot take all of these numbers at once.
-            end..=end
-                + if self.has_lost_race {
-                    UNCONFIRMED_OBJECTS_MAX
-                } else {
-                    0
-                }
+            let ahead = if self.has_lost_race {
+                UNCONFIRMED_OBJECTS_MAX
+            } else {
+                0
+            };
+            end..=end + ahead
         };
-        numbers.filter(|it| !self.sizes.contains_key(it)).collect()
+        numbers
+            .filter(|number| !self.sizes.contains_key(number))
+            .collect()
     }
 
     /// Returns nothing while requests are in flight, and once the WAL is sealed.
@@ -174,7 +176,7 @@ mod tests {
         let mut sealer = Sealer::new(wal, 0, false);
         assert_eq!(sealer.next_requests(10).len(), 1);
         sealer.on_listed(
-            &Outcome::ListedSizes([0, later].map(|it| (wal_object(wal, it), 9)).into()),
+            &Outcome::ListedSizes([0, later].map(|number| (wal_object(wal, number), 9)).into()),
             10,
         );
         assert!(matches!(

@@ -157,7 +157,7 @@ impl Poll<'_> {
     /// Returns the replica if both it and the image are in this leader epoch.
     pub(super) fn replica(&self, leadership: Leadership) -> Option<LocalReplica> {
         (self.ctx.replicas)(leadership.0)
-            .filter(|it| it.leader_epoch == leadership.1 && self.leads(leadership))
+            .filter(|replica| replica.leader_epoch == leadership.1 && self.leads(leadership))
     }
 
     /// Returns the offset below which the next leader of a partition needs no WAL.

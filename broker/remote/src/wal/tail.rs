@@ -49,18 +49,18 @@ impl Tail {
     /// # Errors
     /// The committed offsets that neither the remote log nor a WAL has.
     pub(super) fn new(log: RemoteLog, mut found: Vec<Piece>) -> Result<Self, Range<Offset>> {
-        found.retain(|it| log.last_epoch <= Some(it.slice.leader_epoch));
-        found.sort_by_key(|it| (it.slice.leader_epoch, it.slice.offsets.start));
+        found.retain(|piece| log.last_epoch <= Some(piece.slice.leader_epoch));
+        found.sort_by_key(|piece| (piece.slice.leader_epoch, piece.slice.offsets.start));
         let committed = found
             .last()
-            .map(|it| it.slice.committed.clone())
+            .map(|piece| piece.slice.committed.clone())
             .unwrap_or_default();
         let flushed_end = log.start.max(log.end);
         let mut end = flushed_end;
         // A rollback can lose the commit of a log start offset beyond the remote log.
         for start in [flushed_end, flushed_end.max(committed.start)] {
             let pieces = chain(start, &found);
-            end = pieces.last().map_or(start, |it| it.slice.offsets.end);
+            end = pieces.last().map_or(start, |piece| piece.slice.offsets.end);
             if committed.end <= end {
                 return Ok(Self {
                     restart_at: (flushed_end < start).then_some(start),
@@ -73,7 +73,7 @@ impl Tail {
     }
 }
 
-/// Returns the longest unbroken log from `start`. A leader epoch cuts off what earlier ones have beyond its start.
+/// Returns the longest unbroken log from `start`. A leader epoch truncates what earlier ones have beyond its start.
 fn chain(start: Offset, sorted: &[Piece]) -> Vec<Piece> {
     let mut chain: Vec<Piece> = Vec::new();
     for piece in sorted {
@@ -83,14 +83,14 @@ fn chain(start: Offset, sorted: &[Piece]) -> Vec<Piece> {
             offsets,
             ..
         } = &piece.slice;
-        while let Some(last) = chain
-            .last_mut()
-            .filter(|it| it.slice.leader_epoch < *leader_epoch && *epoch_start < it.slice.offsets.end)
+        while let Some(last) = chain.last_mut()
+            && last.slice.leader_epoch < *leader_epoch
+            && *epoch_start < last.slice.offsets.end
         {
             last.slice.offsets.end = *epoch_start;
-            chain.pop_if(|it| it.slice.offsets.is_empty());
+            chain.pop_if(|piece| piece.slice.offsets.is_empty());
         }
-        let end = chain.last().map_or(start, |it| it.slice.offsets.end);
+        let end = chain.last().map_or(start, |piece| piece.slice.offsets.end);
         if offsets.contains(&end) {
             let mut needed = piece.clone();
             needed.slice.offsets.start = end;
@@ -103,10 +103,10 @@ fn chain(start: Offset, sorted: &[Piece]) -> Vec<Piece> {
 /// Groups the pieces of all partitions by object, and keeps each partition's order.
 pub(super) fn plan_reads(tails: Vec<Vec<Piece>>) -> Vec<Read> {
     let mut by_first_object: BTreeMap<ObjectPlace, Vec<VecDeque<Piece>>> = BTreeMap::new();
-    let (mut reads, mut unfiled): (_, Vec<VecDeque<Piece>>) =
-        (Vec::new(), tails.into_iter().map(VecDeque::from).collect());
+    let mut reads = Vec::new();
+    let mut unfiled: Vec<VecDeque<Piece>> = tails.into_iter().map(VecDeque::from).collect();
     loop {
-        for tail in unfiled.into_iter().filter(|it| !it.is_empty()) {
+        for tail in unfiled.into_iter().filter(|tail| !tail.is_empty()) {
             by_first_object.entry(tail[0].object).or_default().push(tail);
         }
         let Some((object, mut tails)) = by_first_object.pop_first() else {
@@ -114,10 +114,10 @@ pub(super) fn plan_reads(tails: Vec<Vec<Piece>>) -> Vec<Read> {
         };
         let mut pieces = Vec::new();
         for tail in &mut tails {
-            let count = tail.iter().take_while(|it| it.object == object).count();
+            let count = tail.iter().take_while(|piece| piece.object == object).count();
             pieces.extend(tail.drain(..count));
         }
-        let positions = pieces.iter().map(|it| it.positions.clone());
+        let positions = pieces.iter().map(|piece| piece.positions.clone());
         let range = positions
             .reduce(|one, other| one.start.min(other.start)..one.end.max(other.end))
             .unwrap_or_default();
@@ -133,17 +133,17 @@ pub(super) fn plan_reads(tails: Vec<Vec<Piece>>) -> Vec<Read> {
 impl Read {
     /// Returns the needed batches of a piece from the downloaded range, or `None` if they are damaged.
     pub(super) fn batches(&self, piece: &Piece, downloaded: &Bytes) -> Option<Bytes> {
-        let [start, end] =
-            [piece.positions.start, piece.positions.end].map(|it| (it - self.range.start) as usize);
+        let start = (piece.positions.start - self.range.start) as usize;
+        let end = (piece.positions.end - self.range.start) as usize;
         let bytes = downloaded
             .get(start..end)
-            .filter(|it| crc32c::crc32c(it) == piece.slice.crc)?;
+            .filter(|bytes| crc32c::crc32c(bytes) == piece.slice.crc)?;
         let buffer = BatchBuffer(downloaded.slice_ref(bytes));
         let position = |offset: Offset| {
             buffer
                 .headers()
-                .find(|(_, it)| offset.0 <= it.last_offset())
-                .map_or(bytes.len(), |it| it.0)
+                .find(|(_, header)| offset.0 <= header.last_offset())
+                .map_or(bytes.len(), |(position, _)| position)
         };
         Some(
             buffer

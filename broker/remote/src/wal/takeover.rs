@@ -132,7 +132,8 @@ impl Takeover {
                 ),
             }
         }
-        (self.reads, self.phase) = (plan_reads(tails), Phase::Replay);
+        self.reads = plan_reads(tails);
+        self.phase = Phase::Replay;
     }
 
     /// Appends one download at a time, and keeps up to `bytes_max` of further ones in flight.
@@ -141,9 +142,9 @@ impl Takeover {
             && let Some(bytes) = self.downloads.front_mut().and_then(Option::take)
         {
             for piece in std::mem::take(&mut self.reads[self.appended].pieces) {
-                let batches = bytes.as_ref().map(|it| {
+                let batches = bytes.as_ref().map(|bytes| {
                     self.reads[self.appended]
-                        .batches(&piece, it)
+                        .batches(&piece, bytes)
                         .ok_or(FormatError::Damaged)
                 });
                 match batches.unwrap_or(Err(FormatError::Missing)) {
@@ -191,20 +192,18 @@ impl Takeover {
                         .copied()
                         .filter(|id| self.discovery.needs_object(*id, &object.key))
                         .collect();
-                    affected
-                        .into_iter()
-                        .for_each(|id| self.fail(id, Some(object.to_string())));
+                    for id in affected {
+                        self.fail(id, Some(object.to_string()));
+                    }
                 }
             }
         }
     }
 
     fn fail(&mut self, id: PartitionId, reason: Option<String>) {
-        self.failed.extend(
-            self.partitions
-                .remove_entry(&id)
-                .map(|leadership| (leadership, reason)),
-        );
+        if let Some(leadership) = self.partitions.remove_entry(&id) {
+            self.failed.push((leadership, reason));
+        }
     }
 
     fn download(&mut self, index: usize) {

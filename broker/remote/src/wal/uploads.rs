@@ -71,15 +71,17 @@ impl Uploads {
 
     /// Returns when the oldest upload in progress began.
     pub(super) fn waiting_since(&self) -> Option<Moment> {
-        self.unconfirmed
-            .values()
-            .next()
-            .filter(|_| !self.is_sealed)
-            .map(|it| it.started_at)
+        if self.is_sealed {
+            return None;
+        }
+        self.unconfirmed.values().next().map(|upload| upload.started_at)
     }
 
     pub(super) fn next_hedge_at(&self) -> Option<Moment> {
-        self.unconfirmed.values().filter_map(|it| it.hedge_at).min()
+        self.unconfirmed
+            .values()
+            .filter_map(|upload| upload.hedge_at)
+            .min()
     }
 
     pub(super) fn add(&mut self, object: WalObject, now: Moment) {
@@ -107,7 +109,8 @@ impl Uploads {
             {
                 continue;
             }
-            let (key, bytes) = (wal_object(self.wal, *number), upload.object.bytes.clone());
+            let key = wal_object(self.wal, *number);
+            let bytes = upload.object.bytes.clone();
             let request = match upload.state {
                 State::Unchecked => StoreRequest::Get { key, range: 0..1 },
                 _ if mutants::is_selected(Mutant::UnconditionalWalWrite) => StoreRequest::Put {
@@ -120,18 +123,18 @@ impl Uploads {
             poll.push(Purpose::Upload(self.wal, *number), WalStep::Store(request));
         }
         let mut is_in_order = true;
-        let confirmed = self.unconfirmed.extract_if(.., |_, it| {
-            is_in_order &= it.state == State::Stored || mutants::is_selected(Mutant::ConfirmedOutOfOrder);
-            is_in_order && it.state == State::Stored
+        let confirmed = self.unconfirmed.extract_if(.., |_, upload| {
+            is_in_order &= upload.state == State::Stored || mutants::is_selected(Mutant::ConfirmedOutOfOrder);
+            is_in_order && upload.state == State::Stored
         });
-        confirmed.flat_map(|(_, it)| it.object.slices).collect()
+        confirmed.flat_map(|(_, upload)| upload.object.slices).collect()
     }
 
     pub(super) fn complete(&mut self, number: u64, outcome: &Outcome, now: Moment) {
         let Some(upload) = self
             .unconfirmed
             .get_mut(&number)
-            .filter(|it| it.state != State::Stored)
+            .filter(|upload| upload.state != State::Stored)
         else {
             return;
         };
@@ -139,7 +142,8 @@ impl Uploads {
         match outcome {
             Outcome::Exists if !mutants::is_selected(Mutant::SealTakenAsOwn) => {
                 // The check does not wait for an attempt whose response is late.
-                (upload.state, upload.hedge_at) = (State::Unchecked, Some(now));
+                upload.state = State::Unchecked;
+                upload.hedge_at = Some(now);
             }
             Outcome::Read(None) => upload.state = State::Unstored,
             Outcome::Read(Some(bytes)) if bytes.is_empty() => self.is_sealed = true,

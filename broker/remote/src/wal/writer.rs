@@ -73,13 +73,11 @@ pub(super) struct Writer {
 
 impl Writer {
     pub(super) fn on_appended(&mut self, appended: &Appended) {
-        let (leadership, start) = (
-            (appended.partition, appended.leader_epoch),
-            Position {
-                offset: appended.offsets.start,
-                bytes: 0,
-            },
-        );
+        let leadership = (appended.partition, appended.leader_epoch);
+        let start = Position {
+            offset: appended.offsets.start,
+            bytes: 0,
+        };
         let cursor = self.cursors.entry(leadership).or_insert(Cursor {
             epoch_start: start.offset,
             appended: start,
@@ -97,50 +95,63 @@ impl Writer {
     }
 
     pub(super) fn check_leadership(&mut self, check: LeadershipCheck) {
-        let (id, object) = (check.id, self.next_object());
+        let id = check.id;
+        let object = self.next_object();
         self.checks
             .insert((check.partition, check.leader_epoch), PendingCheck { id, object });
     }
 
     fn next_object(&self) -> u64 {
-        self.uploads.as_ref().map_or(0, |it| it.next_number)
+        self.uploads.as_ref().map_or(0, |uploads| uploads.next_number)
     }
 
     fn has_unwritten_check(&self) -> bool {
-        self.checks.values().any(|it| self.next_object() <= it.object)
+        self.checks
+            .values()
+            .any(|check| self.next_object() <= check.object)
     }
 
     pub(super) fn unconfirmed_bytes(&self) -> u64 {
         self.active
             .iter()
-            .map(|it| &self.cursors[it])
-            .map(|it| it.appended.bytes - it.confirmed.bytes)
+            .map(|leadership| &self.cursors[leadership])
+            .map(|cursor| cursor.appended.bytes - cursor.confirmed.bytes)
             .sum()
     }
 
     pub(super) fn confirmed_ends(&self) -> impl Iterator<Item = (Leadership, Offset)> {
         self.cursors
             .iter()
-            .map(|(leadership, it)| (*leadership, it.confirmed.offset))
+            .map(|(leadership, cursor)| (*leadership, cursor.confirmed.offset))
     }
 
     /// Forgets the leader epochs that have ended, and switches to the WAL that is open. `writer` identifies this process.
     pub(super) fn follow_image(&mut self, poll: &mut Poll<'_>, writer: u64) {
         let image = poll.ctx.image;
-        self.cursors
-            .retain(|(id, epoch), _| image.partition(*id).is_some_and(|it| it.leader_epoch <= *epoch));
-        self.active.retain(|it| self.cursors.contains_key(it));
-        self.checks.retain(|it, _| poll.leads(*it));
+        self.cursors.retain(|(id, epoch), _| {
+            image
+                .partition(*id)
+                .is_some_and(|state| state.leader_epoch <= *epoch)
+        });
+        self.active
+            .retain(|leadership| self.cursors.contains_key(leadership));
+        self.checks.retain(|leadership, _| poll.leads(*leadership));
         let open = image
             .wal
             .open_log(poll.me)
             .map(|(id, _)| id)
             .filter(|id| id.writer == writer);
-        if open != self.uploads.as_ref().map(|it| it.wal) {
-            (self.uploads, self.open, self.encoded_at) = (open.map(Uploads::new), Retry::default(), None);
-            self.checks.values_mut().for_each(|it| it.object = 0);
+        if open != self.uploads.as_ref().map(|uploads| uploads.wal) {
+            self.uploads = open.map(Uploads::new);
+            self.open = Retry::default();
+            self.encoded_at = None;
+            for check in self.checks.values_mut() {
+                check.object = 0;
+            }
             if !mutants::is_selected(Mutant::NotWrittenAgain) {
-                self.cursors.values_mut().for_each(|it| it.written = it.confirmed);
+                for cursor in self.cursors.values_mut() {
+                    cursor.written = cursor.confirmed;
+                }
             }
         }
         if open.is_none() && !poll.led.is_empty() {
@@ -153,14 +164,19 @@ impl Writer {
         let Some(uploads) = &mut self.uploads else { return };
         let confirmed = uploads.poll(poll);
         let first_unconfirmed = uploads.first_unconfirmed();
-        for (leadership, check) in self.checks.extract_if(.., |_, it| it.object < first_unconfirmed) {
+        for (leadership, check) in self
+            .checks
+            .extract_if(.., |_, check| check.object < first_unconfirmed)
+        {
             poll.command(leadership, LogCommand::ConfirmLeadership(check.id));
         }
         if uploads.has_room() && !self.is_encoding {
             let wal = uploads.wal;
             self.maybe_encode(poll, wal);
         }
-        confirmed.iter().for_each(|slice| self.confirm(poll, slice));
+        for slice in &confirmed {
+            self.confirm(poll, slice);
+        }
     }
 
     fn confirm(&mut self, poll: &mut Poll<'_>, slice: &WalSlice) {
@@ -177,32 +193,37 @@ impl Writer {
     }
 
     fn maybe_encode(&mut self, poll: &mut Poll<'_>, wal: WalId) {
-        let (settings, now) = (poll.settings, poll.ctx.now);
-        let cursors = self.active.iter().map(|it| (*it, &self.cursors[it]));
+        let settings = poll.settings;
+        let now = poll.ctx.now;
+        let cursors = self
+            .active
+            .iter()
+            .map(|leadership| (*leadership, &self.cursors[leadership]));
         let mut waiting: Vec<_> = cursors
-            .filter(|(_, it)| it.written.offset < it.appended.offset && !it.is_unreadable)
+            .filter(|(_, cursor)| cursor.written.offset < cursor.appended.offset && !cursor.is_unreadable)
             .collect();
-        let is_urgent = |it: &Cursor| it.written.offset < it.urgent_end;
-        let interval = match waiting.iter().any(|(_, it)| is_urgent(it)) {
-            true => settings.urgent_interval.min(settings.interval),
-            false => settings.interval,
+        let is_urgent = |cursor: &Cursor| cursor.written.offset < cursor.urgent_end;
+        let interval = if waiting.iter().any(|(_, cursor)| is_urgent(cursor)) {
+            settings.urgent_interval.min(settings.interval)
+        } else {
+            settings.interval
         };
         let bytes: u64 = waiting
             .iter()
-            .map(|(_, it)| it.appended.bytes - it.written.bytes)
+            .map(|(_, cursor)| cursor.appended.bytes - cursor.written.bytes)
             .sum();
         let due_at = self.encoded_at.map_or(now, |at| at.after(interval));
         if now < due_at && bytes < settings.object_bytes.into() {
             self.due_at = (0 < bytes || self.has_unwritten_check()).then_some(due_at);
             return;
         }
-        waiting.sort_by_key(|(_, it)| it.written_at);
-        let sources = waiting.into_iter().filter_map(|(leadership, it)| {
+        waiting.sort_by_key(|(_, cursor)| cursor.written_at);
+        let sources = waiting.into_iter().filter_map(|(leadership, cursor)| {
             Some(Source {
                 partition: leadership.0,
                 leader_epoch: leadership.1,
-                epoch_start: it.epoch_start,
-                offsets: it.written.offset..it.appended.offset,
+                epoch_start: cursor.epoch_start,
+                offsets: cursor.written.offset..cursor.appended.offset,
                 log: poll.replica(leadership)?.log,
             })
         });
@@ -211,7 +232,8 @@ impl Writer {
             max_bytes: settings.object_bytes,
         };
         if !job.sources.is_empty() || self.has_unwritten_check() {
-            (self.is_encoding, self.encoded_at) = (true, Some(now));
+            self.is_encoding = true;
+            self.encoded_at = Some(now);
             poll.push(Purpose::Encode(wal), WalStep::Encode(job));
         }
     }
@@ -219,7 +241,7 @@ impl Writer {
     pub(super) fn on_encoded(&mut self, wal: WalId, object: WalObject, now: Moment) {
         self.is_encoding = false;
         let is_needed = !object.slices.is_empty() || self.has_unwritten_check();
-        let Some(uploads) = self.uploads.as_mut().filter(|it| it.wal == wal) else {
+        let Some(uploads) = self.uploads.as_mut().filter(|uploads| uploads.wal == wal) else {
             return;
         };
         for slice in &object.slices {
@@ -231,7 +253,7 @@ impl Writer {
         for (partition, epoch, _) in &object.unreadable {
             self.cursors
                 .entry((*partition, *epoch))
-                .and_modify(|it| it.is_unreadable = true);
+                .and_modify(|cursor| cursor.is_unreadable = true);
         }
         if is_needed {
             uploads.add(object, now);

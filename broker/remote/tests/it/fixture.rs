@@ -316,17 +316,19 @@ impl Fixture {
     fn copy(&mut self, job: format::CopyJob) -> Outcome {
         let (parts, mut segment) =
             job.encode(self.log.view().excerpt(job.from, job.max_bytes).unwrap().unwrap());
-        match job.is_packed {
-            true => segment = segment.packed_at(self.pack(job.pack_item(parts))),
-            false => drop(self.execute(StoreRequest::Put {
+        if job.is_packed {
+            segment = segment.packed_at(self.pack(job.pack_item(parts)))
+        } else {
+            drop(self.execute(StoreRequest::Put {
                 key: job.key(),
                 parts,
-            })),
+            }))
         }
         self.copies += 1;
-        match self.loses_copy_responses {
-            true => Outcome::Failed,
-            false => Outcome::Copied(segment),
+        if self.loses_copy_responses {
+            Outcome::Failed
+        } else {
+            Outcome::Copied(segment)
         }
     }
 
@@ -385,9 +387,9 @@ impl Fixture {
             StoreRequest::Get { key, range } => {
                 self.gets += 1;
                 return Outcome::Read(
-                    self.objects
-                        .get(&key)
-                        .map(|it| it.slice(range.start as usize..it.len().min(range.end as usize))),
+                    self.objects.get(&key).map(|object| {
+                        object.slice(range.start as usize..object.len().min(range.end as usize))
+                    }),
                 );
             }
             StoreRequest::List { prefix, after, limit } => {

@@ -42,14 +42,14 @@ fn parts() -> Vec<Vec<u8>> {
         .pop()
         .unwrap();
     let [index, snapshot] = [entry.index_range(), entry.snapshot_range()]
-        .map(|it| last(".segment")[it.start as usize..it.end as usize].to_vec());
+        .map(|range| last(".segment")[range.start as usize..range.end as usize].to_vec());
     vec![last(IDENTITY), last(".manifest"), last(".page"), index, snapshot]
 }
 
 fn decode(kind: usize, bytes: Vec<u8>) -> Result<(), FormatError> {
     match kind {
         0 => StoreIdentity::decode(&bytes).map(drop),
-        1 => Manifest::decode(&bytes).map(|it| drop((it.summary(), it.encode()))),
+        1 => Manifest::decode(&bytes).map(|manifest| drop((manifest.summary(), manifest.encode()))),
         2 => Page::decode(&bytes).map(drop),
         3 => SegmentIndex::decode(&bytes).map(drop),
         _ => decode_snapshot(&bytes.into()).map(drop),

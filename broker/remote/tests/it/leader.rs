@@ -131,7 +131,7 @@ fn the_newest_metadata_copy_can_be_read_at_every_moment() {
 }
 
 #[test]
-fn a_missing_manifest_deletes_nothing_until_its_records_are_given_up() {
+fn a_missing_manifest_deletes_nothing_until_its_records_are_discarded() {
     let mut fixture = copied();
     let manifest = fixture.keys(".manifest").remove(0);
     fixture.objects.remove(&manifest);

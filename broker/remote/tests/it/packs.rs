@@ -51,7 +51,7 @@ fn small_pack() -> (Vec<u8>, Vec<u32>) {
     assert_eq!(key, "packs/00000000000000000005-0000000000000009");
     (
         parts.concat(),
-        senders.iter().map(|(_, it)| it.position).collect(),
+        senders.iter().map(|(_, sender)| sender.position).collect(),
     )
 }
 
@@ -265,7 +265,7 @@ fn a_damaged_pack_is_named_and_kept_while_flushes_continue() {
     fixture.run(200);
     flush(&mut fixture, 1);
 
-    assert_eq!(fixture.task.problem().map(|it| &it.key), Some(&key));
+    assert_eq!(fixture.task.problem().map(|problem| &problem.key), Some(&key));
     assert!(matches!(fixture.read(0), Err(RemoteError::Unreadable(object)) if object.key == key));
     assert!(fixture.read(1).is_ok() && fixture.objects.contains_key(&key));
 }

@@ -26,7 +26,7 @@ fn object() -> WalObject {
 }
 
 fn numbers(values: &[i64]) -> Vec<u8> {
-    values.iter().flat_map(|it| it.to_be_bytes()).collect()
+    values.iter().flat_map(|value| value.to_be_bytes()).collect()
 }
 
 #[test]

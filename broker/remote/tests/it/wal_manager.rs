@@ -63,7 +63,7 @@ impl Broker {
             }
             let reads = steps
                 .iter()
-                .filter(|(_, it)| matches!(it, WalStep::Store(StoreRequest::Get { .. })));
+                .filter(|(_, step)| matches!(step, WalStep::Store(StoreRequest::Get { .. })));
             self.most_concurrent_reads = self.most_concurrent_reads.max(reads.count());
             for (ticket, step) in steps {
                 let outcome = self.execute(step);
@@ -199,7 +199,7 @@ fn the_image_starts_a_takeover_that_reads_in_parallel_and_waits_for_no_timer() {
     let appends = broker
         .commands
         .iter()
-        .filter(|it| matches!(it, LogCommand::Append(_)));
+        .filter(|command| matches!(command, LogCommand::Append(_)));
     assert_eq!(
         (broker.is_serving, appends.count(), broker.most_concurrent_reads),
         (true, 20, 20)

@@ -97,7 +97,8 @@ impl Directory {
         size_bytes: u64,
         operation: impl FnOnce(&Path, &str) -> io::Result<T> + Send + 'static,
     ) -> Result<T, StoreError> {
-        let (root, key) = (self.root.clone(), key.to_owned());
+        let root = self.root.clone();
+        let key = key.to_owned();
         with_timeout(size_bytes, async {
             let permit = Arc::clone(&self.threads)
                 .acquire_owned()

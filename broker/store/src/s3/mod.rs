@@ -188,7 +188,8 @@ impl Bucket {
     }
 
     async fn write(&self, key: &str, payload: PutPayload, mode: PutMode) -> Result<(), StoreError> {
-        let (path, size_bytes) = (self.path(key)?, payload.content_length() as u64);
+        let path = self.path(key)?;
+        let size_bytes = payload.content_length() as u64;
         let request = self.client.put_opts(&path, payload, mode.into());
         with_timeout(size_bytes, request.map_err(classify))
             .await

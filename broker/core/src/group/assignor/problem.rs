@@ -66,7 +66,9 @@ impl<'a> Subscriptions<'a> {
         image: &'a Image,
         specs: impl Iterator<Item = (&'a [Arc<BTreeSet<TopicName>>], Option<&'a str>, &'a Partitions)>,
     ) -> Self {
-        let (mut members, mut racks, mut previous_owners) = (Vec::new(), BTreeMap::new(), Vec::new());
+        let mut members = Vec::new();
+        let mut racks = BTreeMap::new();
+        let mut previous_owners = Vec::new();
         let mut subscribers: BTreeMap<&TopicName, Vec<usize>> = BTreeMap::new();
         for (position, (topics, rack, target)) in specs.enumerate() {
             let next_rack = racks.len();
@@ -97,7 +99,8 @@ impl<'a> Subscriptions<'a> {
 
     /// Returns one problem for the whole group, with a unit for each partition.
     pub fn by_partition(&self) -> Problem {
-        let (mut units, mut rack_sets) = (Vec::new(), BTreeMap::new());
+        let mut units = Vec::new();
+        let mut rack_sets = BTreeMap::new();
         for (pool, (subscribers, topics)) in self.pools.iter().enumerate() {
             for partitions in topics
                 .iter()

@@ -154,7 +154,8 @@ impl Matching {
                 from.0
             }
             Hop::Load(from) => {
-                let (taker, giver) = (take(&mut self.light, from), take(&mut self.heavy, to));
+                let taker = take(&mut self.light, from);
+                let giver = take(&mut self.heavy, to);
                 loads.swap(taker, giver);
                 *self.quotas.entry(taker).or_default() += 1;
                 *self.quotas.entry(giver).or_default() -= 1;
@@ -172,7 +173,7 @@ impl Matching {
             for unit in units {
                 let previous = problem.units[unit]
                     .previous_owner
-                    .filter(|it| problem.members[*it].rack == rack);
+                    .filter(|owner| problem.members[*owner].rack == rack);
                 match previous
                     .and_then(|owner| self.quotas.get_mut(&owner))
                     .filter(|quota| 0 < **quota)

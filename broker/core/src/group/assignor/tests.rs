@@ -74,8 +74,8 @@ fn indexes(job: &AssignmentJob, topic: u128) -> Vec<Vec<i32>> {
         let partitions = member
             .target
             .iter()
-            .filter(|it| it.topic == partition(topic, 0).topic);
-        partitions.map(|it| it.index.0).collect()
+            .filter(|assigned| assigned.topic == partition(topic, 0).topic);
+        partitions.map(|assigned| assigned.index.0).collect()
     };
     job.members.iter().map(of_topic).collect()
 }
@@ -115,7 +115,7 @@ fn local_count(job: &AssignmentJob) -> usize {
         member
             .target
             .iter()
-            .filter(|it| is_local(job, member, **it))
+            .filter(|assigned| is_local(job, member, **assigned))
             .count()
     };
     job.members.iter().map(count).sum()
@@ -228,12 +228,12 @@ proptest! {
         assign(&mut job);
 
         let mut subscribed = all_partitions(&job);
-        subscribed.retain(|it| job.members.iter().any(|member| subscribes(&job, member, *it)));
+        subscribed.retain(|subscription| job.members.iter().any(|member| subscribes(&job, member, *subscription)));
         let mut assigned: Vec<_> = job.members.iter().flat_map(|member| member.target.iter().copied()).collect();
         subscribed.sort_unstable();
         assigned.sort_unstable();
         prop_assert_eq!(assigned, subscribed);
-        prop_assert!(job.members.iter().all(|member| member.target.iter().all(|it| subscribes(&job, member, *it))));
+        prop_assert!(job.members.iter().all(|member| member.target.iter().all(|assigned| subscribes(&job, member, *assigned))));
     }
 
     #[test]
@@ -242,7 +242,7 @@ proptest! {
 
         for owner in &job.members {
             for other in job.members.iter().filter(|other| other.target.len() + 1 < owner.target.len()) {
-                prop_assert!(!owner.target.iter().any(|it| subscribes(&job, other, *it)));
+                prop_assert!(!owner.target.iter().any(|assigned| subscribes(&job, other, *assigned)));
             }
         }
     }

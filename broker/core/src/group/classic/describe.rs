@@ -10,10 +10,11 @@ use crate::group::reply::{DescribedMember, GroupDescription};
 impl ClassicGroup {
     /// Describes the group. Member metadata and the protocol are included only while the group is stable.
     pub fn describe(&self, ctx: &GroupContext<'_>) -> GroupDescription {
-        let stable = self
-            .protocol
-            .as_ref()
-            .filter(|_| self.state == GroupState::Stable);
+        let stable = if self.state == GroupState::Stable {
+            self.protocol.as_ref()
+        } else {
+            None
+        };
         let member = |member: &ClassicGroupMember| DescribedMember {
             member: member.id.clone(),
             instance: member.instance.clone(),

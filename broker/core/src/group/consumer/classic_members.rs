@@ -1,7 +1,7 @@
 //! Serves JoinGroup, SyncGroup, Heartbeat and LeaveGroup in a consumer group (G-40).
 //!
 //! A classic member's generation is its member epoch, and it is never the leader. It reports what it owns in JoinGroup,
-//! gets its assignment in SyncGroup, and is told to rejoin whenever it can take another step.
+//! gets its assignment in SyncGroup, and is instructed to rejoin whenever it can take another step.
 
 use std::sync::Arc;
 
@@ -62,6 +62,7 @@ impl ConsumerGroup {
             self.cancel_rebalance_timeout(ctx, &id);
         }
         self.start_rebalance_timeout(ctx, &id);
+        self.assert_invariants();
         Ok(JoinGroupResult {
             generation: self.members[&id].current.epoch,
             protocol_type: CONSUMER_PROTOCOL_TYPE.to_owned(),
@@ -131,6 +132,7 @@ impl ConsumerGroup {
         }
         self.renew_session(ctx, &sync.member);
         let assigned = member.current.assigned.keys().copied();
+        self.assert_invariants();
         Ok(SyncGroupResult {
             protocol_type: CONSUMER_PROTOCOL_TYPE.to_owned(),
             protocol: preferred.name.clone(),
@@ -149,13 +151,15 @@ impl ConsumerGroup {
         self.renew_session(ctx, id);
         let is_waiting = member.current.epoch == self.target.epoch
             && member.current.state == MemberState::UnreleasedPartitions
-            && (member.target.iter())
-                .any(|it| !member.current.assigned.contains_key(it) && self.owned.contains(it));
+            && (member.target.iter()).any(|partition| {
+                !member.current.assigned.contains_key(partition) && self.owned.contains(partition)
+            });
         // A rejoin would fail while the group's records cannot be written, so the member keeps consuming.
         if member.is_reconciled_to(self.target.epoch) || is_waiting || ctx.check_writable(&self.id).is_err() {
             return Ok(());
         }
         self.start_rebalance_timeout(ctx, id);
+        self.assert_invariants();
         Err(Refusal::RebalanceInProgress)
     }
 
@@ -167,13 +171,19 @@ impl ConsumerGroup {
     ) -> Vec<Result<(), Refusal>> {
         let leave_member = |(id, instance): &(MemberId, Option<InstanceId>)| {
             // An administrator knows only a static member's instance ID.
-            let holder = self.instance_holder(instance.as_ref()).filter(|_| id.is_empty());
+            let holder = if id.is_empty() {
+                self.instance_holder(instance.as_ref())
+            } else {
+                None
+            };
             let id = holder.as_ref().unwrap_or(id);
             self.validate_member(id, instance.as_ref())?;
             self.remove_member(ctx, id);
             Ok(())
         };
-        leave.members.iter().map(leave_member).collect()
+        let results = leave.members.iter().map(leave_member).collect();
+        self.assert_invariants();
+        results
     }
 
     /// Returns a classic member of this generation, with its preferred protocol.
@@ -190,8 +200,9 @@ impl ConsumerGroup {
             .as_ref()
             .and_then(|classic| classic.protocols.first());
         let preferred = preferred.ok_or(Refusal::UnknownMember)?;
-        (generation == member.current.epoch)
-            .then_some((member, preferred))
-            .ok_or(Refusal::IllegalGeneration)
+        if generation != member.current.epoch {
+            return Err(Refusal::IllegalGeneration);
+        }
+        Ok((member, preferred))
     }
 }

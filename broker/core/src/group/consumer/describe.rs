@@ -32,9 +32,11 @@ impl ConsumerGroup {
             metadata: member.metadata.clone(),
             current: member.current.clone(),
             target: Arc::clone(&member.target),
-            revoking_for: (member.revoking_since)
-                .filter(|_| !member.current.pending_revocation.is_empty())
-                .map(|since| ctx.at.now.since(since)),
+            revoking_for: if member.current.pending_revocation.is_empty() {
+                None
+            } else {
+                member.revoking_since.map(|since| ctx.at.now.since(since))
+            },
             rebalance_timeout_left: ctx.time_left(&Timer::Rebalance(self.id.clone(), id.clone())),
             session_timeout_left: ctx.time_left(&Timer::Session(self.id.clone(), id.clone())),
         };

@@ -24,7 +24,7 @@ pub(super) struct Member {
     pub metadata: MemberMetadata,
     pub current: CurrentAssignment,
     pub target: Arc<Partitions>,
-    /// When the member was told to revoke the partitions that are pending revocation.
+    /// When the member was instructed to revoke the partitions that are pending revocation.
     pub revoking_since: Option<Moment>,
 }
 
@@ -61,7 +61,7 @@ pub struct ConsumerGroup {
     /// The partitions that are assigned to a member or pending its revocation. None has two owners.
     pub(super) owned: Partitions,
     pub(super) resolved_regexes: BTreeMap<String, ResolvedRegex>,
-    /// When the shell was last asked to resolve regular expressions, and which ones.
+    /// When the shell last got a request to resolve regular expressions, and which ones.
     pub(super) regex_lookup: Option<(Moment, BTreeSet<String>)>,
     pub(super) config: GroupConfig,
     /// The end offset of the image from which `config` and the metadata hash were computed.
@@ -122,6 +122,7 @@ impl ConsumerGroup {
 
     /// Removes and returns the records of the current event.
     pub fn take_changes(&mut self) -> Vec<Record> {
+        self.assert_invariants();
         std::mem::take(&mut self.changes)
     }
 
@@ -209,12 +210,13 @@ impl ConsumerGroup {
         self.needs_rebalance |= self.take_member(ctx, id).is_some();
     }
 
-    /// Removes a member that did not ask to leave (G-37).
+    /// Removes a member that sent no leave request (G-37).
     pub fn fence(&mut self, ctx: &mut GroupContext<'_>, id: &MemberId, reason: &'static str) {
         if self.members.contains_key(id) {
             ctx.notify(&self.id, GroupNotice::MemberFenced(id.clone(), reason));
             self.remove_member(ctx, id);
         }
+        self.assert_invariants();
     }
 
     /// Returns the session timeout of a member.
@@ -246,6 +248,17 @@ impl ConsumerGroup {
     /// Stops a member's rebalance timer.
     pub(super) fn cancel_rebalance_timeout(&self, ctx: &mut GroupContext<'_>, id: &MemberId) {
         ctx.timers.cancel(&Timer::Rebalance(self.id.clone(), id.clone()));
+    }
+
+    pub(super) fn assert_invariants(&self) {
+        assert!(
+            self.index.instances.len() <= self.members.len(),
+            "every instance ID belongs to a member"
+        );
+        assert!(
+            self.owned.is_empty() || !self.is_empty(),
+            "only members own partitions"
+        );
     }
 }
 

@@ -100,6 +100,7 @@ impl ConsumerGroup {
         self.advance(ctx);
         let has_changed = self.reconcile(ctx, &id, owned.as_ref());
         self.renew_session(ctx, &id);
+        self.assert_invariants();
         Ok(HeartbeatResult {
             regexes_to_resolve: self.start_regex_lookup(ctx),
             ..self.result(&id, is_full || has_changed)
@@ -148,7 +149,11 @@ impl ConsumerGroup {
     pub(super) fn check_capacity(&self, ctx: &GroupContext<'_>, id: &MemberId) -> Result<(), Refusal> {
         let has_room =
             self.members.len() < ctx.settings.consumer.members_max || self.members.contains_key(id);
-        has_room.then_some(()).ok_or(Refusal::ConsumerGroupFull)
+        if has_room {
+            Ok(())
+        } else {
+            Err(Refusal::ConsumerGroupFull)
+        }
     }
 
     /// Adds or updates a member. The successor of a static member takes over its partitions (G-32).
@@ -200,6 +205,7 @@ impl ConsumerGroup {
         } else {
             self.remove_member(ctx, &request.member);
         }
+        self.assert_invariants();
         Ok(HeartbeatResult {
             member: request.member,
             epoch: request.epoch,
@@ -239,9 +245,11 @@ fn validate_epoch(current: &CurrentAssignment, request: &ConsumerHeartbeat) -> R
     };
     let is_retry =
         request.epoch < current.epoch && request.epoch == current.previous_epoch && owns_only_its_own();
-    (request.epoch == current.epoch || is_retry)
-        .then_some(())
-        .ok_or(Refusal::FencedMemberEpoch)
+    if request.epoch == current.epoch || is_retry {
+        Ok(())
+    } else {
+        Err(Refusal::FencedMemberEpoch)
+    }
 }
 
 /// A client sends all fields after an error or a timeout, when it may have missed its assignment (G-36).
@@ -254,9 +262,10 @@ fn is_full_request(request: &ConsumerHeartbeat) -> bool {
 fn updated_metadata(known: Option<&MemberMetadata>, request: ConsumerHeartbeat) -> MemberMetadata {
     let known = known.cloned().unwrap_or_default();
     // A joining member sends its whole subscription, so a restarted static member inherits none of the old one.
-    let (topic_names, regex) = match request.epoch == Epoch::JOIN {
-        true => Default::default(),
-        false => (known.topic_names, known.regex),
+    let (topic_names, regex) = if request.epoch == Epoch::JOIN {
+        Default::default()
+    } else {
+        (known.topic_names, known.regex)
     };
     MemberMetadata {
         instance: request.instance.or(known.instance),

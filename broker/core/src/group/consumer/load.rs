@@ -59,6 +59,7 @@ impl LoadedGroup {
             }
         }
         group.changes.clear();
+        group.assert_invariants();
         Some(group)
     }
 

@@ -41,9 +41,10 @@ impl ConsumerGroup {
         if ctx.settings.consumer.members_max <= parsed.len() && !takes_a_place {
             return Err(Refusal::ConsumerGroupFull);
         }
-        let mut group = match parsed.is_empty() {
-            true => Self::new(ctx, classic.id.clone()),
-            false => Self::at_epoch(ctx, classic.id.clone(), classic.generation),
+        let mut group = if parsed.is_empty() {
+            Self::new(ctx, classic.id.clone())
+        } else {
+            Self::at_epoch(ctx, classic.id.clone(), classic.generation)
         };
         classic.dissolve(ctx);
         let assigned: Partitions = parsed
@@ -57,7 +58,7 @@ impl ConsumerGroup {
                 .iter()
                 .chain(member.owned_at_join.difference(&assigned));
             let target: Partitions = partitions
-                .filter(|it| !group.owned.contains(it))
+                .filter(|partition| !group.owned.contains(partition))
                 .copied()
                 .collect();
             let current = CurrentAssignment {
@@ -69,7 +70,8 @@ impl ConsumerGroup {
                     .collect(),
                 ..CurrentAssignment::default()
             };
-            let (metadata, target) = (member.metadata, Arc::new(target));
+            let metadata = member.metadata;
+            let target = Arc::new(target);
             group.insert_member(
                 &id,
                 Member {
@@ -125,6 +127,7 @@ impl ConsumerGroup {
         }
         self.remove_unused_regexes();
         ctx.timers.cancel(&Timer::Assignment(self.id.clone()));
+        self.assert_invariants();
     }
 
     fn to_classic(&self, ctx: &GroupContext<'_>) -> ClassicGroup {
@@ -221,7 +224,8 @@ fn parse_members(
             }),
             ..MemberMetadata::default()
         };
-        let (assigned, owned_at_join) = (assignment.partitions, subscription.owned);
+        let assigned = assignment.partitions;
+        let owned_at_join = subscription.owned;
         Ok((
             member.id.clone(),
             ParsedMember {

@@ -47,9 +47,11 @@ impl ConsumerGroup {
     /// Validates a member's OffsetFetch.
     pub fn validate_offset_fetch(&self, id: &MemberId, epoch: Epoch) -> Result<(), Refusal> {
         let member = self.validate_member(id, None)?;
-        (epoch == member.current.epoch)
-            .then_some(())
-            .ok_or(wrong_epoch(member))
+        if epoch == member.current.epoch {
+            Ok(())
+        } else {
+            Err(wrong_epoch(member))
+        }
     }
 
     /// Returns the subscribed topic names, or `None` while a regular expression is not resolved.

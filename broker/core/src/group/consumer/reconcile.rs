@@ -1,6 +1,6 @@
 //! Moves a member towards its target assignment (G-35).
 //!
-//! A member first revokes what it must give up, in its old epoch. Then it moves to the target epoch, and gets each new
+//! A member first revokes what it must release, in its old epoch. Then it moves to the target epoch, and gets each new
 //! partition once no other member owns it.
 
 use super::group::{ConsumerGroup, Member};
@@ -54,7 +54,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Returns the next assignment of a member that has revoked everything that it was told to.
+    /// Returns the next assignment of a member that has revoked everything that it was instructed to.
     fn next_assignment(&self, member: &Member, reported: Option<&Partitions>) -> CurrentAssignment {
         let current = &member.current;
         let (mut assigned, to_revoke): (AssignedPartitions, AssignedPartitions) = current
@@ -85,9 +85,10 @@ impl ConsumerGroup {
             } else {
                 current.epoch
             },
-            state: match assigned.len() == member.target.len() {
-                true => MemberState::Stable,
-                false => MemberState::UnreleasedPartitions,
+            state: if assigned.len() == member.target.len() {
+                MemberState::Stable
+            } else {
+                MemberState::UnreleasedPartitions
             },
             assigned,
             pending_revocation: AssignedPartitions::new(),

@@ -68,6 +68,7 @@ impl ConsumerGroup {
             }
             self.resolved_regexes.insert(regex, resolved);
         }
+        self.assert_invariants();
     }
 
     /// Forgets the regular expressions that no member subscribes to.

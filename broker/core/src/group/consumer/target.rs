@@ -21,6 +21,7 @@ impl ConsumerGroup {
             self.update_epoch(ctx);
             self.update_target(ctx);
         }
+        self.assert_invariants();
     }
 
     fn update_epoch(&mut self, ctx: &mut GroupContext<'_>) {
@@ -80,7 +81,7 @@ impl ConsumerGroup {
                 .and_then(|regex| self.resolved_regexes.get(regex));
             let topics = [&metadata.topic_names]
                 .into_iter()
-                .chain(matches.map(|it| &it.topics));
+                .chain(matches.map(|resolved| &resolved.topics));
             MemberSpec {
                 id: id.clone(),
                 rack: metadata.rack.clone(),
@@ -117,6 +118,7 @@ impl ConsumerGroup {
         };
         self.record(ConsumerRecord::TargetMetadata(Some(self.target)));
         self.assigned_at = (!self.is_empty()).then_some(ctx.at.now);
+        self.assert_invariants();
     }
 
     /// Returns the assignor that most members name. A tie goes to the default.
@@ -162,11 +164,10 @@ impl ConsumerGroup {
             hash = hash_bytes(hash, &topic.id.0.0.to_be_bytes());
             hash = hash_bytes(hash, &(topic.partitions.len() as u64).to_be_bytes());
             // The racks of the replicas matter only to members that have a rack.
-            for (index, partition) in topic
-                .partitions
-                .iter()
-                .take_while(|_| !self.index.racks.is_empty())
-            {
+            if self.index.racks.is_empty() {
+                continue;
+            }
+            for (index, partition) in &topic.partitions {
                 let racks = partition
                     .replicas
                     .iter()

@@ -16,7 +16,8 @@ pub(super) fn assign(partitions: &[PartitionId], previous: &[&Partitions]) -> Ve
     let sharing = previous.len().div_ceil(partitions.len());
     let mut vacancies = vec![sharing; partitions.len()];
     let places = sharing * partitions.len();
-    let (quota, mut extras) = (places / previous.len(), places % previous.len());
+    let quota = places / previous.len();
+    let mut extras = places % previous.len();
     for (target, previous) in targets.iter_mut().zip(previous) {
         let limit = quota + usize::from(0 < extras);
         for position in previous

@@ -143,7 +143,7 @@ impl ShareGroup {
         self.record(ShareRecord::Member(id.clone(), None));
     }
 
-    /// Removes a member that did not ask to leave.
+    /// Removes a member that sent no leave request.
     pub fn fence(&mut self, ctx: &mut GroupContext<'_>, id: &MemberId, reason: &'static str) {
         if self.members.contains_key(id) {
             ctx.notify(&self.id, GroupNotice::MemberFenced(id.clone(), reason));

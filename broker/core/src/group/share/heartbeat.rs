@@ -69,11 +69,11 @@ impl ShareGroup {
         }
         ctx.timers.cancel(&timer);
         for (to, id) in std::mem::take(&mut self.joins) {
-            let is_member = self
-                .members
-                .contains_key(&id)
-                .then_some(())
-                .ok_or(Refusal::UnknownMember);
+            let is_member = if self.members.contains_key(&id) {
+                Ok(())
+            } else {
+                Err(Refusal::UnknownMember)
+            };
             let result = is_member.and(ctx.check_writable(&self.id)).map(|()| {
                 self.reconcile(&id);
                 self.renew_session(ctx, &id);
@@ -138,7 +138,7 @@ impl ShareGroup {
         }
         let result = self.result_with_assignment(&id);
         Ok(HeartbeatResult {
-            assignment: result.assignment.filter(|_| needs_assignment),
+            assignment: if needs_assignment { result.assignment } else { None },
             ..result
         })
     }

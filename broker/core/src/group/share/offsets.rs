@@ -72,7 +72,11 @@ impl ShareGroup {
         }
         ctx.timers.cancel(&timer);
         let (to, operation) = self.operation.take()?;
-        let result = is_complete.then_some(()).ok_or(Refusal::ShareStateUnavailable);
+        let result = if is_complete {
+            Ok(())
+        } else {
+            Err(Refusal::ShareStateUnavailable)
+        };
         let result = result.and(ctx.check_writable(&self.id));
         if let (Operation::DeleteGroup, Ok(())) = (&operation, result) {
             self.record(ShareRecord::StatePartitions(None));

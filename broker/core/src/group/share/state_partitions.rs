@@ -123,7 +123,8 @@ impl ShareGroup {
                     ShareStateChange::Initialize(_) | ShareStateChange::Reset(_) => {
                         mark_initialized(state, *id)
                     }
-                    ShareStateChange::Delete if result.failed.iter().any(|it| it.topic == id.topic) => {}
+                    ShareStateChange::Delete
+                        if result.failed.iter().any(|failed| failed.topic == id.topic) => {}
                     ShareStateChange::Delete => drop(state.deleting.remove(&id.topic)),
                 }
             }
@@ -144,7 +145,7 @@ impl ShareGroup {
 /// Marks a partition as initializing, unless it has a state or its state is being deleted.
 pub(super) fn mark_initializing(state: &mut StatePartitions, image: &Image, partition: PartitionId) {
     let is_known = contains(&state.initialized, partition) || state.deleting.contains_key(&partition.topic);
-    if let Some(topic) = image.topics.get(&partition.topic).filter(|_| !is_known) {
+    if !is_known && let Some(topic) = image.topics.get(&partition.topic) {
         let entry = state.initializing.entry(topic.id);
         let (_, indexes) = entry.or_insert_with(|| (topic.name.as_str().into(), Default::default()));
         indexes.insert(partition.index);

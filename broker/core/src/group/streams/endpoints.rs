@@ -35,11 +35,21 @@ impl StreamsGroup {
         member: &Member,
         has_role: fn(TaskRole) -> bool,
     ) -> Vec<(TopicName, Vec<i32>)> {
-        let tasks = member.current.assigned.iter().filter(|(_, it)| has_role(it.role));
+        let tasks = member
+            .current
+            .assigned
+            .iter()
+            .filter(|(_, owned)| has_role(owned.role));
         let mut topics = Vec::new();
         for (id, partitions) in group_by_subtopology(tasks.map(|(task, _)| task)) {
-            let subtopology = self.topology.as_ref().and_then(|it| it.subtopology(&id.into()));
-            for name in subtopology.iter().flat_map(|it| it.input_topics()) {
+            let subtopology = self
+                .topology
+                .as_ref()
+                .and_then(|topology| topology.subtopology(&id.into()));
+            for name in subtopology
+                .iter()
+                .flat_map(|subtopology| subtopology.input_topics())
+            {
                 // The input topics of a subtopology without a join may have different partition counts.
                 let count = image
                     .topic_by_name(name.as_str())
@@ -58,12 +68,12 @@ impl StreamsGroup {
 
 fn epoch_of(endpoints: &[EndpointPartitions]) -> i32 {
     let mut hash = 0;
-    for it in endpoints {
+    for member in endpoints {
         hash = hash_bytes(
-            hash_bytes(hash, it.endpoint.host.as_bytes()),
-            &it.endpoint.port.to_be_bytes(),
+            hash_bytes(hash, member.endpoint.host.as_bytes()),
+            &member.endpoint.port.to_be_bytes(),
         );
-        for topics in [&it.active, &it.standby] {
+        for topics in [&member.active, &member.standby] {
             hash = hash_bytes(hash, b"/");
             for (name, partitions) in topics {
                 hash = hash_bytes(hash, name.as_str().as_bytes());

@@ -56,7 +56,7 @@ pub struct StreamsGroup {
     pub(super) needs_rebalance: bool,
     /// No target assignment is computed before this time, which the group config with this name has set.
     pub(super) next_assignment: Option<(Moment, &'static str)>,
-    /// The member that has asked for a shutdown. The request ends when the last member leaves.
+    /// The member that has requested a shutdown. The request ends when the last member leaves.
     pub(super) shutdown_requested_by: Option<MemberId>,
     /// The records of the current event.
     pub(super) changes: Vec<Record>,
@@ -102,6 +102,7 @@ impl StreamsGroup {
 
     /// Removes and returns the records of the current event.
     pub fn take_changes(&mut self) -> Vec<Record> {
+        self.assert_invariants();
         std::mem::take(&mut self.changes)
     }
 
@@ -126,7 +127,8 @@ impl StreamsGroup {
 
     /// Adds a member, with its records.
     pub(super) fn insert_member(&mut self, ctx: &GroupContext<'_>, id: &MemberId, mut member: Member) {
-        let (metadata, current) = (member.metadata.clone(), std::mem::take(&mut member.current));
+        let metadata = member.metadata.clone();
+        let current = std::mem::take(&mut member.current);
         self.instances
             .extend(metadata.instance.clone().map(|instance| (instance, id.clone())));
         self.record(StreamsRecord::Member(id.clone(), Some(Box::new(metadata))));
@@ -207,16 +209,19 @@ impl StreamsGroup {
     pub(super) fn remove_member(&mut self, ctx: &mut GroupContext<'_>, id: &MemberId) {
         if self.take_member(ctx, id).is_some() {
             self.needs_rebalance = true;
-            self.shutdown_requested_by.take_if(|_| self.members.is_empty());
+            if self.members.is_empty() {
+                self.shutdown_requested_by = None;
+            }
         }
     }
 
-    /// Removes a member that did not ask to leave.
+    /// Removes a member that sent no leave request.
     pub fn fence(&mut self, ctx: &mut GroupContext<'_>, id: &MemberId, reason: &'static str) {
         if self.members.contains_key(id) {
             ctx.notify(&self.id, GroupNotice::MemberFenced(id.clone(), reason));
             self.remove_member(ctx, id);
         }
+        self.assert_invariants();
     }
 
     /// Forgets a topology that the log has rejected, and removes the members that joined with it.
@@ -228,7 +233,9 @@ impl StreamsGroup {
                 "its topology exceeds max.message.bytes of __consumer_offsets",
             );
         }
-        (self.topology, self.description) = (None, DescriptionState::Missing);
+        self.topology = None;
+        self.description = DescriptionState::Missing;
+        self.assert_invariants();
     }
 
     /// Adds tombstones for all records of a group without members.
@@ -236,6 +243,7 @@ impl StreamsGroup {
         self.record(StreamsRecord::Metadata(None));
         self.record(StreamsRecord::TargetMetadata(None));
         self.record(StreamsRecord::Topology(None));
+        self.assert_invariants();
     }
 
     /// Restarts a member's session timer.
@@ -261,5 +269,16 @@ impl StreamsGroup {
             ),
             None => ctx.timers.cancel(&timer),
         }
+    }
+
+    pub(super) fn assert_invariants(&self) {
+        assert!(
+            self.instances.len() <= self.members.len(),
+            "every instance ID belongs to a member"
+        );
+        assert!(
+            self.owners.is_empty() || !self.is_empty(),
+            "only members own tasks"
+        );
     }
 }

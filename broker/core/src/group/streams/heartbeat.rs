@@ -33,7 +33,9 @@ impl StreamsGroup {
                 .heartbeat_without_writes(ctx, &request, &metadata)
                 .ok_or(reason);
         }
-        if let Some(topology) = request.topology.take().filter(|_| self.topology.is_none()) {
+        if let Some(topology) = request.topology.take()
+            && self.topology.is_none()
+        {
             self.topology = Some(Arc::new(topology));
             self.record(StreamsRecord::Topology(self.topology.clone()));
         }
@@ -44,6 +46,7 @@ impl StreamsGroup {
         self.advance(ctx);
         let has_changed = self.reconcile(ctx, &id, request.owned.as_ref());
         self.renew_session(ctx, &id);
+        self.assert_invariants();
         Ok(self.response(ctx, &request, has_changed))
     }
 
@@ -96,7 +99,7 @@ impl StreamsGroup {
         }
     }
 
-    /// The first topology stays in effect. A member with an older topology epoch may join, and is told that it is stale.
+    /// The first topology stays in effect. A member with an older topology epoch may join, and is notified that it is stale.
     fn validate_topology(&self, given: &Topology) -> Result<(), Refusal> {
         match self.topology.as_deref() {
             Some(current) if current.epoch <= given.epoch && current != given => {
@@ -110,17 +113,18 @@ impl StreamsGroup {
     }
 
     fn validate_tasks(&self, member: &Member, reported: Option<&Tasks>) -> Result<(), Refusal> {
-        // A task that the member must give up may be of a topic that has been recreated with fewer partitions.
+        // A task that the member must revoke may be of a topic that has been recreated with fewer partitions.
         let is_known = |task: &TaskId| {
             self.layout.as_ref().map_or(true, |layout| layout.contains(task))
                 || member.current.assigned.contains_key(task)
                 || member.current.pending_revocation.contains_key(task)
         };
-        match self.refreshed_at.is_none() || reported.into_iter().flat_map(Tasks::keys).all(is_known) {
-            true => Ok(()),
-            false => Err(Refusal::InvalidRequest(
+        if self.refreshed_at.is_none() || reported.into_iter().flat_map(Tasks::keys).all(is_known) {
+            Ok(())
+        } else {
+            Err(Refusal::InvalidRequest(
                 "the member reports a task that the topology does not have",
-            )),
+            ))
         }
     }
 
@@ -192,6 +196,7 @@ impl StreamsGroup {
         } else {
             self.remove_member(ctx, &request.member);
         }
+        self.assert_invariants();
         Ok(StreamsHeartbeatResult {
             member: request.member,
             epoch: request.epoch,
@@ -213,9 +218,11 @@ fn validate_epoch(current: &StreamsAssignment, request: &StreamsHeartbeat) -> Re
             .owned
             .as_ref()
             .is_some_and(|owned| owned.iter().all(is_its_own));
-    (request.epoch == current.epoch || is_retry)
-        .then_some(())
-        .ok_or(Refusal::FencedMemberEpoch)
+    if request.epoch == current.epoch || is_retry {
+        Ok(())
+    } else {
+        Err(Refusal::FencedMemberEpoch)
+    }
 }
 
 fn updated_metadata(
@@ -224,7 +231,11 @@ fn updated_metadata(
 ) -> StreamsMemberMetadata {
     let known = known.cloned().unwrap_or_default();
     // A restarted static member may no longer serve interactive queries.
-    let endpoint = known.endpoint.filter(|_| request.epoch != Epoch::JOIN);
+    let endpoint = if request.epoch == Epoch::JOIN {
+        None
+    } else {
+        known.endpoint
+    };
     StreamsMemberMetadata {
         instance: request.instance.clone().or(known.instance),
         rack: request.rack.clone().or(known.rack),

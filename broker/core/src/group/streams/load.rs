@@ -44,10 +44,13 @@ impl LoadedStreamsGroup {
     pub fn take_group(&mut self, ctx: &mut GroupContext<'_>, id: &GroupId) -> Option<StreamsGroup> {
         let epoch = self.epoch.take()?;
         let mut group = StreamsGroup::new(ctx, id.clone(), None);
-        (group.epoch, group.topology) = (epoch, self.topology.take());
+        group.epoch = epoch;
+        group.topology = self.topology.take();
         group.target = self.target.take().unwrap_or(group.target);
         // Members whose topology the log rejected have never got a response.
-        while let Some((id, metadata)) = group.topology.as_ref().and_then(|_| self.members.pop_first()) {
+        while group.topology.is_some()
+            && let Some((id, metadata)) = self.members.pop_first()
+        {
             let member = Member {
                 metadata: *metadata,
                 current: self.currents.remove(&id).unwrap_or_default(),
@@ -59,6 +62,7 @@ impl LoadedStreamsGroup {
             group.reset_rebalance_timeout(ctx, &id);
         }
         group.changes.clear();
+        group.assert_invariants();
         Some(group)
     }
 

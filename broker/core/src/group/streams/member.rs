@@ -41,7 +41,7 @@ impl Member {
                 self.current
                     .assigned
                     .get(task)
-                    .is_some_and(|it| it.role == TaskRole::Warmup)
+                    .is_some_and(|owned| owned.role == TaskRole::Warmup)
                     && 2 * config.task_offset_interval <= now.since(self.changed_at)
             }
         }

@@ -30,7 +30,7 @@ impl StreamsGroup {
                 .layout
                 .as_ref()
                 .ok()
-                .and_then(|it| it.task_of(&offset.topic, offset.partition));
+                .and_then(|layout| layout.task_of(&offset.topic, offset.partition));
             task.and_then(|task| current.active_since(&task))
                 .is_some_and(|since| since <= epoch)
         };
@@ -46,16 +46,22 @@ impl StreamsGroup {
     /// Validates a member's OffsetFetch.
     pub fn validate_offset_fetch(&self, id: &MemberId, epoch: Epoch) -> Result<(), Refusal> {
         let current = &self.validate_member(id, None)?.current;
-        (epoch == current.epoch)
-            .then_some(())
-            .ok_or(Refusal::StaleMemberEpoch)
+        if epoch == current.epoch {
+            Ok(())
+        } else {
+            Err(Refusal::StaleMemberEpoch)
+        }
     }
 
     /// Returns the input topics while the group has members.
     pub fn topics_in_use(&self) -> BTreeSet<&[u8]> {
-        let topology = self.topology.iter().filter(|_| !self.is_empty());
-        let topics = topology
-            .flat_map(|it| &it.subtopologies)
+        if self.is_empty() {
+            return BTreeSet::new();
+        }
+        let topics = self
+            .topology
+            .iter()
+            .flat_map(|topology| &topology.subtopologies)
             .flat_map(Subtopology::input_topics);
         topics.map(|name| name.as_str().as_bytes()).collect()
     }

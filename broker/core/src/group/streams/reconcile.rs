@@ -1,6 +1,6 @@
 //! Moves a member towards its target assignment (Z-6).
 //!
-//! A member first revokes what it must give up, in its old epoch. Then it moves to the target epoch. It gets an active
+//! A member first revokes what it must release, in its old epoch. Then it moves to the target epoch. It gets an active
 //! task once no other member runs that task as active, and any task once no other member of its process has it. A task
 //! that only changes its role stays with its member, which keeps its state open.
 
@@ -35,13 +35,13 @@ impl StreamsGroup {
         let has_changed = next.assigned != member.current.assigned;
         self.set_current(id, next);
         self.reset_rebalance_timeout(ctx, id);
-        if let Some(member) = self.members.get_mut(id).filter(|_| has_changed) {
+        if has_changed && let Some(member) = self.members.get_mut(id) {
             member.changed_at = ctx.at.now;
         }
         has_changed
     }
 
-    /// Returns the next assignment of a member that has revoked everything that it was told to.
+    /// Returns the next assignment of a member that has revoked everything that it was instructed to.
     fn next_assignment(&self, id: &MemberId, member: &Member, reported: Option<&Tasks>) -> StreamsAssignment {
         let current = &member.current;
         let (mut assigned, to_revoke) = split(member);
@@ -54,9 +54,10 @@ impl StreamsGroup {
                 pending_revocation: to_revoke,
             };
         }
-        let (epoch, mut state) = (self.target.epoch, MemberState::Stable);
+        let epoch = self.target.epoch;
+        let mut state = MemberState::Stable;
         for (task, &role) in member.target.iter() {
-            if assigned.get(task).is_some_and(|it| it.role == role) {
+            if assigned.get(task).is_some_and(|owned| owned.role == role) {
                 continue;
             }
             if self.is_free(task, role, id) {
@@ -103,7 +104,8 @@ impl StreamsGroup {
 
 /// Splits a member's tasks into those that it keeps, perhaps in another role, and those that it must revoke.
 fn split(member: &Member) -> (OwnedTasks, OwnedTasks) {
-    let (mut kept, mut to_revoke) = (OwnedTasks::new(), OwnedTasks::new());
+    let mut kept = OwnedTasks::new();
+    let mut to_revoke = OwnedTasks::new();
     for (task, &owned) in &member.current.assigned {
         let target = member.target.get(task).copied();
         if target.is_none() || (owned.role == TaskRole::Active && target != Some(TaskRole::Active)) {

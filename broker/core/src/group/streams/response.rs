@@ -51,9 +51,11 @@ impl StreamsGroup {
     fn statuses(&self, member: &Member) -> Vec<StreamsStatus> {
         let topology_epoch = self.topology.as_ref().map(|topology| topology.epoch);
         let stale = topology_epoch.filter(|epoch| member.metadata.topology_epoch < *epoch);
-        let delay = self
-            .next_assignment
-            .filter(|_| self.target.epoch != self.epoch.epoch);
+        let delay = if self.target.epoch == self.epoch.epoch {
+            None
+        } else {
+            self.next_assignment
+        };
         let tags = self.config.rack_aware_tags.iter();
         let missing: Vec<_> = tags
             .filter(|tag| !member.metadata.tags.contains_key(*tag))

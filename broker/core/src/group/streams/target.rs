@@ -26,16 +26,21 @@ impl StreamsGroup {
             self.update_epoch(ctx);
             self.update_target(ctx);
         }
+        self.assert_invariants();
     }
 
     /// Reads the configuration and the topics from a new image.
     pub(super) fn refresh(&mut self, ctx: &GroupContext<'_>) {
         let offset = Some(ctx.image.next_offset);
-        let Some(topology) = self.topology.clone().filter(|_| self.refreshed_at != offset) else {
-            self.refreshed_at.take_if(|_| self.topology.is_none());
+        let Some(topology) = self.topology.clone() else {
+            self.refreshed_at = None;
             return;
         };
-        let is_first_refresh = std::mem::replace(&mut self.refreshed_at, offset).is_none();
+        if self.refreshed_at == offset {
+            return;
+        }
+        let is_first_refresh = self.refreshed_at.is_none();
+        self.refreshed_at = offset;
         self.config = ctx.settings.streams_group_config(ctx.image, &self.id);
         self.layout = topology::configure(&topology, ctx.image).map_err(Arc::new);
         let inputs = StreamsGroupEpoch {
@@ -46,7 +51,8 @@ impl StreamsGroup {
         };
         // The next member starts an epoch in any case, and a new one would restart the retention of the offsets.
         if !self.is_empty() && (inputs != self.epoch || (is_first_refresh && self.has_incomplete_target())) {
-            (self.needs_rebalance, self.endpoints) = (true, None);
+            self.needs_rebalance = true;
+            self.endpoints = None;
         }
         self.epoch = inputs;
     }
@@ -77,9 +83,9 @@ impl StreamsGroup {
             return;
         }
         let timer = Timer::Assignment(self.id.clone());
-        if let Some((due, _)) = self
-            .next_assignment
-            .filter(|(due, _)| ctx.at.now < *due && !self.is_empty())
+        if let Some((due, _)) = self.next_assignment
+            && ctx.at.now < due
+            && !self.is_empty()
         {
             return ctx.timers.set(timer, due);
         }
@@ -120,7 +126,9 @@ impl StreamsGroup {
                 ));
             }
         }
-        changed.into_iter().for_each(|record| self.record(record));
+        for record in changed {
+            self.record(record);
+        }
     }
 
     fn spec<'a>(&self, member: &'a Member, now: Moment) -> MemberSpec<'a> {
@@ -130,7 +138,11 @@ impl StreamsGroup {
             process: &member.metadata.process,
             tags: &member.metadata.tags,
             previous: &member.target,
-            running: assigned.filter(|_| Epoch::JOIN <= member.current.epoch).collect(),
+            running: if Epoch::JOIN <= member.current.epoch {
+                assigned.collect()
+            } else {
+                Default::default()
+            },
             offsets: &member.task_offsets,
             caught_up: candidates
                 .filter(|task| member.is_caught_up(task, &self.config, now))

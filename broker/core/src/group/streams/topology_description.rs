@@ -7,13 +7,13 @@ use crate::group::context::GroupContext;
 use crate::group::refusal::Refusal;
 use crate::group::request::{StreamsHeartbeat, TopologyDescriptionUpdate};
 
-/// One description is enough, so another member is asked only if none has arrived within this time.
+/// One description is enough, so another member gets a request only if none has arrived within this time.
 const REQUEST_BACKOFF: Duration = Duration::from_secs(30);
 /// Enough for about ten thousand processors.
 const DESCRIPTION_BYTES_MAX: usize = 1 << 20;
 
 impl StreamsGroup {
-    /// Returns true if the response to this heartbeat must ask for the description.
+    /// Returns true if the response to this heartbeat must request the description.
     pub(super) fn should_request_description(
         &mut self,
         ctx: &GroupContext<'_>,
@@ -45,6 +45,7 @@ impl StreamsGroup {
             return Err(Refusal::DescriptionTooLarge);
         }
         self.description = DescriptionState::Received(update.description);
+        self.assert_invariants();
         Ok(())
     }
 

@@ -16,7 +16,8 @@ struct Quotas<'a> {
 
 impl<'a> Quotas<'a> {
     fn new(problem: &'a Problem<'a>) -> Self {
-        let (tasks, members) = (problem.tasks.len(), problem.members.len());
+        let tasks = problem.tasks.len();
+        let members = problem.members.len();
         let extras = tasks % members;
         let share = |process: &Vec<usize>| (extras * process.len()).div_ceil(members);
         Self {
@@ -48,7 +49,7 @@ pub fn balance(problem: &Problem<'_>) -> Vec<usize> {
     let tasks = &problem.tasks;
     let mut quotas = Quotas::new(problem);
     let mut owners = vec![None; tasks.len()];
-    // A member with too many tasks gives up its last ones in this order: those that another member is warming up, and
+    // A member with too many tasks releases its last ones in this order: those that another member is warming up, and
     // then the highest partitions, which takes from every subtopology alike.
     let mut order: Vec<usize> = (0..tasks.len()).collect();
     order.sort_by_key(|index| (tasks[*index].warmup.is_some(), tasks[*index].id.partition));

@@ -87,7 +87,8 @@ impl<'a> Placer<'a> {
     }
 
     fn place(&mut self, placement: &mut Placement, member: usize) {
-        let (load, thread) = (&mut self.loads[member], self.problem.thread_of[member]);
+        let load = &mut self.loads[member];
+        let thread = self.problem.thread_of[member];
         self.by_load.remove(&(*load, thread, member));
         *load += 1;
         self.by_load.insert((*load, thread, member));

@@ -53,13 +53,13 @@ impl Application {
 
     /// Runs the assignor as if all copies had caught up, or none. Returns true if the assignment changed.
     fn assign(&mut self, are_caught_up: bool) -> bool {
-        let specs = self.threads.iter().map(|it| MemberSpec {
-            process: &it.process,
-            tags: &it.tags,
-            previous: &it.tasks,
-            running: it.tasks.keys().collect(),
-            offsets: &it.offsets,
-            caught_up: it.tasks.keys().filter(|_| are_caught_up).collect(),
+        let specs = self.threads.iter().map(|thread| MemberSpec {
+            process: &thread.process,
+            tags: &thread.tags,
+            previous: &thread.tasks,
+            running: thread.tasks.keys().collect(),
+            offsets: &thread.offsets,
+            caught_up: thread.tasks.keys().filter(|_| are_caught_up).collect(),
             can_warm_up: true,
         });
         let config = AssignorConfig {
@@ -68,7 +68,7 @@ impl Application {
             rack_aware_tags: &self.tags,
         };
         let assigned = assign(self.tasks.clone(), &specs.collect::<Vec<_>>(), config);
-        let has_changed = !self.threads.iter().map(|it| &it.tasks).eq(&assigned);
+        let has_changed = !self.threads.iter().map(|thread| &thread.tasks).eq(&assigned);
         self.threads
             .iter_mut()
             .zip(assigned)
@@ -82,9 +82,9 @@ impl Application {
             let holders = self
                 .threads
                 .iter()
-                .filter_map(|it| Some((&it.process, *it.tasks.get(task)?)));
-            let count = |role| holders.clone().filter(|(_, it)| *it == role).count();
-            let processes: BTreeSet<_> = self.threads.iter().map(|it| &it.process).collect();
+                .filter_map(|thread| Some((&thread.process, *thread.tasks.get(task)?)));
+            let count = |role| holders.clone().filter(|(_, held)| *held == role).count();
+            let processes: BTreeSet<_> = self.threads.iter().map(|thread| &thread.process).collect();
             let free = processes.len() - 1 - count(TaskRole::Warmup);
             assert_eq!(count(TaskRole::Active), 1);
             assert_eq!(
@@ -103,12 +103,12 @@ impl Application {
     fn counts(&self, role: TaskRole) -> Vec<usize> {
         self.threads
             .iter()
-            .map(|it| tasks_in_role(&it.tasks, role).count())
+            .map(|thread| tasks_in_role(&thread.tasks, role).count())
             .collect()
     }
 
     fn active(&self) -> Vec<Vec<TaskId>> {
-        let of = |it: &Thread| tasks_in_role(&it.tasks, TaskRole::Active).cloned().collect();
+        let of = |thread: &Thread| tasks_in_role(&thread.tasks, TaskRole::Active).cloned().collect();
         self.threads.iter().map(of).collect()
     }
 }
@@ -122,7 +122,7 @@ proptest! {
         let mut app = Application { warmup_replicas: warmups, ..Application::new(stateful, stateless, standbys) };
         for (process, threads) in changes {
             let process = format!("p{process}");
-            app.threads.retain(|it| it.process != process);
+            app.threads.retain(|thread| thread.process != process);
             app.start(&process, "a", threads);
             app.assign(false);
             for _ in 0..stateful {

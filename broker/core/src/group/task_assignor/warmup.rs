@@ -6,7 +6,11 @@ use super::problem::{Placement, Problem, Task};
 /// wait but gets no warm-up task moves in a later assignment.
 pub fn delay_moves(problem: &Problem<'_>, balanced: &[usize], warmups_max: usize) -> Vec<Placement> {
     let place = |(task, member): (&Task, &usize)| {
-        let interim = interim_member(problem, task, *member).filter(|_| 0 < warmups_max);
+        let interim = if 0 < warmups_max {
+            interim_member(problem, task, *member)
+        } else {
+            None
+        };
         Placement {
             active: interim.unwrap_or(*member),
             warmup: None,
@@ -42,8 +46,9 @@ fn interim_member(problem: &Problem<'_>, task: &Task, next: usize) -> Option<usi
     }
     // The task has lost its active member, and a standby task takes over.
     let mut standbys = task.standbys.iter().copied().filter(is_running);
-    match standbys.clone().any(|standby| is_local(&standby)) {
-        true => None,
-        false => standbys.next(),
+    if standbys.clone().any(|standby| is_local(&standby)) {
+        None
+    } else {
+        standbys.next()
     }
 }

@@ -84,7 +84,7 @@ impl Client {
         }
     }
 
-    /// Gives up the request in flight.
+    /// Abandons the request in flight.
     pub fn disconnect(&mut self) {
         if self.in_flight.take().is_some() && (self.kind == Kind::Consumer || self.next != Next::Heartbeat) {
             self.next = Next::Join;
@@ -234,7 +234,7 @@ fn assign_as_leader(members: &[JoinedMember], image: &Image) -> Vec<(MemberId, B
     let mut assigned = vec![Partitions::new(); members.len()];
     for name in subscriptions
         .iter()
-        .flat_map(|it| &it.topics)
+        .flat_map(|subscription| &subscription.topics)
         .collect::<BTreeSet<_>>()
     {
         let subscribers = (0..members.len()).filter(|at| subscriptions[*at].topics.contains(name));
@@ -269,7 +269,7 @@ pub fn assert_single_owners(fixture: &mut Fixture, clients: &[Client]) {
         clients
             .iter()
             .flat_map(|client| &client.owned)
-            .all(|it| consumed.insert(*it)),
+            .all(|partition| consumed.insert(*partition)),
         "{clients:?}"
     );
     let members = fixture
@@ -281,7 +281,7 @@ pub fn assert_single_owners(fixture: &mut Fixture, clients: &[Client]) {
         members
             .iter()
             .flat_map(|member| member.current.owned())
-            .all(|it| owned.insert(it)),
+            .all(|partition| owned.insert(partition)),
         "{members:?}"
     );
 }

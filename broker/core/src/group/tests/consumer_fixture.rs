@@ -129,7 +129,7 @@ impl Fixture {
         let result = self.call(heartbeat).unwrap();
         let indexes = result
             .assignment
-            .map(|partitions| partitions.iter().map(|it| it.index.0).collect());
+            .map(|partitions| partitions.iter().map(|partition| partition.index.0).collect());
         (result.epoch.0, indexes)
     }
 

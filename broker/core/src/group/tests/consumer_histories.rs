@@ -77,7 +77,7 @@ impl History {
                 }
                 let same = clients
                     .iter()
-                    .position(|it| it.instance.is_some() && it.instance == client.instance);
+                    .position(|other| other.instance.is_some() && other.instance == client.instance);
                 if let Some(at) = same {
                     clients.remove(at).close(fixture);
                 }

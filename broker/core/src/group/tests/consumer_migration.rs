@@ -223,7 +223,7 @@ fn a_classic_member_that_does_not_sync_is_removed_at_its_rebalance_timeout() {
 }
 
 #[test]
-fn a_member_that_was_fenced_before_a_downgrade_is_told_to_rejoin() {
+fn a_member_that_was_fenced_before_a_downgrade_must_rejoin() {
     let fixture = &mut shard();
     let clients = &mut classic_group(fixture, Kind::Eager);
     let (epoch, _) = fixture.progress(joining("a"));

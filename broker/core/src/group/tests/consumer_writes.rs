@@ -14,7 +14,7 @@ fn commit_unless(fixture: &mut Fixture, is_too_large: impl Fn(&ConsumerRecord) -
     while let Some((_, records)) = fixture.pending.first() {
         let is_rejected = records
             .iter()
-            .any(|it| matches!(it, Record::Consumer { record, .. } if is_too_large(record)));
+            .any(|written| matches!(written, Record::Consumer { record, .. } if is_too_large(record)));
         fixture.complete_write(
             0,
             if is_rejected {
@@ -191,7 +191,7 @@ fn a_dropped_assignment_record_leaves_no_partition_with_two_owners() {
     fixture.start(beat("b", 3));
     commit_unless(
         &mut fixture,
-        |it| matches!(it, ConsumerRecord::Current(id, Some(_)) if id.as_str() == "a"),
+        |record| matches!(record, ConsumerRecord::Current(id, Some(_)) if id.as_str() == "a"),
     );
 
     for end in 1..=fixture.log.len() {

@@ -156,7 +156,7 @@ impl Fixture {
                 Effect::Reply { to, reply } => {
                     assert!(
                         self.responses.insert(to, reply).is_none(),
-                        "{to:?} is answered once"
+                        "{to:?} gets one response"
                     );
                 }
             }

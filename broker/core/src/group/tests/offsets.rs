@@ -40,13 +40,13 @@ fn writes_apply_in_log_order_when_outcomes_arrive_out_of_order() {
 #[test]
 fn a_failed_write_never_applies_and_a_timed_out_write_applies_once_committed() {
     let mut fixture = Fixture::new(settings());
-    let refused = fixture.send(Request::Commit(commit(0, 1)));
+    let rejected = fixture.send(Request::Commit(commit(0, 1)));
     let overdue = fixture.send(Request::Commit(commit(1, 2)));
 
     fixture.complete_write(0, WriteOutcome::Failed(WriteError::NotEnoughReplicas));
     fixture.complete_write(0, WriteOutcome::TimedOut);
 
-    for to in [refused, overdue] {
+    for to in [rejected, overdue] {
         assert_eq!(
             fixture.response(to),
             Some(&Reply::Commit(Err(Refusal::WriteFailed(
@@ -312,7 +312,7 @@ fn fetching_all_offsets_groups_them_by_topic() {
     }));
 
     let Some(Reply::Fetch(Ok(topics))) = fixture.response(to) else {
-        panic!("no answer")
+        panic!("no response")
     };
     assert_eq!(topics.len(), 1);
     let partitions: Vec<i32> = topics[0].partitions.iter().map(|(index, _)| *index).collect();

@@ -39,9 +39,10 @@ fn reject_state_partitions(shard: &mut Fixture) {
         )
     };
     while let Some((_, records)) = shard.pending.first() {
-        let outcome = match records.iter().any(is_list) {
-            true => WriteOutcome::Failed(WriteError::Invalid),
-            false => WriteOutcome::Committed,
+        let outcome = if records.iter().any(is_list) {
+            WriteOutcome::Failed(WriteError::Invalid)
+        } else {
+            WriteOutcome::Committed
         };
         shard.complete_write(0, outcome);
     }

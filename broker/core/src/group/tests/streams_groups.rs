@@ -59,7 +59,7 @@ fn an_active_task_moves_only_after_its_revocation_and_stays_as_a_standby() {
 
 #[test]
 fn a_standby_waits_for_the_other_thread_of_its_process() {
-    let mut fixture = shard_with(|it| it.defaults.standby_replicas = 1);
+    let mut fixture = shard_with(|settings| settings.defaults.standby_replicas = 1);
     fixture.expect_tasks(joining("a1"), 2, "A0 A1");
     fixture.expect_tasks(joining("a2"), 3, "");
     fixture.expect_tasks(joining("b1"), 4, "S0 S1");
@@ -90,7 +90,7 @@ fn a_warm_up_task_without_a_reported_lag_does_not_block_its_move() {
     fixture.advance(1);
     fixture.expect_tasks(beat("b", 3), 4, "W1");
 
-    let mut fixture = shard_with(|it| it.defaults.warmup_replicas = 2);
+    let mut fixture = shard_with(|settings| settings.defaults.warmup_replicas = 2);
     fixture.expect_tasks(joining("a"), 2, "A0 A1");
     fixture.expect_tasks(
         StreamsHeartbeat {
@@ -171,7 +171,7 @@ fn a_static_member_gets_its_tasks_back_without_a_rebalance_even_in_a_full_group(
         instance: Some("i".into()),
         ..heartbeat
     };
-    let mut fixture = shard_with(|it| it.members_max = 1);
+    let mut fixture = shard_with(|settings| settings.members_max = 1);
     fixture.expect_tasks(is_static(joining("a1")), 2, "A0 A1");
     assert_eq!(fixture.streams(joining("b")), Err(Refusal::StreamsGroupFull));
     assert_eq!(
@@ -302,7 +302,7 @@ fn endpoints_are_sent_when_they_change_and_keep_their_epoch_in_a_failover() {
 }
 
 #[test]
-fn one_member_at_a_time_is_asked_for_the_topology_description() {
+fn one_member_at_a_time_gets_a_request_for_the_topology_description() {
     let update = |size| {
         Request::UpdateTopologyDescription(TopologyDescriptionUpdate {
             group: GROUP.into(),

@@ -34,12 +34,12 @@ fn every_prefix_of_the_log_loads_with_one_owner_and_one_target_for_each_task() {
             for task in [task(0), task(1)] {
                 let owners = members
                     .iter()
-                    .filter(|it| it.current.active_since(&task).is_some());
+                    .filter(|member| member.current.active_since(&task).is_some());
                 assert!(owners.count() <= 1, "{log:#?}");
             }
             let targets = members
                 .iter()
-                .flat_map(|it| tasks_in_role(&it.target, TaskRole::Active));
+                .flat_map(|member| tasks_in_role(&member.target, TaskRole::Active));
             assert!(members.is_empty() || targets.count() == 2, "{log:#?}");
         }
     }
@@ -61,7 +61,9 @@ fn members_keep_their_tasks_but_get_no_new_ones_while_writes_fail() {
             fixture.complete_write(0, WriteOutcome::Failed(WriteError::NotEnoughReplicas));
         }
         match fixture.response(to) {
-            Some(Reply::StreamsHeartbeat(result)) => result.clone().map(|it| (it.epoch.0, it.tasks)),
+            Some(Reply::StreamsHeartbeat(result)) => {
+                result.clone().map(|response| (response.epoch.0, response.tasks))
+            }
             other => panic!("{other:?}"),
         }
     };
@@ -76,18 +78,19 @@ fn a_topology_that_the_log_rejects_fails_the_join_and_leaves_no_member() {
     let mut fixture = shard();
     let to = fixture.send(Request::StreamsHeartbeat(Box::new(joining("a"))));
     while let Some((_, records)) = fixture.pending.first() {
-        let is_topology = |it: &Record| {
+        let is_topology = |record: &Record| {
             matches!(
-                it,
+                record,
                 Record::Streams {
                     record: StreamsRecord::Topology(Some(_)),
                     ..
                 }
             )
         };
-        let outcome = match records.iter().any(is_topology) {
-            true => WriteOutcome::Failed(WriteError::Invalid),
-            false => WriteOutcome::Committed,
+        let outcome = if records.iter().any(is_topology) {
+            WriteOutcome::Failed(WriteError::Invalid)
+        } else {
+            WriteOutcome::Committed
         };
         fixture.complete_write(0, outcome);
     }
@@ -138,9 +141,10 @@ fn an_empty_group_is_deleted_or_expires_with_all_its_records() {
             Reply::DeleteOffsets(Ok(vec![Err(Refusal::SubscribedToTopic)]))
         );
         fixture.streams(beat("a", -1)).unwrap();
-        match expires {
-            true => fixture.advance(7 * 24 * 3600 + 600),
-            false => drop(fixture.send(delete)),
+        if expires {
+            fixture.advance(7 * 24 * 3600 + 600);
+        } else {
+            fixture.send(delete);
         }
         fixture.commit_writes();
         assert_eq!(compact(&fixture.log), []);

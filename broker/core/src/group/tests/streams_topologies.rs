@@ -80,17 +80,29 @@ fn internal_topics_get_the_counts_of_their_sources_and_join_partners() {
 fn invalid_topologies_are_rejected_with_their_fault() {
     type Change = fn(&mut Vec<Subtopology>);
     let cases: [(Change, &str); 7] = [
-        (|it| it[1].id = "0".into(), "same ID"),
-        (|it| it[0].source_topics.clear(), "no source topic"),
-        (|it| it[2].source_topics.push("small".into()), "more than once"),
-        (|it| it[1].repartition_sink_topics.clear(), "gets no records"),
-        (|it| it[1].changelog_topics[0].partitions = 1, "changelog topic"),
+        (|subtopologies| subtopologies[1].id = "0".into(), "same ID"),
         (
-            |it| it[1].repartition_source_topics[0].partitions = -1,
+            |subtopologies| subtopologies[0].source_topics.clear(),
+            "no source topic",
+        ),
+        (
+            |subtopologies| subtopologies[2].source_topics.push("small".into()),
+            "more than once",
+        ),
+        (
+            |subtopologies| subtopologies[1].repartition_sink_topics.clear(),
+            "gets no records",
+        ),
+        (
+            |subtopologies| subtopologies[1].changelog_topics[0].partitions = 1,
+            "changelog topic",
+        ),
+        (
+            |subtopologies| subtopologies[1].repartition_source_topics[0].partitions = -1,
             "negative",
         ),
         (
-            |it| it[1].copartition_groups[0].source_topics = vec![1],
+            |subtopologies| subtopologies[1].copartition_groups[0].source_topics = vec![1],
             "copartition group",
         ),
     ];
@@ -154,7 +166,7 @@ fn any_subtopology() -> impl Strategy<Value = Subtopology> {
 
 proptest! {
     #[test]
-    fn a_valid_topology_never_asks_for_a_topic_without_partitions(
+    fn a_valid_topology_never_requests_a_topic_without_partitions(
         mut subtopologies in prop::collection::vec(any_subtopology(), 1..4),
     ) {
         subtopologies.sort_by(|one, other| one.id.cmp(&other.id));
@@ -162,7 +174,7 @@ proptest! {
         if validate(&topology).is_ok() {
             match configure(&topology, &image(&[("a", 1), ("b", 2), ("c", 2), ("d", 3), ("e", 2)])) {
                 Ok(layout) => prop_assert!(layout.tasks().count() <= 10),
-                Err(TopologyProblem::MissingInternalTopics(topics)) => prop_assert!(topics.iter().all(|it| 0 < it.partitions)),
+                Err(TopologyProblem::MissingInternalTopics(topics)) => prop_assert!(topics.iter().all(|topic| 0 < topic.partitions)),
                 Err(_) => {}
             }
         }

@@ -63,16 +63,20 @@ impl Topology {
     /// Returns the subtopology with this ID.
     #[must_use]
     pub fn subtopology(&self, id: &SubtopologyId) -> Option<&Subtopology> {
-        let index = self.subtopologies.binary_search_by(|it| it.id.cmp(id)).ok()?;
+        let index = self
+            .subtopologies
+            .binary_search_by(|subtopology| subtopology.id.cmp(id))
+            .ok()?;
         self.subtopologies.get(index)
     }
 
     /// Returns every topic that the topology names. A topic may appear more than once.
     pub fn topics(&self) -> impl Iterator<Item = &TopicName> {
-        self.subtopologies.iter().flat_map(|it| {
-            let changelogs = it.changelog_topics.iter().map(|topic| &topic.name);
-            it.input_topics()
-                .chain(&it.repartition_sink_topics)
+        self.subtopologies.iter().flat_map(|subtopology| {
+            let changelogs = subtopology.changelog_topics.iter().map(|topic| &topic.name);
+            subtopology
+                .input_topics()
+                .chain(&subtopology.repartition_sink_topics)
                 .chain(changelogs)
         })
     }
@@ -81,16 +85,16 @@ impl Topology {
     pub(in crate::group) fn readers(&self) -> BTreeMap<&TopicName, &Subtopology> {
         let subtopologies = self.subtopologies.iter();
         subtopologies
-            .flat_map(|it| it.input_topics().map(move |topic| (topic, it)))
+            .flat_map(|subtopology| subtopology.input_topics().map(move |topic| (topic, subtopology)))
             .collect()
     }
 
     /// Returns an upper bound of the encoded size.
     pub(in crate::group) fn size_bytes(&self) -> usize {
-        let subtopology_bytes = |it: &Subtopology| {
-            let configs = it.internal_topics().flat_map(|topic| &topic.configs);
-            let indexes = it.copartition_groups.iter();
-            32 + it.id.as_str().len()
+        let subtopology_bytes = |subtopology: &Subtopology| {
+            let configs = subtopology.internal_topics().flat_map(|topic| &topic.configs);
+            let indexes = subtopology.copartition_groups.iter();
+            32 + subtopology.id.as_str().len()
                 + configs
                     .map(|(key, value)| 8 + key.len() + value.len())
                     .sum::<usize>()

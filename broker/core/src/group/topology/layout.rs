@@ -93,7 +93,12 @@ pub fn configure(topology: &Topology, image: &Image) -> Result<Layout, TopologyP
         let topic = image.topic_by_name(name.as_str())?;
         i32::try_from(topic.partitions.len()).ok()
     };
-    let sources = || topology.subtopologies.iter().flat_map(|it| &it.source_topics);
+    let sources = || {
+        topology
+            .subtopologies
+            .iter()
+            .flat_map(|subtopology| &subtopology.source_topics)
+    };
     let missing: Vec<_> = sources()
         .filter(|name| existing(name).is_none())
         .cloned()
@@ -103,7 +108,8 @@ pub fn configure(topology: &Topology, image: &Image) -> Result<Layout, TopologyP
     }
     let mut counts = repartition_counts(topology, |name| existing(name).unwrap_or(0));
     counts.extend(sources().filter_map(|name| Some((name, existing(name)?))));
-    let (mut layout, mut to_create) = (Layout::default(), BTreeMap::new());
+    let mut layout = Layout::default();
+    let mut to_create = BTreeMap::new();
     for subtopology in &topology.subtopologies {
         for group in &subtopology.copartition_groups {
             copartition(subtopology, group, &existing, &mut counts)?;
@@ -144,11 +150,12 @@ pub fn configure(topology: &Topology, image: &Image) -> Result<Layout, TopologyP
             .readers
             .extend(subtopology.input_topics().map(|name| (name.clone(), id.clone())));
     }
-    match to_create.is_empty() {
-        true => Ok(layout),
-        false => Err(TopologyProblem::MissingInternalTopics(
+    if to_create.is_empty() {
+        Ok(layout)
+    } else {
+        Err(TopologyProblem::MissingInternalTopics(
             to_create.into_values().collect(),
-        )),
+        ))
     }
 }
 
@@ -157,13 +164,16 @@ pub(super) fn repartition_counts(
     topology: &Topology,
     source_count: impl Fn(&TopicName) -> i32,
 ) -> PartitionCounts<'_> {
-    let (readers, subtopologies) = (topology.readers(), topology.subtopologies.iter());
-    let fixed = subtopologies.clone().flat_map(|it| &it.repartition_source_topics);
+    let readers = topology.readers();
+    let subtopologies = topology.subtopologies.iter();
+    let fixed = subtopologies
+        .clone()
+        .flat_map(|subtopology| &subtopology.repartition_source_topics);
     let mut counts: PartitionCounts<'_> = fixed
         .filter(|topic| 0 < topic.partitions)
         .map(|topic| (&topic.name, topic.partitions))
         .collect();
-    let sources = subtopologies.flat_map(|it| &it.source_topics);
+    let sources = subtopologies.flat_map(|subtopology| &subtopology.source_topics);
     let mut origins: Vec<_> = sources
         .map(|name| (name, source_count(name)))
         .chain(counts.clone())
@@ -199,7 +209,7 @@ fn copartition<'a>(
     )
     .partition(|topic| 0 < topic.partitions);
     let given =
-        select(&subtopology.source_topics, &group.source_topics).chain(fixed.iter().map(|it| &it.name));
+        select(&subtopology.source_topics, &group.source_topics).chain(fixed.iter().map(|topic| &topic.name));
     let given: Vec<_> = given
         .filter_map(|name| Some((name, *counts.get(name)?)))
         .collect();
@@ -212,7 +222,7 @@ fn copartition<'a>(
     }
     let current = flexible
         .iter()
-        .filter_map(|it| existing(&it.name).or(counts.get(&it.name).copied()));
+        .filter_map(|topic| existing(&topic.name).or(counts.get(&topic.name).copied()));
     if let Some(count) = given.first().map(|(_, count)| *count).or_else(|| current.max()) {
         counts.extend(flexible.iter().map(|topic| (&topic.name, count)));
     }

@@ -16,12 +16,13 @@ pub fn validate(topology: &Topology) -> Result<(), &'static str> {
         return Err("a topic is a source more than once");
     }
     let counts = repartition_counts(topology, |_| 1);
-    let mut repartitioned = subtopologies.iter().flat_map(|it| &it.repartition_source_topics);
-    match repartitioned.all(|topic| counts.contains_key(&topic.name)) {
-        true => Ok(()),
-        false => {
-            Err("a repartition topic gets no records from any source topic, so it has no partition count")
-        }
+    let mut repartitioned = subtopologies
+        .iter()
+        .flat_map(|subtopology| &subtopology.repartition_source_topics);
+    if repartitioned.all(|topic| counts.contains_key(&topic.name)) {
+        Ok(())
+    } else {
+        Err("a repartition topic gets no records from any source topic, so it has no partition count")
     }
 }
 

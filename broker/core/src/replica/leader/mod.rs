@@ -344,7 +344,7 @@ impl LeaderState {
         let has_all = |member| {
             self.followers
                 .get(&member)
-                .is_none_or(|it| it.log_end == Some(self.log.end))
+                .is_none_or(|follower| follower.log_end == Some(self.log.end))
         };
         self.log.high_watermark.0 == self.log.end.0 && self.isr.maximal().all(has_all)
     }
@@ -391,7 +391,8 @@ impl LeaderState {
         acks: Acks,
         is_duplicate: impl FnOnce() -> bool,
     ) -> Result<LeaderEpoch, ProduceRefusal> {
-        let (isr, required) = (self.isr.members().len(), self.assignment.min_isr.0);
+        let isr = self.isr.members().len();
+        let required = self.assignment.min_isr.0;
         if acks == Acks::All && isr < required && !is_duplicate() {
             return Err(ProduceRefusal::NotEnoughReplicas { isr, required });
         }

@@ -56,7 +56,7 @@ impl SharePartition {
         let mut checked_end = self.window.start;
         for acknowledgement in acknowledgements
             .iter()
-            .filter(|it| self.window.start < it.offsets.end)
+            .filter(|acknowledgement| self.window.start < acknowledgement.offsets.end)
         {
             if acknowledgement.offsets.start.max(self.window.start) < checked_end {
                 return Err(AcknowledgeRefusal::NotAcquired);
@@ -72,9 +72,10 @@ impl SharePartition {
         // A retry changes nothing, but must still wait for the write of the first attempt.
         let needs_write = acknowledgements
             .iter()
-            .any(|it| it.kind != AcknowledgeType::Renew)
+            .any(|acknowledgement| acknowledgement.kind != AcknowledgeType::Renew)
             && self.writes.committed < self.writes.latest
             && !mutants::is_selected(Mutant::AcknowledgedBeforeStored);
+        self.assert_invariants();
         Ok(needs_write.then_some(self.writes.latest))
     }
 
@@ -83,6 +84,7 @@ impl SharePartition {
         for (offsets, delivery_count) in self.locks(&self.window, |holder, _| holder == member) {
             self.release(offsets, delivery_count);
         }
+        self.assert_invariants();
     }
 
     /// Returns when [`Self::tick`] is due.
@@ -107,6 +109,7 @@ impl SharePartition {
             _ => None,
         });
         self.next_lock_timeout = timeouts.min();
+        self.assert_invariants();
     }
 
     fn validate(
@@ -115,9 +118,10 @@ impl SharePartition {
         acknowledgement: &Acknowledgement,
     ) -> Result<(), AcknowledgeRefusal> {
         if self.window.end < acknowledgement.offsets.end {
-            return Err(match self.window.is_empty() {
-                true => AcknowledgeRefusal::NotAcquired,
-                false => AcknowledgeRefusal::BeyondEnd,
+            return Err(if self.window.is_empty() {
+                AcknowledgeRefusal::NotAcquired
+            } else {
+                AcknowledgeRefusal::BeyondEnd
             });
         }
         if acknowledgement.kind == AcknowledgeType::Renew && !self.config.allows_renew {
@@ -130,7 +134,11 @@ impl SharePartition {
                 RecordState::Archived => acknowledgement.kind == AcknowledgeType::Gap,
                 _ => false,
             });
-        is_held.then_some(()).ok_or(AcknowledgeRefusal::NotAcquired)
+        if is_held {
+            Ok(())
+        } else {
+            Err(AcknowledgeRefusal::NotAcquired)
+        }
     }
 
     fn apply(

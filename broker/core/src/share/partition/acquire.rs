@@ -1,6 +1,6 @@
 //! Acquires records for a ShareFetch (H-3, H-6, H-10, H-11).
 //!
-//! The shell asks where to read, lists the batch headers from there, and sends the batches that have acquired records.
+//! The shell queries where to read, lists the batch headers from there, and sends the batches that have acquired records.
 
 use std::ops::Range;
 
@@ -114,6 +114,7 @@ impl SharePartition {
     /// Archives the records that the log no longer has, and returns whether a fetch can acquire any.
     pub fn availability(&mut self, bounds: &FetchBounds, arrived_at: Moment) -> Availability {
         self.skip(self.window.start..bounds.readable.start);
+        self.assert_invariants();
         match self.next_offset(bounds) {
             None => Availability::Nothing,
             Some(offset) if self.paused_until.is_none() && self.writes.ensure_lease(arrived_at) => {
@@ -133,7 +134,8 @@ impl SharePartition {
         now: Moment,
     ) -> Vec<AcquiredRecords> {
         let lock = RecordState::Acquired(member.clone(), now.after(self.config.delivery.lock_duration));
-        let (mut acquired, mut position) = (Vec::new(), log.offsets.start);
+        let mut acquired = Vec::new();
+        let mut position = log.offsets.start;
         for batch in &log.batches {
             // Compaction has removed the offsets between two batches.
             self.skip(position..batch.offsets.start);
@@ -145,10 +147,12 @@ impl SharePartition {
                 self.skip(batch.offsets.clone());
             }
             if budget.records_left <= 0 || self.window.end < position {
+                self.assert_invariants();
                 return acquired;
             }
         }
         self.skip(position..log.offsets.end);
+        self.assert_invariants();
         acquired
     }
 
@@ -191,7 +195,11 @@ impl SharePartition {
                 (_, AcquireMode::BatchOptimized(_)) => isolated.unwrap_or(i64::MAX),
             };
             let offsets = offsets.start..Offset(offsets.start.0 + count.clamp(0, length(&offsets)));
-            budget.records_left = isolated.map_or(budget.records_left - length(&offsets), |_| 0);
+            if isolated.is_some() {
+                budget.records_left = 0;
+            } else {
+                budget.records_left -= length(&offsets);
+            }
             if offsets.is_empty() {
                 return;
             }

@@ -53,5 +53,6 @@ impl SharePartition {
                 letters.delivery_count,
             );
         }
+        self.assert_invariants();
     }
 }

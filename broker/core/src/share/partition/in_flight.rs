@@ -142,6 +142,7 @@ impl SharePartition {
     /// Checks with the share coordinator that the group's offsets have not been reset. Call it for each new session.
     pub fn revalidate(&mut self) {
         self.writes.request();
+        self.assert_invariants();
     }
 
     /// Returns true if [`Self::start_write`] would return a write.
@@ -152,6 +153,7 @@ impl SharePartition {
 
     /// Returns the next write. The shell retries it until it is committed, or drops the share partition.
     pub fn start_write(&mut self, now: Moment) -> Option<StateUpdate> {
+        self.assert_invariants();
         Some(StateUpdate {
             state_epoch: self.state_epoch,
             leader_epoch: self.leader_epoch,
@@ -162,6 +164,7 @@ impl SharePartition {
     /// Records that the write in flight is committed. Returns the last stored change.
     pub fn on_written(&mut self) -> ChangeId {
         self.writes.finish();
+        self.assert_invariants();
         self.writes.committed
     }
 
@@ -233,7 +236,7 @@ impl SharePartition {
         }
     }
 
-    /// Gives up the delivery of records.
+    /// Abandons the delivery of records.
     pub(super) fn archive(&mut self, offsets: Range<Offset>, delivery_count: i16, cause: DeadLetterCause) {
         self.counts.archived += length(&offsets);
         let state = match self.config.dead_letters {
@@ -256,9 +259,10 @@ impl SharePartition {
 
     /// The cause of a dead letter is not stored, so the delivery count stands in for it.
     fn loaded_state(&self, batch: &StateBatch) -> RecordState {
-        let cause = match batch.delivery_count < self.config.delivery.delivery_count_limit {
-            true => DeadLetterCause::Rejected,
-            false => DeadLetterCause::DeliveryCountExceeded,
+        let cause = if batch.delivery_count < self.config.delivery.delivery_count_limit {
+            DeadLetterCause::Rejected
+        } else {
+            DeadLetterCause::DeliveryCountExceeded
         };
         match batch.state {
             DeliveryState::Available => RecordState::Available,
@@ -266,5 +270,20 @@ impl SharePartition {
             DeliveryState::Archiving => RecordState::Archiving(cause, ChangeId::default()),
             DeliveryState::Archived => RecordState::Archived,
         }
+    }
+
+    pub(super) fn assert_invariants(&self) {
+        assert!(
+            self.writes.committed <= self.writes.latest,
+            "only a change that was made can be committed"
+        );
+        assert!(
+            self.available.is_empty() || !self.records.is_empty(),
+            "every available record is in flight"
+        );
+        assert!(
+            self.archiving.is_empty() || !self.records.is_empty(),
+            "every archiving record is in flight"
+        );
     }
 }

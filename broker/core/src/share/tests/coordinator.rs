@@ -46,7 +46,7 @@ impl Coordinator {
         let mut reply = None;
         for effect in effects {
             match effect {
-                Effect::Reply(_, it) => reply = Some(it),
+                Effect::Reply(_, result) => reply = Some(result),
                 Effect::Prune(PruneStep::Mark) => self.prune_at = self.log.len(),
                 Effect::Prune(PruneStep::Delete) => drop(self.log.drain(..self.prune_at)),
                 Effect::Append(write, record) => {

@@ -118,9 +118,10 @@ fn a_lock_timeout_during_a_stalled_write_frees_only_the_unacknowledged_records()
 fn a_poison_record_is_archived_without_its_neighbours() {
     let mut leader = one_batch(100);
     while let [(first, end, _)] = leader.fetch("a", 500)[..] {
-        match (first..end).contains(&37) {
-            true => leader.advance(30_000),
-            false => drop(leader.acknowledge("a", &[(first..end, Accept)]).unwrap()),
+        if (first..end).contains(&37) {
+            leader.advance(30_000);
+        } else {
+            leader.acknowledge("a", &[(first..end, Accept)]).unwrap();
         }
     }
 

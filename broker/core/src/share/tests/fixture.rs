@@ -115,7 +115,7 @@ impl Leader {
             .acquire(&member.into(), &log, self.memory, budget, self.now);
         acquired
             .iter()
-            .map(|it| (it.offsets.start.0, it.offsets.end.0, it.delivery_count))
+            .map(|range| (range.offsets.start.0, range.offsets.end.0, range.delivery_count))
             .collect()
     }
 

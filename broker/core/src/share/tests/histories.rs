@@ -74,7 +74,7 @@ impl Model {
                 let acquired = leader.fetch_with(MEMBERS[member], &mut AcquireBudget::new(mode, max));
                 assert!(
                     mode != AcquireMode::RecordLimit
-                        || acquired.iter().map(|it| it.1 - it.0).sum::<i64>() <= max
+                        || acquired.iter().map(|range| range.1 - range.0).sum::<i64>() <= max
                 );
                 acquired
                     .into_iter()

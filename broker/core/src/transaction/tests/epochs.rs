@@ -144,7 +144,7 @@ fn no_producer_is_ever_given_the_last_epoch() {
 
     let (mut fixture, producer) = Fixture::at_epoch(LAST);
     assert_eq!(fixture.init(Some(producer)), Ok(NEXT));
-    assert_eq!(fixture.init(Some(producer)), Ok(NEXT), "asked again");
+    assert_eq!(fixture.init(Some(producer)), Ok(NEXT), "retried");
     assert_eq!(fixture.init(None), Ok(NEXT.bumped()));
     assert_eq!(fixture.init(Some(producer)), Err(Refusal::ProducerFenced));
 }

@@ -122,7 +122,7 @@ impl Fixture {
             match effect {
                 Effect::Append { write, records } => self.pending.push((write, records)),
                 Effect::Reply { to, reply } => {
-                    assert!(self.responses.insert(to, reply).is_none(), "answered twice")
+                    assert!(self.responses.insert(to, reply).is_none(), "two responses")
                 }
                 Effect::WriteMarkers(marker_request) => self.marker_requests.push(marker_request),
                 Effect::Notice(notice) => self.notices.push(notice),

@@ -27,10 +27,14 @@ fn responses(log: &Log, max_bytes: u32, tail: EmptyTail) -> Vec<Vec<Batch>> {
 
 fn check_consumers(log: &Log, max_bytes: u32) {
     let (stored, has_records) = (all_batches(log), |batch: &Batch| 0 < batch.header.record_count);
-    let mut expected: Vec<Batch> = stored.iter().filter(|it| has_records(it)).cloned().collect();
+    let mut expected: Vec<Batch> = stored
+        .iter()
+        .filter(|batch| has_records(batch))
+        .cloned()
+        .collect();
     assert_eq!(responses(log, max_bytes, EmptyTail::Hidden).concat(), expected);
 
-    expected.extend(stored.last().filter(|it| !has_records(it)).cloned());
+    expected.extend(stored.last().filter(|batch| !has_records(batch)).cloned());
     assert_eq!(responses(log, max_bytes, EmptyTail::LastBatch).concat(), expected);
 }
 

@@ -430,7 +430,7 @@ fn a_full_scan_sees_the_tombstone_of_a_value_that_it_has_seen() {
     assert_eq!(render(&log), "2:other=1");
     let rest: Vec<_> = scan
         .flat_map(|batch| records_of(&batch.unwrap()))
-        .map(|it| it.offset)
+        .map(|record| record.offset)
         .collect();
     assert_eq!(rest, [1, 2]);
 }

@@ -186,7 +186,7 @@ fn an_open_transaction_stays_open_after_retention_took_its_records() {
 fn the_txn_index_checkpoint_survives_a_power_loss_after_a_roll_and_after_compaction() {
     for (is_compacted, seed) in [false, true]
         .into_iter()
-        .flat_map(|it| (0..8).map(move |seed| (it, seed)))
+        .flat_map(|flag| (0..8).map(move |seed| (flag, seed)))
     {
         let (disk, mut log) = compacted_log();
         for sequence in 0..2 {

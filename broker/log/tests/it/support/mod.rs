@@ -165,7 +165,7 @@ pub fn publish_all(log: &mut Log) {
 pub fn refusal(result: Result<AppendInfo, AppendError>) -> AppendRefusal {
     match result {
         Err(AppendError::Rejected(refusal)) => refusal,
-        other => panic!("not refused: {other:?}"),
+        other => panic!("not rejected: {other:?}"),
     }
 }
 
