@@ -51,7 +51,8 @@ impl CallerIdentity {
         if (*named_role, *named) == (role, NodeId(id)) {
             return Ok(());
         }
-        let (claimed, certified) = (role_name(role), role_name(*named_role));
+        let claimed = role_name(role);
+        let certified = role_name(*named_role);
         Err(format!(
             "the caller claims to be {claimed} {id}, but its certificate ({principal}) is that of \
              {certified} {named}; each node needs its own certificate (ssl.keystore.location)"
@@ -81,10 +82,10 @@ mod tests {
     fn caller_must_be_the_node_that_its_certificate_names() {
         let broker = identity(Some((Role::Broker, NodeId(1))));
         assert_eq!(broker.verify_broker(1), Ok(()));
-        let refused = broker.verify_broker(2).unwrap_err();
+        let error = broker.verify_broker(2).unwrap_err();
         assert!(
-            refused.contains("broker 2") && refused.contains("that of broker 1"),
-            "{refused}"
+            error.contains("broker 2") && error.contains("that of broker 1"),
+            "{error}"
         );
         assert!(broker.verify_controller(1).is_err());
     }

@@ -61,7 +61,10 @@ impl NodeCredentials {
         let access = image.as_ref().map(|image| &image.security);
         let stored = access.and_then(|access| access.scram.get(user, mechanism).cloned());
         let is_initialized = access.is_some_and(|access| access.is_bootstrapped);
-        stored.or_else(|| self.initial.get(user, mechanism).filter(|_| !is_initialized))
+        if is_initialized {
+            return stored;
+        }
+        stored.or_else(|| self.initial.get(user, mechanism))
     }
 }
 
@@ -90,9 +93,11 @@ impl CredentialProvider for NodeCredentials {
             return stored;
         };
         let use_own = own.use_next.fetch_xor(true, Ordering::Relaxed);
-        stored
-            .filter(|_| !use_own)
-            .or_else(|| Some(own.credential.clone()))
+        if use_own || stored.is_none() {
+            Some(own.credential.clone())
+        } else {
+            stored
+        }
     }
 }
 

@@ -51,7 +51,8 @@ pub async fn monitor(disk: Arc<dyn Disk>, dir: PathBuf, sender: watch::Sender<Di
     let mut ticks = tokio::time::interval(INTERVAL);
     loop {
         ticks.tick().await;
-        let (disk, dir) = (disk.clone(), dir.clone());
+        let disk = disk.clone();
+        let dir = dir.clone();
         let checking = task::run_blocking(move || check(&disk, &dir));
         let Ok((free_bytes, now)) = checking.await else {
             continue;

@@ -135,7 +135,7 @@ impl DriverTask {
                     Some(next) => self.on_committed(next).await,
                     None => return,
                 },
-                Some(refused) = self.proposals.next() => self.on_proposal_rejected(refused).await,
+                Some(rejected) = self.proposals.next() => self.on_proposal_rejected(rejected).await,
                 () = changes.changed() => self.poll_quorum_status().await,
                 next = inputs.recv() => match next {
                     Some(input) => self.on_input(input).await,
@@ -233,8 +233,8 @@ impl DriverTask {
         }
     }
 
-    async fn on_proposal_rejected(&mut self, refused: Option<RejectedProposal>) {
-        if let Some((term, base_offset)) = refused {
+    async fn on_proposal_rejected(&mut self, rejected: Option<RejectedProposal>) {
+        if let Some((term, base_offset)) = rejected {
             self.step(Event::ProposalRejected { term, base_offset }).await;
         }
     }
@@ -316,18 +316,17 @@ impl DriverTask {
             Effect::RaiseTerm(term) => self.quorum.raise_term(term).await,
             Effect::BrokerFenced(expired) => {
                 self.metrics.record_fencing(expired.cause);
-                let (silent_ms, cause, evidence) = (
-                    expired.unresponsive_for.as_millis(),
-                    expired.cause,
-                    expired.evidence(),
-                );
+                let silent_ms = expired.unresponsive_for.as_millis();
+                let cause = expired.cause;
+                let evidence = expired.evidence();
                 tracing::info!(broker = %expired.broker, epoch = %expired.epoch, silent_ms, ?cause, evidence, "broker given up: the controller fenced it");
             }
             Effect::UncleanElectionCommitted(election) => {
                 self.metrics
                     .unclean_records_lost
                     .inc_by(election.records_lost().unwrap_or(0).unsigned_abs());
-                let (partition, leader) = (&election.name, election.chosen.map(|id| id.0));
+                let partition = &election.name;
+                let leader = election.chosen.map(|id| id.0);
                 tracing::warn!(%partition, leader, "unclean leader election: {election}");
             }
             Effect::DecisionFailed { command, message } => {
@@ -343,7 +342,9 @@ impl DriverTask {
     }
 
     async fn propose(&mut self, term: Term, base_offset: MetadataOffset, batch: Bytes) {
-        let (clock, metrics, start) = (self.clock.clone(), self.metrics.clone(), self.clock.now());
+        let clock = self.clock.clone();
+        let metrics = self.metrics.clone();
+        let start = self.clock.now();
         let outcome: ProposalFuture = self.quorum.propose(term, batch).await;
         self.proposals.push(Box::pin(async move {
             match outcome.await {
@@ -387,7 +388,8 @@ impl DriverTask {
                         self.warn_of_overridden_keys(&publication.image);
                     }
                 }
-                let (before, after) = (self.published.image(), &publication.image);
+                let before = self.published.image();
+                let after = &publication.image;
                 if is_downgrade(&before, after) {
                     // An older release may rejoin now, and could not replay records of the higher level.
                     self.quorum.purge_upto(publication.position.0);
@@ -458,9 +460,10 @@ pub fn image_from_snapshot(snapshot: SnapshotContents) -> Result<Image, String> 
 pub fn snapshot_from_image(image: &Image) -> SnapshotContents {
     let next_offset = image.next_offset.0;
     #[cfg(feature = "mutants")]
-    let next_offset = match crate::mutants::snapshot_without_next_offset() {
-        true => 0,
-        false => next_offset,
+    let next_offset = if crate::mutants::snapshot_without_next_offset() {
+        0
+    } else {
+        next_offset
     };
     SnapshotContents {
         next_offset,

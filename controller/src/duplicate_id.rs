@@ -86,7 +86,8 @@ pub async fn watch_for_duplicate(
     let mut ticks = tokio::time::interval(INTERVAL);
     loop {
         ticks.tick().await;
-        let (id, own) = (peers.controller_id(), Some(peers.directory()));
+        let id = peers.controller_id();
+        let own = Some(peers.directory());
         if let Some(duplicate) = find_duplicate(peers.dialer(), id, &address, own).await {
             // The receiver is gone during a graceful shutdown.
             let _ = exit_tx.send(duplicate.to_string());

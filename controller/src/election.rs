@@ -17,9 +17,10 @@ impl LeaderSource {
     /// Returns the source of the new leader, if the change elected one.
     pub fn from_delta(PartitionDelta { before, after }: &PartitionDelta) -> Option<LeaderSource> {
         let before = before.as_ref()?;
-        let leader = after
-            .leader
-            .filter(|_| after.leader_epoch != before.leader_epoch)?;
+        let leader = after.leader?;
+        if after.leader_epoch == before.leader_epoch {
+            return None;
+        }
         // The change that adds the last new replica to the ISR also completes the reassignment, and may elect that
         // replica.
         let has_joined = before.is_reassigning() && after.recovery == LeaderRecovery::Recovered;

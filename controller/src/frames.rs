@@ -83,32 +83,36 @@ pub struct FrameReader {
 impl FrameReader {
     /// Opens a file and checks its magic number.
     pub fn open(file: Arc<dyn File>, magic: &[u8]) -> io::Result<FrameReader> {
-        let (end, buffered) = (file.len()?, BytesMut::new());
+        let end = file.len()?;
+        let buffered = BytesMut::new();
         let mut reader = FrameReader {
             file,
             offset: 0,
             end,
             buffer: buffered,
         };
-        match reader.read_exact(magic.len())? == magic {
-            true => Ok(reader),
-            false => Err(corrupt_data(
+        if reader.read_exact(magic.len())? == magic {
+            Ok(reader)
+        } else {
+            Err(corrupt_data(
                 "unknown file format; a newer release may have written the file",
-            )),
+            ))
         }
     }
 
     /// Reads the next frame.
     pub fn read_frame(&mut self) -> io::Result<Bytes> {
         let mut header = self.read_exact(HEADER_BYTES)?;
-        let (length, checksum) = (header.get_u32() as usize, header.get_u32());
+        let length = header.get_u32() as usize;
+        let checksum = header.get_u32();
         if FRAME_BYTES_MAX < length {
             return Err(corrupt_data("a record exceeds the maximum record size"));
         }
         let bytes = self.read_exact(length)?;
-        match crc32c::crc32c(&bytes) == checksum {
-            true => Ok(bytes),
-            false => Err(corrupt_data("record checksum mismatch")),
+        if crc32c::crc32c(&bytes) == checksum {
+            Ok(bytes)
+        } else {
+            Err(corrupt_data("record checksum mismatch"))
         }
     }
 

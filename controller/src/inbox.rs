@@ -77,13 +77,13 @@ enum PendingState {
 impl PendingResult {
     /// Waits for the result. Returns `NotActive` if the driver has stopped.
     pub async fn wait(self) -> CommandResult {
-        let refused = |refusal| CommandResult {
+        let rejected = |refusal| CommandResult {
             result: Err(refusal),
             visible_at: MetadataOffset(0),
         };
         match self.0 {
-            PendingState::Driver(receiver) => receiver.await.unwrap_or_else(|_| refused(Refusal::NotActive)),
-            PendingState::Rejected(refusal) => refused(refusal),
+            PendingState::Driver(receiver) => receiver.await.unwrap_or_else(|_| rejected(Refusal::NotActive)),
+            PendingState::Rejected(refusal) => rejected(refusal),
         }
     }
 }

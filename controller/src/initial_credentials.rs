@@ -17,7 +17,8 @@ impl InitialCredentials {
     #[must_use]
     pub fn from_config(configured: &[InitialCredential], entropy: &dyn Entropy) -> InitialCredentials {
         let hashed = configured.iter().map(|user| {
-            let (mechanism, iterations) = (user.mechanism, user.iterations);
+            let mechanism = user.mechanism;
+            let iterations = user.iterations;
             let credential = match &user.secret {
                 InitialSecret::Password { password, salt } => {
                     let salt = salt.clone().unwrap_or_else(|| sasl::generate_salt(entropy));

@@ -92,10 +92,10 @@ mod tests {
     fn intact_file_of_another_node_or_cluster_is_foreign() {
         let text = complete().render();
         for (me, cluster) in [(ControllerId(3002), None), (ME, Some("theirs"))] {
-            let judged = parse(text.as_bytes(), me, cluster);
+            let parsed = parse(text.as_bytes(), me, cluster);
             assert!(
-                matches!(judged, Err(MetaPropertiesError::Foreign(_))),
-                "{judged:?}"
+                matches!(parsed, Err(MetaPropertiesError::Foreign(_))),
+                "{parsed:?}"
             );
         }
     }

@@ -90,17 +90,16 @@ impl MetadataDir {
             missing_id_reason: None,
             _lock: lock,
         };
-        let missing = match directory
+        let missing = if directory
             .disk
             .exists(&path.join(META_PROPERTIES))
             .map_err(failed)?
         {
-            false => Some("the file is missing"),
-            true => {
-                directory.read(cluster_id)?;
-                let has_id = directory.properties.directory_id.is_some();
-                (!has_id && directory.missing_id_reason.is_none()).then_some("it has no directory.id")
-            }
+            directory.read(cluster_id)?;
+            let has_id = directory.properties.directory_id.is_some();
+            (!has_id && directory.missing_id_reason.is_none()).then_some("it has no directory.id")
+        } else {
+            Some("the file is missing")
         };
         if let Some(missing) = missing {
             directory.write().map_err(failed)?;

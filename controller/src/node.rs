@@ -130,7 +130,7 @@ pub struct ControllerServer {
     tasks: Vec<JoinHandle<()>>,
 }
 
-/// Fails if another controller with this ID already answers at the address that its peers know.
+/// Fails if another controller with this ID already responds at the address that its peers know.
 async fn check_id_is_free(
     dial: &quorum::Dialer,
     settings: &ControllerSettings,
@@ -390,12 +390,14 @@ impl Components<'_> {
         };
         let mut tasks = self.spawn_background_tasks();
         tasks.extend(self.monitoring.endpoint.take());
-        let (disk, dir) = (self.platform.disk.clone(), self.settings.metadata_dir.clone());
+        let disk = self.platform.disk.clone();
+        let dir = self.settings.metadata_dir.clone();
         let restore = RestoreTarget::new(context.clone(), self.settings, disk.as_ref(), LOG_DIR);
         tasks.push(task::spawn(monitor(disk, dir, sender)));
         tasks.push(task::spawn(resign_while_disk_full(self.quorum.clone(), space)));
         let (stopping, stop) = watch::channel(false);
-        let (quorum, acceptors) = (self.quorum.clone(), self.acceptors(listeners));
+        let quorum = self.quorum.clone();
+        let acceptors = self.acceptors(listeners);
         let addresses = listening_addresses(&acceptors);
         let (exit_tx, ended) = mpsc::unbounded_channel();
         tasks.extend(self.spawn_duplicate_id_check(&exit_tx));
@@ -479,8 +481,9 @@ impl Components<'_> {
     }
 
     fn spawn_background_tasks(&self) -> Vec<JoinHandle<()>> {
-        let (bootstrapper, maintainer, snapshots) =
-            (self.quorum.clone(), self.quorum.clone(), self.quorum.clone());
+        let bootstrapper = self.quorum.clone();
+        let maintainer = self.quorum.clone();
+        let snapshots = self.quorum.clone();
         let bootstrap = task::spawn(async move {
             if let Err(fault) = bootstrapper.bootstrap().await {
                 tracing::error!(%fault, "cannot bootstrap the cluster");
@@ -501,7 +504,8 @@ impl Components<'_> {
         committed: mpsc::UnboundedReceiver<Committed>,
         inputs: mpsc::Receiver<DriverInput>,
     ) -> impl Future<Output = ()> + Send + 'static {
-        let (settings, config) = (self.settings.clone(), self.config);
+        let settings = self.settings.clone();
+        let config = self.config;
         async move {
             let cluster_id = self.quorum.peers().wait_for_cluster_id().await;
             let core = Settings {

@@ -37,7 +37,8 @@ impl RestartLeaseClient {
     /// Returns once this controller may stop, or after `wait_max`.
     pub async fn acquire(&self, wait_max: Duration) {
         self.release.abort();
-        let (image, quorum) = (self.context.published.image(), &self.context.quorum);
+        let image = self.context.published.image();
+        let quorum = &self.context.quorum;
         let voters = quorum.voter_health().voters;
         let is_needed = 1 < voters.len()
             && voters.contains(&quorum.peers().controller_id())
@@ -55,7 +56,8 @@ impl RestartLeaseClient {
 
     async fn wait_for_grant(&self) {
         let clock = &self.context.clock;
-        let (mut responded_at, mut reported) = (clock.now(), String::new());
+        let mut responded_at = clock.now();
+        let mut reported = String::new();
         loop {
             match send(&self.context, LeaseAction::Acquire).await {
                 Some(RestartReply {
@@ -67,7 +69,8 @@ impl RestartLeaseClient {
                             "waiting for the restart lease; a second SIGTERM stops this controller at once"
                         );
                     }
-                    (responded_at, reported) = (clock.now(), reason);
+                    responded_at = clock.now();
+                    reported = reason;
                 }
                 // The other waiters need the quorum for one more request, to learn that they may stop too.
                 Some(reply) if reply.is_cluster_stopping => return sleep(RETRY_INTERVAL * 3 / 2).await,

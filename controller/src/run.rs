@@ -8,7 +8,7 @@ use observe::Signals;
 
 use crate::node::{ControllerServer, Platform};
 
-/// Runs a controller until it is asked to stop.
+/// Runs a controller until it receives a stop signal.
 pub fn run(config: NodeConfig) -> ExitReason {
     let lines = |errors: Vec<ConfigError>| errors.iter().map(ToString::to_string).collect();
     let settings = match ControllerSettings::from_config(&config) {

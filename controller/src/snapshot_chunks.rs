@@ -15,7 +15,8 @@ pub fn snapshot_chunks(image: &Image) -> impl Iterator<Item = v1::SnapshotPiece>
         if is_done {
             return None;
         }
-        let (mut records, mut size_bytes) = (Vec::new(), 0);
+        let mut records = Vec::new();
+        let mut size_bytes = 0;
         while let Some(record) = rest.next_if(|_| size_bytes < CHUNK_BYTES) {
             let bytes = record.encode();
             size_bytes += bytes.len();

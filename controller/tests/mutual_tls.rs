@@ -151,7 +151,7 @@ impl Cluster {
                     return (at, status);
                 }
             }
-            unreachable!("it is asked for ever")
+            unreachable!("the request is retried forever")
         };
         tokio::time::timeout(TEST_TIMEOUT, polling)
             .await
@@ -168,7 +168,7 @@ impl Cluster {
 async fn status(channel: Channel) -> Result<v1::StatusReply, Status> {
     let mut client = MetadataClient::new(channel);
     let response = tokio::time::timeout(TEST_TIMEOUT, client.status(v1::StatusRequest {})).await;
-    response.expect("an answer").map(tonic::Response::into_inner)
+    response.expect("a response").map(tonic::Response::into_inner)
 }
 
 /// Sends a heartbeat as `broker` and returns the refusal.
@@ -209,8 +209,8 @@ async fn controllers_form_a_tls_cluster_and_verify_caller_identities() {
         ..Default::default()
     };
     let mut quorum = QuorumClient::new(cluster.channel(active, Some(&broker)));
-    let refused = quorum.probe(request).await.unwrap_err();
-    assert_eq!(refused.code(), Code::PermissionDenied, "{refused:?}");
+    let error = quorum.probe(request).await.unwrap_err();
+    assert_eq!(error.code(), Code::PermissionDenied, "{error:?}");
     cluster.stop().await;
 }
 

@@ -28,11 +28,13 @@ impl ClusterIdentity {
     /// Describes why a controller with identity `other` is not in this cluster, if that is certain.
     #[must_use]
     pub fn difference(&self, other: &ClusterIdentity) -> Option<String> {
-        let (ours, theirs) = (&self.cluster_id, &other.cluster_id);
+        let ours = &self.cluster_id;
+        let theirs = &other.cluster_id;
         if !ours.is_empty() && !theirs.is_empty() && ours != theirs {
             return Some(format!("its cluster ID is {theirs}, not {ours}"));
         }
-        let (ours, theirs) = (self.founding_id.as_deref()?, other.founding_id.as_deref()?);
+        let ours = self.founding_id.as_deref()?;
+        let theirs = other.founding_id.as_deref()?;
         (!theirs.is_empty() && ours != theirs).then(|| {
             let ours = if ours.is_empty() { "unset" } else { ours };
             format!("it has the same cluster ID, but was bootstrapped again: its founding ID is {theirs}, not {ours}")

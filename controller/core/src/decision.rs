@@ -59,9 +59,10 @@ impl DecisionContext<'_> {
     /// # Errors
     /// [`Refusal::ClusterAuthorizationFailed`].
     pub fn authorize_cluster(&self, operation: Operation) -> Result<(), Refusal> {
-        match self.is_authorized(operation, ResourceType::Cluster, CLUSTER_NAME) {
-            true => Ok(()),
-            false => Err(Refusal::ClusterAuthorizationFailed(operation)),
+        if self.is_authorized(operation, ResourceType::Cluster, CLUSTER_NAME) {
+            Ok(())
+        } else {
+            Err(Refusal::ClusterAuthorizationFailed(operation))
         }
     }
 
@@ -70,12 +71,13 @@ impl DecisionContext<'_> {
     /// # Errors
     /// [`Refusal::TopicAuthorizationFailed`].
     pub fn authorize_topic(&self, operation: Operation, name: &str) -> Result<(), Refusal> {
-        match self.is_authorized(operation, ResourceType::Topic, name) {
-            true => Ok(()),
-            false => Err(Refusal::TopicAuthorizationFailed {
+        if self.is_authorized(operation, ResourceType::Topic, name) {
+            Ok(())
+        } else {
+            Err(Refusal::TopicAuthorizationFailed {
                 operation,
                 name: name.to_owned(),
-            }),
+            })
         }
     }
 }

@@ -46,18 +46,25 @@ pub(crate) struct DirectoryLoad(Vec<(DirectoryId, usize)>);
 impl DirectoryLoad {
     /// Counts the replicas in `directories`, which need not be registered yet.
     pub(crate) fn new(image: &Image, broker: BrokerId, directories: &[DirectoryId]) -> Self {
-        let cordoned = image.brokers.get(&broker).map_or(&[][..], |it| &it.cordoned);
+        let cordoned = image
+            .brokers
+            .get(&broker)
+            .map_or(&[][..], |registration| &registration.cordoned);
         // If all directories are cordoned, the broker's existing replicas still need one.
-        let all_cordoned = directories.iter().all(|it| cordoned.contains(it));
+        let all_cordoned = directories.iter().all(|directory| cordoned.contains(directory));
         let usable = directories
             .iter()
-            .filter(|it| all_cordoned || !cordoned.contains(it));
-        let mut counts: Vec<(DirectoryId, usize)> = usable.map(|it| (*it, 0)).collect();
+            .filter(|directory| all_cordoned || !cordoned.contains(directory));
+        let mut counts: Vec<(DirectoryId, usize)> = usable.map(|directory| (*directory, 0)).collect();
         // Skip counting if there is no choice, because a broker may have very many replicas.
         if 1 < counts.len() {
             for id in image.lookup().assigned_to(broker) {
-                let directory = image.partition(id).and_then(|it| it.directory_on(broker));
-                if let Some((_, replicas)) = counts.iter_mut().find(|(it, _)| Some(*it) == directory) {
+                let directory = image
+                    .partition(id)
+                    .and_then(|partition| partition.directory_on(broker));
+                if let Some((_, replicas)) =
+                    counts.iter_mut().find(|(counted, _)| Some(*counted) == directory)
+                {
                     *replicas += 1;
                 }
             }

@@ -72,9 +72,10 @@ impl<'a> ElectionConfigCache<'a> {
         let config = ElectionConfig {
             min_isr,
             is_diskless,
-            unclean: match topic_settings.unclean_election && !is_diskless {
-                true => UncleanPolicy::Allowed,
-                false => UncleanPolicy::Forbidden,
+            unclean: if topic_settings.unclean_election && !is_diskless {
+                UncleanPolicy::Allowed
+            } else {
+                UncleanPolicy::Forbidden
             },
         };
         self.cache.insert(topic.id, config);

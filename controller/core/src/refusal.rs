@@ -23,16 +23,15 @@ impl PartitionName {
     /// The topic or the partition does not exist.
     pub fn resolve(&self, image: &Image) -> Result<PartitionId, Refusal> {
         let unknown = || Refusal::UnknownTopic { name: self.0.clone() };
-        let (topic, index) = (
-            image.topic_by_name(&self.0).ok_or_else(unknown)?,
-            PartitionIndex(self.1),
-        );
-        match topic.partitions.contains_key(&index) {
-            true => Ok(PartitionId {
+        let topic = image.topic_by_name(&self.0).ok_or_else(unknown)?;
+        let index = PartitionIndex(self.1);
+        if topic.partitions.contains_key(&index) {
+            Ok(PartitionId {
                 topic: topic.id,
                 index,
-            }),
-            false => Err(Refusal::UnknownPartition(self.clone())),
+            })
+        } else {
+            Err(Refusal::UnknownPartition(self.clone()))
         }
     }
 }

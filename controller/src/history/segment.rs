@@ -62,7 +62,9 @@ impl HistorySegment {
     /// Reopens a file of an earlier process and truncates a torn tail. Returns `None` if its image is incomplete.
     pub fn resume(disk: &dyn Disk, path: &Path) -> Option<HistorySegment> {
         let mut events = SegmentReader::open(disk, path).ok()?;
-        let (mut base_bytes, mut valid_bytes, mut last) = (None, 0, None);
+        let mut base_bytes = None;
+        let mut valid_bytes = 0;
+        let mut last = None;
         while let Some(event) = events.next() {
             valid_bytes = events.0.position();
             if matches!(&event, Event::Snapshot(chunk) if chunk.last) {

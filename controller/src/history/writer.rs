@@ -63,10 +63,10 @@ impl HistoryWriter {
             retry_at_ms: None,
         };
         let newest = writer.list_files().unwrap_or_default().pop();
-        writer.open = newest.and_then(|it| {
+        writer.open = newest.and_then(|file| {
             Some((
-                HistorySegment::resume(writer.disk.as_ref(), &it.path)?,
-                it.start_ms,
+                HistorySegment::resume(writer.disk.as_ref(), &file.path)?,
+                file.start_ms,
             ))
         });
         writer
@@ -107,7 +107,7 @@ impl HistoryWriter {
         let files = self.list_files().ok()?;
         let readable = files
             .iter()
-            .filter_map(|it| SegmentReader::open(self.disk.as_ref(), &it.path).ok());
+            .filter_map(|file| SegmentReader::open(self.disk.as_ref(), &file.path).ok());
         Some((readable.collect(), self.position))
     }
 
@@ -117,12 +117,12 @@ impl HistoryWriter {
             return;
         }
         let is_off = self.limits.bytes_max == Some(0);
-        let done = match is_off || *self.space.borrow() != DiskSpace::Enough {
-            true => self
-                .disk
+        let done = if is_off || *self.space.borrow() != DiskSpace::Enough {
+            self.disk
                 .remove_dir_all(&self.dir)
-                .and(Err(io::ErrorKind::StorageFull.into())),
-            false => work(self),
+                .and(Err(io::ErrorKind::StorageFull.into()))
+        } else {
+            work(self)
         };
         if let Err(fault) = &done {
             self.open = None;
@@ -182,7 +182,7 @@ impl HistoryWriter {
     /// Deletes files beyond the size or age limit. The newest file is always kept.
     fn prune(&self) -> io::Result<()> {
         let files = self.list_files()?;
-        let mut size_bytes: u64 = files.iter().map(|it| it.size_bytes).sum();
+        let mut size_bytes: u64 = files.iter().map(|file| file.size_bytes).sum();
         for (oldest, next) in files.iter().zip(files.iter().skip(1)) {
             if self.limits.bytes_max.is_none_or(|max| size_bytes <= max)
                 && !self.is_older(next.start_ms, self.limits.age_max_ms)

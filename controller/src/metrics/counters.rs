@@ -67,10 +67,8 @@ impl ControllerMetrics {
         // Kafka has these as gauges; they were released as counters.
         let of_controller = |name: &str, help: &'static str| {
             let counter = of("kafkacontroller", &format!("{name}_total"), help);
-            let (name, same) = (
-                format!("kafka_controller_kafkacontroller_{name}"),
-                counter.clone(),
-            );
+            let name = format!("kafka_controller_kafkacontroller_{name}");
+            let same = counter.clone();
             metrics.register_collector(move |collected| collected.gauge(&name, help, same.get() as f64));
             counter
         };
@@ -132,7 +130,7 @@ impl ControllerMetrics {
         self.timed_out_brokers.inc();
         let counters = FenceCause::ALL.iter().zip(&self.by_evidence);
         counters
-            .filter(|(it, _)| **it == cause)
+            .filter(|(counted, _)| **counted == cause)
             .for_each(|(_, counter)| counter.inc());
     }
 

@@ -39,7 +39,8 @@ impl PartitionCounts {
 
 /// Registers the gauges. They are reported for as long as the controller is alive.
 pub fn register_gauges(metrics: &Arc<ControllerMetrics>, context: &Arc<ServiceContext>) {
-    let (counts, context): (_, Weak<ServiceContext>) = (Arc::downgrade(metrics), Arc::downgrade(context));
+    let counts = Arc::downgrade(metrics);
+    let context: Weak<ServiceContext> = Arc::downgrade(context);
     let registry: &Metrics = &metrics.metrics;
     raft::register_legacy_names(registry);
     registry.register_collector(move |collected| {

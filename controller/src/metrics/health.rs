@@ -75,7 +75,8 @@ impl ControllerHealth {
             return Some(problem);
         }
         let status = context.quorum.status();
-        let (role, term) = (status.role.as_str(), status.term);
+        let role = status.role.as_str();
+        let term = status.term;
         if status.leader.is_none() {
             return Some(format!("{role}: no leader is known in term {term}"));
         }
@@ -88,17 +89,18 @@ impl ControllerHealth {
         if not_ready == Some(NotReadyReason::NotVoter) {
             let me = context.quorum.peers().controller_id();
             return Some(
-                match context
+                if context
                     .quorum
                     .committed_members()
                     .get(&me)
                     .is_none_or(|member| member.is_or_will_be_voter())
                 {
-                    true => "learner: this controller is not a voter yet".into(),
-                    false => format!(
+                    "learner: this controller is not a voter yet".into()
+                } else {
+                    format!(
                         "observer: this controller is not a voter; run `millrace controller add {me}` to \
                      make it one"
-                    ),
+                    )
                 },
             );
         }

@@ -1,6 +1,6 @@
 //! The equivalents of Kafka's `raft-metrics` and `raft-channel-metrics`. Offsets are metadata offsets.
 
-use ids::ControllerId;
+use ids::{ControllerId, MetadataOffset};
 use metadata::batch::MetadataBatch;
 use metadata::image::Image;
 use observe::{Collected, Metrics};
@@ -32,13 +32,11 @@ pub fn collect(
     image: &Image,
     collected: &mut Collected,
 ) {
-    let (quorum, now) = (&context.quorum, context.clock.now());
+    let quorum = &context.quorum;
+    let now = context.clock.now();
     let status = quorum.status();
     let id = |id: Option<ControllerId>| f64::from(id.map_or(-1, |id| id.0));
-    let last = quorum
-        .last_batch()
-        .and_then(|bytes| MetadataBatch::decode(&bytes).ok());
-    let log_end = last.map_or(image.next_offset, |last| last.end_offset().max(image.next_offset));
+    let log_end = log_end_offset(context, image);
     let voters = quorum
         .member_statuses()
         .iter()
@@ -95,6 +93,14 @@ pub fn collect(
     );
     collect_state(status.role, collected);
     collect_traffic(quorum, collected);
+}
+
+fn log_end_offset(context: &ServiceContext, image: &Image) -> MetadataOffset {
+    let last = context
+        .quorum
+        .last_batch()
+        .and_then(|bytes| MetadataBatch::decode(&bytes).ok());
+    last.map_or(image.next_offset, |last| last.end_offset().max(image.next_offset))
 }
 
 fn collect_state(role: RaftRole, collected: &mut Collected) {

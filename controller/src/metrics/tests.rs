@@ -140,14 +140,14 @@ async fn controller_with_a_full_disk_is_not_ready_and_reports_why() {
     let watch = ControllerHealth::new(metrics.clone(), Arc::new(SimClock::new(WallMs(1_000))), None);
     watch.set_running(&context);
     let state = || value(&metrics, "millrace_controller_metadata_disk_state");
-    let refused = |reason: &str| Err(NotReady(format!("leader: the metadata log disk is {reason}")));
+    let rejected = |reason: &str| Err(NotReady(format!("leader: the metadata log disk is {reason}")));
 
     assert_eq!((watch.ready(), state()), (Ok(()), Some(0.0)));
     room.send_replace(DiskSpace::Scarce);
-    let scarce = refused("almost full: topics and partitions cannot be created");
+    let scarce = rejected("almost full: topics and partitions cannot be created");
     assert_eq!((watch.ready(), state()), (scarce, Some(1.0)));
     room.send_replace(DiskSpace::Exhausted);
     let exhausted =
-        refused("full: topics and partitions cannot be created, and another controller should lead");
+        rejected("full: topics and partitions cannot be created, and another controller should lead");
     assert_eq!((watch.ready(), state()), (exhausted, Some(2.0)));
 }

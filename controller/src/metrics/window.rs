@@ -56,7 +56,9 @@ impl WindowedStats {
     /// Summarizes the last two windows.
     pub fn summary(&self, now: Moment) -> WindowSummary {
         let (number, running) = window_at(now);
-        let (mut count, mut sum, mut max) = (0, 0.0, 0.0);
+        let mut count = 0;
+        let mut sum = 0.0;
+        let mut max = 0.0;
         for window in self.0.lock().iter().filter(|window| number <= window.number + 1) {
             count += window.count;
             sum += window.sum;

@@ -123,7 +123,8 @@ pub mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn one_long_pause_or_a_few_short_ones_extend_nothing() {
-        let (stopped_once, busy) = (started(), started());
+        let stopped_once = started();
+        let busy = started();
         advance(&busy, 5, 200).await;
         assert_eq!(busy.allowance(), Duration::ZERO);
         tokio::time::advance(Duration::from_secs(4)).await;

@@ -214,7 +214,7 @@ impl TestQuorum {
         };
         tokio::time::timeout(TEST_TIMEOUT, waiting)
             .await
-            .expect("somebody leads in the end")
+            .expect("a leader is eventually elected")
     }
 
     /// Proposes a batch until the quorum accepts it.
@@ -293,7 +293,7 @@ async fn stopping_member_finishes_in_flight_calls_and_accepts_no_more() {
         "stopped, with a call of another controller in the core"
     );
     let running = quorum.raft.metrics().borrow_watched().running_state.clone();
-    assert_eq!(running, Ok(()), "the core ended before it answered");
+    assert_eq!(running, Ok(()), "the core exited before it responded");
     drop(reply_tx);
     tokio::time::timeout(TEST_TIMEOUT, stopping).await.unwrap();
     assert!(quorum.running_guard().await.is_none());
@@ -440,9 +440,10 @@ fn copy(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).unwrap();
     for entry in std::fs::read_dir(from).unwrap().map(Result::unwrap) {
         let target = to.join(entry.file_name());
-        match entry.file_type().unwrap().is_dir() {
-            true => copy(&entry.path(), &target),
-            false => drop(std::fs::copy(entry.path(), target).unwrap()),
+        if entry.file_type().unwrap().is_dir() {
+            copy(&entry.path(), &target)
+        } else {
+            std::fs::copy(entry.path(), target).unwrap();
         }
     }
 }

@@ -49,9 +49,9 @@ impl RaftNode {
         let metrics = self.raft.metrics();
         let raft_metrics = metrics.borrow_watched();
         let voters = || members.iter().filter(|member| member.is_voter);
-        let available = voters().filter(|it| {
-            self.is_responsive(&raft_metrics, raft_id(it.id))
-                && it.progress.caught_up_ago.is_some_and(|ago| ago < timeout)
+        let available = voters().filter(|member| {
+            self.is_responsive(&raft_metrics, raft_id(member.id))
+                && member.progress.caught_up_ago.is_some_and(|ago| ago < timeout)
         });
         let [current, committed] = [
             &raft_metrics.membership_config,
@@ -59,8 +59,8 @@ impl RaftNode {
         ]
         .map(|stored| stored.membership().get_joint_config());
         VoterHealth {
-            voters: voters().map(|it| it.id).collect(),
-            available: available.map(|it| it.id).collect(),
+            voters: voters().map(|member| member.id).collect(),
+            available: available.map(|member| member.id).collect(),
             is_changing: current != committed || 1 < current.len(),
         }
     }

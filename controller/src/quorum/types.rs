@@ -194,7 +194,8 @@ pub fn encode_vote(vote: &Vote) -> Bytes {
 /// Reads what [`encode_vote`] wrote.
 pub fn decode_vote(bytes: &Bytes) -> io::Result<Vote> {
     let mut at = Cursor { bytes, at: 0 };
-    let (term, node) = (at.u64()?, at.u64()?);
+    let term = at.u64()?;
+    let node = at.u64()?;
     Ok(match at.u8()? {
         0 => Vote::new(term, node),
         _ => Vote::new_committed(term, node),
@@ -271,7 +272,8 @@ impl Cursor<'_> {
         let mut nodes = BTreeMap::new();
         for _ in 0..self.u32()? {
             let id = self.u64()?;
-            let (address, directory) = (self.text()?, self.text()?);
+            let address = self.text()?;
+            let directory = self.text()?;
             nodes.insert(id, Peer { address, directory });
         }
         Membership::new(configs, nodes).map_err(io::Error::other)

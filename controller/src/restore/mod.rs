@@ -5,7 +5,7 @@
 //! ```
 //!
 //! `seed` is the backup with the Raft state that all controllers start from, and `replaceable` decides whether the
-//! current log may be given up for it. A running Raft node cannot change its cluster, so the seed is installed at the
+//! current log may be discarded for it. A running Raft node cannot change its cluster, so the seed is installed at the
 //! next start.
 
 mod replaceable;

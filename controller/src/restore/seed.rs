@@ -134,7 +134,8 @@ pub fn read_restore_point(disk: &dyn Disk, log_dir: &Path) -> Option<v1::Restore
 
 fn take_header(file: &mut Bytes) -> Option<v1::SeedHeader> {
     file.starts_with(MAGIC).then(|| file.advance(MAGIC.len()))?;
-    let (length, checksum) = (file.try_get_u32().ok()? as usize, file.try_get_u32().ok()?);
+    let length = file.try_get_u32().ok()? as usize;
+    let checksum = file.try_get_u32().ok()?;
     let header = (length <= file.len()).then(|| file.split_to(length))?;
     (crc32c::crc32c(&header) == checksum).then(|| v1::SeedHeader::decode(header).ok())?
 }

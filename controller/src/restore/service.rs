@@ -131,7 +131,8 @@ struct RestoreService(Arc<RestoreTarget>);
 impl Restore for RestoreService {
     async fn inspect(&self, _: Request<v1::InspectRequest>) -> Result<Response<v1::InspectReply>, Status> {
         let context = &self.0.context;
-        let (peers, status) = (context.quorum.peers(), context.quorum.status());
+        let peers = context.quorum.peers();
+        let status = context.quorum.status();
         Ok(Response::new(v1::InspectReply {
             id: peers.controller_id().0,
             directory: peers.directory().to_owned(),
@@ -150,7 +151,8 @@ impl Restore for RestoreService {
         &self,
         request: Request<Streaming<v1::SeedChunk>>,
     ) -> Result<Response<v1::SeedReply>, Status> {
-        let (target, request) = (self.0.clone(), receive(request.into_inner()).await?);
+        let target = self.0.clone();
+        let request = receive(request.into_inner()).await?;
         let rejection = task::run_blocking(move || target.accept(request)).await.err();
         Ok(Response::new(v1::SeedReply { rejection }))
     }

@@ -58,7 +58,8 @@ impl AdminService {
 
     pub(super) async fn execute(&self, command: Command, origin: CommandOrigin) -> CommandResult {
         let inbox = &self.0.inbox;
-        let (arrived, requester) = (inbox.now(), origin.requester.clone());
+        let arrived = inbox.now();
+        let requester = origin.requester.clone();
         let result = inbox.submit(command, origin, None, arrived).await.wait().await;
         if let Some(requester) = requester {
             denials::record_denials(&self.0.denials, &requester, &result.result);
@@ -196,7 +197,8 @@ impl v1::admin_server::Admin for AdminService {
         &self,
         request: Request<v1::AlterPartitionRequest>,
     ) -> Result<Response<v1::AlterPartitionReply>, Status> {
-        let (caller, request) = (CallerIdentity::from_request(&request), request.into_inner());
+        let caller = CallerIdentity::from_request(&request);
+        let request = request.into_inner();
         if let Err(reason) = caller.verify_broker(request.broker) {
             return Ok(Response::new(v1::AlterPartitionReply {
                 refusal: Some(new_refusal(RefusalKind::InvalidRequest, reason)),
@@ -242,7 +244,8 @@ impl v1::admin_server::Admin for AdminService {
         &self,
         request: Request<v1::AllocateProducerIdsRequest>,
     ) -> Result<Response<v1::AllocateProducerIdsReply>, Status> {
-        let (caller, request) = (CallerIdentity::from_request(&request), request.into_inner());
+        let caller = CallerIdentity::from_request(&request);
+        let request = request.into_inner();
         if let Err(reason) = caller.verify_broker(request.broker) {
             return Ok(Response::new(v1::AllocateProducerIdsReply {
                 refusal: Some(new_refusal(RefusalKind::InvalidRequest, reason)),
@@ -275,7 +278,8 @@ impl v1::admin_server::Admin for AdminService {
         &self,
         request: Request<v1::CommitRemoteRequest>,
     ) -> Result<Response<v1::CommitRemoteReply>, Status> {
-        let (caller, request) = (CallerIdentity::from_request(&request), request.into_inner());
+        let caller = CallerIdentity::from_request(&request);
+        let request = request.into_inner();
         let decode = |bytes: &bytes::Bytes| RemoteChange::decode(bytes).map_err(|error| error.to_string());
         let changes = caller
             .verify_broker(request.broker)
@@ -311,7 +315,8 @@ impl v1::admin_server::Admin for AdminService {
         &self,
         request: Request<v1::AssignDirectoriesRequest>,
     ) -> Result<Response<v1::AssignDirectoriesReply>, Status> {
-        let (caller, request) = (CallerIdentity::from_request(&request), request.into_inner());
+        let caller = CallerIdentity::from_request(&request);
+        let request = request.into_inner();
         let mut reply = v1::AssignDirectoriesReply::default();
         match (caller.verify_broker(request.broker), directories(&request)) {
             (Err(reason), _) => reply.refusal = Some(new_refusal(RefusalKind::InvalidRequest, reason)),
@@ -389,8 +394,8 @@ impl v1::admin_server::Admin for AdminService {
             visible_at: response.visible_at.0,
             ..Default::default()
         };
-        let result = |refused: Option<Refusal>| v1::ConfigResult {
-            refused: refused.map(|refusal| self.0.encode_refusal(&refusal)),
+        let result = |refusal: Option<Refusal>| v1::ConfigResult {
+            refused: refusal.map(|refusal| self.0.encode_refusal(&refusal)),
         };
         match response.result {
             Ok(Reply::ConfigsAltered(refusals)) => {

@@ -79,7 +79,11 @@ impl ServiceContext {
     pub(super) fn active_address(&self) -> Option<v1::ControllerAddress> {
         let status = self.quorum.status();
         let was_demoted = status.leader_term().is_some() && self.inbox.active().is_none();
-        let leader = status.leader.filter(|_| !was_demoted);
-        leader.map(|(id, address)| v1::ControllerAddress { id: id.0, address })
+        if was_demoted {
+            return None;
+        }
+        status
+            .leader
+            .map(|(id, address)| v1::ControllerAddress { id: id.0, address })
     }
 }

@@ -66,10 +66,10 @@ mod tests {
 
     #[test]
     fn denials_are_found_in_partially_failed_replies() {
-        let deletion = |refused| DeleteTopicResult {
+        let deletion = |refusal| DeleteTopicResult {
             name: Some("orders".to_owned()),
             topic: None,
-            refusal: refused,
+            refusal,
         };
         let denial = Refusal::TopicAuthorizationFailed {
             operation: Operation::Delete,

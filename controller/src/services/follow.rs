@@ -33,7 +33,8 @@ impl v1::metadata_server::Metadata for MetadataService {
         &self,
         request: Request<v1::FollowRequest>,
     ) -> Result<Response<Self::FollowStream>, Status> {
-        let (caller, request) = (CallerIdentity::from_request(&request), request.into_inner());
+        let caller = CallerIdentity::from_request(&request);
+        let request = request.into_inner();
         if let Some(broker) = request.broker {
             // A broker reports this status to its operator as the reason why it cannot follow.
             let expected = caller.verify_broker(broker);
@@ -324,7 +325,8 @@ fn record_sent(observer: Option<&ObserverGuard>, position: SnapshotHeader) {
         return;
     };
     let context = &observer.context;
-    let (end, now) = (context.published.image().next_offset.0, context.clock.now());
+    let end = context.published.image().next_offset.0;
+    let now = context.clock.now();
     let sent_end = position.next_offset.0;
     context
         .observers

@@ -38,18 +38,23 @@ impl Inventories {
         self.current
             .borrow()
             .as_ref()
-            .is_some_and(|it| !it.received.contains_key(&broker))
+            .is_some_and(|collection| !collection.received.contains_key(&broker))
     }
 
     /// Stores the inventory in an offer. Returns true if the broker should send one.
     pub fn offer(&self, offer: v1::OfferRequest) -> bool {
         let mut is_wanted = false;
         self.current.send_if_modified(|current| {
-            let Some(collection) = current.as_mut().filter(|it| it.cluster_id == offer.cluster_id) else {
+            let Some(collection) = current
+                .as_mut()
+                .filter(|collection| collection.cluster_id == offer.cluster_id)
+            else {
                 return false;
             };
             let broker = offer.broker;
-            let inventory = offer.inventory.map(|it| (broker, v1::Inventory { broker, ..it }));
+            let inventory = offer
+                .inventory
+                .map(|inventory| (broker, v1::Inventory { broker, ..inventory }));
             collection.received.extend(inventory);
             is_wanted = !collection.received.contains_key(&broker);
             !is_wanted
@@ -70,8 +75,18 @@ impl Inventories {
         self.current
             .send_replace(Some(Collection { cluster_id, received }));
         let mut current = self.current.subscribe();
-        let is_complete = |it: &Collection| expected.iter().all(|broker| it.received.contains_key(broker));
-        let complete = async { drop(current.wait_for(|it| it.as_ref().is_some_and(is_complete)).await) };
+        let is_complete = |collection: &Collection| {
+            expected
+                .iter()
+                .all(|broker| collection.received.contains_key(broker))
+        };
+        let complete = async {
+            drop(
+                current
+                    .wait_for(|collection| collection.as_ref().is_some_and(is_complete))
+                    .await,
+            )
+        };
         // The caller sees which brokers are missing after a timeout.
         let _ = tokio::join!(
             tokio::time::sleep(COLLECTION_TIME_MIN),
@@ -79,7 +94,7 @@ impl Inventories {
         );
         let collection = self.current.send_replace(None);
         collection
-            .map(|it| it.received.into_values().collect())
+            .map(|collection| collection.received.into_values().collect())
             .unwrap_or_default()
     }
 }

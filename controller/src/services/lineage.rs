@@ -36,7 +36,8 @@ impl ServiceContext {
 
     /// Lists a broker as rejected because of a rollback, and logs the reason once.
     pub(super) fn record_diverged(&self, broker: BrokerId, refusal: &Refusal) {
-        let (at, reason) = (self.clock.now(), refusal.to_string());
+        let at = self.clock.now();
+        let reason = refusal.to_string();
         let earlier = self
             .diverged_brokers
             .lock()
@@ -48,7 +49,8 @@ impl ServiceContext {
 
     /// Returns the brokers that were rejected recently.
     pub(super) fn rejected_brokers(&self) -> Vec<v1::RejectedBroker> {
-        let (now, diverged) = (self.clock.now(), self.diverged_brokers.lock());
+        let now = self.clock.now();
+        let diverged = self.diverged_brokers.lock();
         let recent = diverged
             .iter()
             .filter(|(_, rejection)| now.since(rejection.at) < REJECTION_EXPIRY);
@@ -74,7 +76,8 @@ impl ServiceContext {
             self.diverged_brokers.lock().remove(&broker.0);
             return Ok(());
         };
-        let (mut updates, mut active) = (self.published.updates(), self.inbox.watch_active());
+        let mut updates = self.published.updates();
+        let mut active = self.inbox.watch_active();
         // The active controller has every committed record, but another may be behind.
         while !theirs.is_from_other_quorum
             && *updates.borrow_and_update() < theirs.lineage.next_offset
@@ -92,7 +95,7 @@ impl ServiceContext {
             return Ok(());
         }
         admission::check_accepted(&image, broker, &theirs)
-            .inspect_err(|it| self.record_diverged(broker, it))?;
+            .inspect_err(|refusal| self.record_diverged(broker, refusal))?;
         Err(Refusal::RejoinRequired(broker))
     }
 }

@@ -28,8 +28,8 @@ impl AdminService {
             visible_at: response.visible_at.0,
             ..Default::default()
         };
-        let result = |refused: Option<Refusal>| v1::ReassignmentResult {
-            refused: refused.map(|refusal| self.0.encode_refusal(&refusal)),
+        let result = |refusal: Option<Refusal>| v1::ReassignmentResult {
+            refused: refusal.map(|refusal| self.0.encode_refusal(&refusal)),
         };
         match response.result {
             Ok(Reply::Reassigned(refusals)) => reply.partitions = refusals.into_iter().map(result).collect(),

@@ -13,16 +13,16 @@ impl AdminService {
         request: v1::NamedPartition,
     ) -> v1::PreviewElectionReply {
         let command = Command::PreviewElection(PartitionName(request.topic, request.partition));
-        let candidate = |it: &Candidate| v1::Candidate {
-            broker: it.broker.0,
-            can_lead: it.can_lead,
-            has_everything: it.is_in_isr_or_elr,
-            last_epoch: it
+        let candidate = |candidate: &Candidate| v1::Candidate {
+            broker: candidate.broker.0,
+            can_lead: candidate.can_lead,
+            has_everything: candidate.is_in_isr_or_elr,
+            last_epoch: candidate
                 .log_end
                 .and_then(|log_end| log_end.last_epoch)
                 .map(|epoch| epoch.0),
-            log_end: it.log_end.map(|log_end| log_end.end_offset),
-            committed_end: it.high_watermark,
+            log_end: candidate.log_end.map(|log_end| log_end.end_offset),
+            committed_end: candidate.high_watermark,
         };
         let mut reply = v1::PreviewElectionReply::default();
         match self.execute(command, client_origin(None)).await.result {

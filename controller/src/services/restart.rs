@@ -60,7 +60,8 @@ pub async fn decide_lease(
     request: LeaseRequest,
     actor: String,
 ) -> RestartReply {
-    let (Some(node), tool) = (request.node.map(Into::into), request.tool) else {
+    let tool = request.tool;
+    let Some(node) = request.node.map(Into::into) else {
         return RestartReply {
             refusal: Some(new_refusal(
                 RefusalKind::InvalidRequest,
@@ -83,7 +84,8 @@ pub async fn decide_lease(
 
 /// Returns the holders of leases, and then the nodes that wait for one.
 pub(super) fn restarting_nodes(context: &ServiceContext) -> Vec<v1::RestartingNode> {
-    let (image, waiters) = (context.published.image(), context.lease_waiters.lock());
+    let image = context.published.image();
+    let waiters = context.lease_waiters.lock();
     // A controller that was removed while it was down is not expected back.
     let voters = context.quorum.voter_health().voters;
     let holders = image
@@ -92,7 +94,11 @@ pub(super) fn restarting_nodes(context: &ServiceContext) -> Vec<v1::RestartingNo
         .iter()
         .filter(|(node, _)| !matches!(node, ClusterNode::Controller(id) if !voters.contains(id)))
         .map(|(node, lease)| (*node, false, lease.purpose()));
-    let nodes = holders.chain(waiters.iter().map(|it| (it.node, true, it.reason.as_str())));
+    let nodes = holders.chain(
+        waiters
+            .iter()
+            .map(|waiter| (waiter.node, true, waiter.reason.as_str())),
+    );
     nodes
         .map(|(node, is_waiting, reason)| v1::RestartingNode {
             node: Some(node.into()),

@@ -23,7 +23,8 @@ pub struct RollbackService(pub Arc<ServiceContext>);
 #[tonic::async_trait]
 impl v1::rollback_server::Rollback for RollbackService {
     async fn offer(&self, request: Request<v1::OfferRequest>) -> Result<Response<v1::OfferReply>, Status> {
-        let (caller, request) = (CallerIdentity::from_request(&request), request.into_inner());
+        let caller = CallerIdentity::from_request(&request);
+        let request = request.into_inner();
         caller
             .verify_broker(request.broker)
             .map_err(Status::permission_denied)?;
@@ -84,7 +85,10 @@ impl RollbackService {
         let context = &self.0;
         context.check_controllers_can_recover().await?;
         let founding_id = context.quorum.peers().founding_id().unwrap_or_default();
-        let inventories = request.inventories.iter().map(|it| it.decode_for(&founding_id));
+        let inventories = request
+            .inventories
+            .iter()
+            .map(|inventory| inventory.decode_for(&founding_id));
         let inventories: Result<_, _> = inventories.collect();
         let command = Command::AcceptRollback(AcceptRollback {
             inventories: inventories.map_err(|problem| Refusal::InvalidRequest(problem.to_string()))?,

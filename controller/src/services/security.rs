@@ -21,8 +21,8 @@ impl AdminService {
             visible_at: response.visible_at.0,
             ..Default::default()
         };
-        let result = |refused: Option<Refusal>| v1::AclResult {
-            refused: refused.and_then(|refusal| self.encode_refusal(&refusal)),
+        let result = |refusal: Option<Refusal>| v1::AclResult {
+            refused: refusal.and_then(|refusal| self.encode_refusal(&refusal)),
         };
         match response.result {
             Ok(Reply::AclsCreated(refusals)) => reply.acls = refusals.into_iter().map(result).collect(),

@@ -124,7 +124,8 @@ impl SessionStream {
         let image = context.published.image();
         let is_known = image.brokers.contains_key(&BrokerId(message.broker));
         if is_known && 0 <= message.applied_end {
-            let (end, now) = (image.next_offset.0, context.clock.now());
+            let end = image.next_offset.0;
+            let now = context.clock.now();
             let mut observers = context.observers.lock();
             observers.record_applied(message.broker, message.applied_end, end, now);
         }
@@ -139,8 +140,8 @@ impl SessionStream {
             SessionMessage::Goodbye(_) => Ok(()),
         };
         if let Err(message) = claimed {
-            let refused = new_refusal(RefusalKind::InvalidRegistration, message);
-            return Box::pin(async move { Says::Refused(refused) });
+            let rejection = new_refusal(RefusalKind::InvalidRegistration, message);
+            return Box::pin(async move { Says::Refused(rejection) });
         }
         let context = self.context.clone();
         let (broker, lineage, command) = match request {
@@ -162,8 +163,8 @@ impl SessionStream {
         let command = match command {
             Ok(command) => command,
             Err(problem) => {
-                let refused = malformed(RefusalKind::InvalidRegistration, &problem);
-                return Box::pin(async move { Says::Refused(refused) });
+                let rejection = malformed(RefusalKind::InvalidRegistration, &problem);
+                return Box::pin(async move { Says::Refused(rejection) });
             }
         };
         if matches!(command, Command::RejoinBroker(_))
@@ -312,7 +313,7 @@ fn heartbeat(message: v1::Heartbeat) -> Result<Command, MalformedField> {
         full_directories: ids("full_directories", &message.full_directories, DirectoryId)?,
         cordoned_directories: message
             .cordoned
-            .map(|it| ids("cordoned", &it.ids, DirectoryId))
+            .map(|cordoned| ids("cordoned", &cordoned.ids, DirectoryId))
             .transpose()?,
         log_reports: message
             .logs

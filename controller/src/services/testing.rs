@@ -24,7 +24,8 @@ pub async fn test_context(
     active: watch::Receiver<Option<Term>>,
     space: watch::Receiver<DiskSpace>,
 ) -> ServiceContext {
-    let (disk, entropy): (Arc<dyn Disk>, _) = (Arc::new(OsDisk), Arc::new(OsEntropy));
+    let disk: Arc<dyn Disk> = Arc::new(OsDisk);
+    let entropy = Arc::new(OsEntropy);
     let voters = BTreeMap::from([(ControllerId(1), "127.0.0.1:1".to_owned())]);
     let voters = QuorumConfig::from_voters(voters, ControllerId(1));
     let peers = PeerRegistry::new(ControllerId(1), "disk".into(), voters, None, Box::new(|_| Ok(())));

@@ -15,7 +15,8 @@ use crate::restore::seed::{Seed, seed_path};
 impl StartupRecovery<'_> {
     /// Installs the stored seed, if there is one, and returns the storage that it started.
     pub(super) async fn install_stored_seed(&mut self) -> Result<Option<RaftStorage>, RecoveryError> {
-        let (disk, dir) = (self.disk.clone(), self.directory.path().to_owned());
+        let disk = self.disk.clone();
+        let dir = self.directory.path().to_owned();
         let unusable = |reason| RecoveryError::UnusableSeed(seed_path(&dir), reason);
         let seed = match Seed::load(disk.as_ref(), &dir) {
             Ok(Some(seed)) => seed,
@@ -46,7 +47,8 @@ impl StartupRecovery<'_> {
     }
 
     async fn replace_log(&self, seed: &Seed) -> Result<RaftStorage, RecoveryError> {
-        let (disk, dir) = (self.disk.as_ref(), self.directory.path());
+        let disk = self.disk.as_ref();
+        let dir = self.directory.path();
         keep_old_log(disk, dir)?;
         let mut storage = RaftStorage::open_with_retry(&self.disk, &self.layout).await?;
         let contents = SnapshotContents {

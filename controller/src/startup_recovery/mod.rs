@@ -141,7 +141,11 @@ impl<'a> StartupRecovery<'a> {
         }
         let has_floor = has_content(self.disk.as_ref(), &self.layout.floor)?;
         let has_log = has_floor || self.disk.exists(&self.directory.path().join(LOG_DIR))?;
-        let missing_id = self.directory.missing_id_reason().filter(|_| has_log);
+        let missing_id = if has_log {
+            self.directory.missing_id_reason()
+        } else {
+            None
+        };
         let missing_id =
             missing_id.map(|reason| format!("meta.properties does not identify this directory: {reason}"));
         let has_cluster = self.directory.cluster_id().is_some();
@@ -220,7 +224,8 @@ impl<'a> StartupRecovery<'a> {
     /// # Errors
     /// [`RecoveryError`].
     pub fn reinitialize(&mut self, entropy: &dyn Entropy) -> Result<RaftStorage, RecoveryError> {
-        let (disk, dir) = (self.disk.as_ref(), self.directory.path().to_owned());
+        let disk = self.disk.as_ref();
+        let dir = self.directory.path().to_owned();
         let backup_dir = create_backup_dir(disk, &dir, DAMAGED_DIR_PREFIX)?;
         // Assign the new ID first: an empty store with the old ID could vote twice in a term.
         self.directory.assign_new_id(&backup_dir, entropy)?;
@@ -246,7 +251,8 @@ impl<'a> StartupRecovery<'a> {
         let founding_id = self.directory.founding_id().map(str::to_owned);
         // An initialized store without a founding ID was bootstrapped by a release that had none.
         let founding_id = founding_id.or_else(|| (!storage.is_uninitialized()).then(String::new));
-        let (settings, directory) = (&self.settings, Arc::new(Mutex::new(self.directory)));
+        let settings = &self.settings;
+        let directory = Arc::new(Mutex::new(self.directory));
         let joining = directory.clone();
         let adopt = Box::new(move |cluster_id: &str| joining.lock().set_cluster_id(cluster_id));
         let peers =
@@ -273,7 +279,8 @@ impl<'a> StartupRecovery<'a> {
 
 fn quorum_config(settings: &ControllerSettings) -> QuorumConfig {
     let (host, port) = settings.advertised.clone();
-    let (voters, servers) = (settings.voters.iter(), settings.bootstrap_servers.iter());
+    let voters = settings.voters.iter();
+    let servers = settings.bootstrap_servers.iter();
     QuorumConfig {
         advertised_address: format_host_port(&host.unwrap_or_else(net::canonical_hostname), port),
         static_voters: voters

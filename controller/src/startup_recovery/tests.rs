@@ -67,24 +67,27 @@ pub(super) fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
         let target = to.join(entry.file_name());
-        match entry.file_type().unwrap().is_dir() {
-            true => copy(&entry.path(), &target),
-            false => drop(fs::copy(entry.path(), target).unwrap()),
+        if entry.file_type().unwrap().is_dir() {
+            copy(&entry.path(), &target)
+        } else {
+            fs::copy(entry.path(), target).unwrap();
         }
     }
 }
 
 fn empty(path: &Path) {
-    match path.is_dir() {
-        true => (fs::read_dir(path).unwrap()).for_each(|entry| empty(&entry.unwrap().path())),
-        false => drop(fs::File::create(path).unwrap()),
+    if path.is_dir() {
+        (fs::read_dir(path).unwrap()).for_each(|entry| empty(&entry.unwrap().path()))
+    } else {
+        drop(fs::File::create(path).unwrap())
     }
 }
 
 fn remove(path: &Path) {
-    match path.is_dir() {
-        true => fs::remove_dir_all(path).unwrap(),
-        false => fs::remove_file(path).unwrap(),
+    if path.is_dir() {
+        fs::remove_dir_all(path).unwrap()
+    } else {
+        fs::remove_file(path).unwrap()
     }
 }
 
@@ -159,8 +162,8 @@ async fn sole_controller_recovers_its_log_once_cluster_id_is_configured() {
     remove(&dir.join("meta.properties"));
     let mut settings = settings(dir, &[]);
     for _ in 0..2 {
-        let refused = recovery(&settings).inspect().await.err().unwrap().to_string();
-        assert!(refused.contains("Set cluster.id to the value"), "{refused}");
+        let error = recovery(&settings).inspect().await.err().unwrap().to_string();
+        assert!(error.contains("Set cluster.id to the value"), "{error}");
     }
     settings.cluster_id = Some("AAAAAAAAAAAAAAAAAAAAAw".into());
     let mut opening = recovery(&settings);

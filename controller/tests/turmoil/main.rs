@@ -104,7 +104,7 @@ fn run_child(seed: u64) {
     let report = run(seed, fault_duration, &only());
     print_report(&report);
     println!("{TOTALS}{}", report.totals());
-    assert!(report.violations.is_empty(), "seed {seed} breaks a law");
+    assert!(report.violations.is_empty(), "seed {seed} violates an invariant");
 }
 
 /// Runs a seed in a subprocess and returns its output. tokio's randomness depends on the number of runtimes that a

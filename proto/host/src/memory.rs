@@ -59,7 +59,8 @@ fn cgroup_mount(mounts: &str, controllers: &str) -> Option<(PathBuf, PathBuf)> {
     mounts.lines().find_map(|line| {
         let (mount_fields, fs_fields) = line.split_once(" - ")?;
         let mut fs_fields = fs_fields.split(' ');
-        let (kind, options) = (fs_fields.next()?, fs_fields.nth(1)?);
+        let kind = fs_fields.next()?;
+        let options = fs_fields.nth(1)?;
         let is_match = match controllers {
             "" => kind == "cgroup2",
             _ => kind == "cgroup" && options.split(',').any(|item| item == "memory"),

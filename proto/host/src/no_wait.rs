@@ -39,14 +39,14 @@ pub fn without_waiting<T>(read: impl FnOnce() -> T) -> Option<T> {
 /// # Errors
 /// `WouldBlock` inside [`without_waiting`], which then returns `None`.
 pub fn check_may_wait() -> io::Result<()> {
-    if may_wait() { Ok(()) } else { Err(refuse()) }
+    if may_wait() { Ok(()) } else { Err(would_block()) }
 }
 
 pub(crate) fn may_wait() -> bool {
     MODE.get() == Mode::MayWait
 }
 
-pub(crate) fn refuse() -> io::Error {
+pub(crate) fn would_block() -> io::Error {
     MODE.set(Mode::Refused);
     io::ErrorKind::WouldBlock.into()
 }

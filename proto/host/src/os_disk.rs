@@ -29,7 +29,7 @@ impl OsFile {
     fn read_cached(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
         let into = &mut [io::IoSliceMut::new(buf)];
         match rustix::io::preadv2(&self.0, into, at, rustix::io::ReadWriteFlags::NOWAIT) {
-            Ok(0) | Err(_) => Err(no_wait::refuse()),
+            Ok(0) | Err(_) => Err(no_wait::would_block()),
             Ok(read) => Ok(read),
         }
     }
@@ -164,9 +164,10 @@ impl Disk for OsDisk {
     }
 
     fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
-        match fs::symlink_metadata(path)?.is_symlink() {
-            true => symlinked_dir::remove(path),
-            false => fs::remove_dir_all(path),
+        if fs::symlink_metadata(path)?.is_symlink() {
+            symlinked_dir::remove(path)
+        } else {
+            fs::remove_dir_all(path)
         }
     }
 

@@ -41,11 +41,12 @@ pub fn decode_text(bytes: &[u8]) -> io::Result<String> {
             .map(decode_line)
             .collect(),
     };
-    match text.contains('\0') {
-        true => Err(encoding_error(
+    if text.contains('\0') {
+        Err(encoding_error(
             "the file contains NUL bytes: it is binary, partly UTF-16, or UTF-16 without a byte order mark",
-        )),
-        false => Ok(text),
+        ))
+    } else {
+        Ok(text)
     }
 }
 

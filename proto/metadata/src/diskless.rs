@@ -28,11 +28,11 @@ pub(crate) fn wal_records(wal: &WalImage) -> impl Iterator<Item = Record> {
     let logs = wal
         .logs
         .iter()
-        .map(|(id, it)| WalChange::Set(*id, Some(it.clone())));
+        .map(|(id, wal)| WalChange::Set(*id, Some(wal.clone())));
     let reports = wal
         .reports
         .iter()
-        .map(|(id, it)| WalChange::Reported(*id, Some(*it)));
+        .map(|(id, report)| WalChange::Reported(*id, Some(*report)));
     let floor = (MetadataOffset(0) < wal.pack_floor).then_some(WalChange::PackFloor(wal.pack_floor));
     release_records(wal.released.clone())
         .into_iter()
@@ -99,7 +99,7 @@ impl Image {
         }
         let in_use = self.remote.logs.values().filter_map(|log| log.packs);
         in_use
-            .map(|it| it.oldest)
+            .map(|packs| packs.oldest)
             .fold(self.next_offset.next(), MetadataOffset::min)
     }
 

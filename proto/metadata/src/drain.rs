@@ -25,6 +25,6 @@ pub fn can_drain(image: &Image, id: BrokerId) -> bool {
     let mut hosted = image
         .lookup()
         .assigned_to(id)
-        .filter_map(|it| image.partition(it));
+        .filter_map(|partition| image.partition(partition));
     !targets.is_empty() && hosted.all(|partition| can_move(partition))
 }

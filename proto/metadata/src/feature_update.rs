@@ -55,9 +55,10 @@ pub fn blockers(image: &Image, controllers: &ControllerFeatures, name: &str, lev
         (!range.contains(level)).then(|| format!("{supported}: restart it with a newer release"))
     };
     let brokers = image.brokers.iter().filter_map(|(id, broker)| {
-        let if_gone = match broker.fenced && can_drain(image, *id) {
-            true => format!(", or if it is permanently lost, run `millrace broker drain {id}`"),
-            false => String::new(),
+        let if_gone = if broker.fenced && can_drain(image, *id) {
+            format!(", or if it is permanently lost, run `millrace broker drain {id}`")
+        } else {
+            String::new()
         };
         let reason = unsupported_reason(&broker.features)? + &if_gone;
         Some((format!("broker {id}"), reason))
@@ -156,7 +157,8 @@ pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeL
     // A lease is temporary, so a downgrade releases it and loses nothing.
     rest.restarts.leases.clear();
     // Without a tiered topic, every pointer and every WAL is empty.
-    (rest.remote, rest.wal) = (RemoteImage::default(), WalImage::default());
+    rest.remote = RemoteImage::default();
+    rest.wal = WalImage::default();
     // A mirror counts once, however many topics and ACLs it has.
     rest.mirrors = MirrorImage {
         by_name: image.mirrors.by_name.clone(),
@@ -164,9 +166,10 @@ pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeL
     };
     let mut lost: BTreeMap<RequiredLevel, Vec<Record>> = BTreeMap::new();
     for topic in image.tiered_topics() {
-        let (requirement, key) = match image.is_diskless(topic.id) {
-            true => (RequiredLevel::FOR_DISKLESS, DISKLESS_ENABLE),
-            false => (RequiredLevel::FOR_TIERING, REMOTE_STORAGE_ENABLE),
+        let (requirement, key) = if image.is_diskless(topic.id) {
+            (RequiredLevel::FOR_DISKLESS, DISKLESS_ENABLE)
+        } else {
+            (RequiredLevel::FOR_TIERING, REMOTE_STORAGE_ENABLE)
         };
         if is_dropped(&requirement) {
             let enabled = config_record(
@@ -203,9 +206,10 @@ pub fn enables_elr(name: &str, level: i16) -> bool {
 /// Returns the records that set a level. `controller_min_isr` is the active controller's static `min.insync.replicas`.
 #[must_use]
 pub fn feature_update_records(image: &Image, name: &str, level: i16, controller_min_isr: u32) -> Vec<Record> {
-    let mut records = match enables_elr(name, level) {
-        true => min_isr::records_for_elr(image, controller_min_isr),
-        false => Vec::new(),
+    let mut records = if enables_elr(name, level) {
+        min_isr::records_for_elr(image, controller_min_isr)
+    } else {
+        Vec::new()
     };
     if name == RequiredLevel::FOR_RESTARTS.feature && level < RequiredLevel::FOR_RESTARTS.level {
         records.extend(image.restarts.leases.keys().map(|node| Record::RestartLeaseSet {

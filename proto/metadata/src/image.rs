@@ -210,8 +210,8 @@ impl Image {
     /// Returns true if a broker gets no new replicas (R3.83).
     #[must_use]
     pub fn is_cordoned(&self, broker: BrokerId) -> bool {
-        let all_cordoned = |it: &Arc<Broker>| {
-            !it.cordoned.is_empty() && it.directories.iter().all(|one| it.cordoned.contains(one))
+        let all_cordoned = |broker: &Arc<Broker>| {
+            !broker.cordoned.is_empty() && broker.directories.iter().all(|one| broker.cordoned.contains(one))
         };
         self.is_cordoned_dynamically(broker) || self.brokers.get(&broker).is_some_and(all_cordoned)
     }

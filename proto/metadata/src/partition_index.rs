@@ -69,7 +69,7 @@ impl PartitionLookup {
                 set.insert(*broker, id);
             }
         }
-        match [before, after].map(|it| it.is_some_and(|it| it.leader.is_none())) {
+        match [before, after].map(|state| state.is_some_and(|partition| partition.leader.is_none())) {
             [false, true] => drop(self.leaderless.insert(id)),
             [true, false] => drop(self.leaderless.remove(&id)),
             _ => {}
@@ -78,8 +78,13 @@ impl PartitionLookup {
 }
 
 fn broker_sets(partition: Option<&Partition>) -> [&[BrokerId]; 4] {
-    partition.map_or([&[]; 4], |it| {
-        [&it.replicas, &it.isr, &it.elr, it.leader.as_slice()]
+    partition.map_or([&[]; 4], |partition| {
+        [
+            &partition.replicas,
+            &partition.isr,
+            &partition.elr,
+            partition.leader.as_slice(),
+        ]
     })
 }
 

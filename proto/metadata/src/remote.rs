@@ -93,7 +93,7 @@ pub struct ObjectRef {
     pub size_bytes: u32,
 }
 
-/// A change that a broker asks the controller to commit.
+/// A change that a broker sends to the controller to commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemoteChange {
     /// Replaces a pointer. `log.version` is the version that it replaces.

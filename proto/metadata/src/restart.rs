@@ -73,9 +73,10 @@ impl RestartImage {
     }
 
     pub(crate) fn set_maintenance(&mut self, broker: BrokerId, is_on: bool) {
-        match is_on {
-            true => self.maintenance.insert(broker),
-            false => self.maintenance.remove(&broker),
+        if is_on {
+            self.maintenance.insert(broker)
+        } else {
+            self.maintenance.remove(&broker)
         };
     }
 }

@@ -82,7 +82,7 @@ pub enum WalRequest {
 /// A request of the leader of a diskless partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeaderRequest {
-    /// Changes nothing. It tells the broker that its leader epoch is current.
+    /// Changes nothing. It confirms to the broker that its leader epoch is current.
     CheckEpoch,
     /// The remote log has the partition's records from all WALs that were closed below this offset.
     Release(MetadataOffset),

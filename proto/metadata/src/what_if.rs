@@ -42,9 +42,15 @@ impl UpgradePreview {
     ) -> Self {
         let from = image.feature_level(feature);
         let fallback = controller_min_isr.unwrap_or(1);
-        let min_isr_written = min_isr::value_for_elr(image, fallback).filter(|_| enables_elr(feature, to));
+        let min_isr_written = if enables_elr(feature, to) {
+            min_isr::value_for_elr(image, fallback)
+        } else {
+            None
+        };
         let mut blockers = blockers(image, controllers, feature, to);
-        blockers.extend((min_isr_written.is_some() && controller_min_isr.is_none()).then(older_controller));
+        if min_isr_written.is_some() && controller_min_isr.is_none() {
+            blockers.push(older_controller());
+        }
         let with_level = |image: &Image, level| with_level(image, feature, level, fallback);
         let upgraded = with_level(image, to);
         let lost = downgrade_losses(&upgraded, feature, from).into_iter();

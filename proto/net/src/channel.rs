@@ -24,9 +24,11 @@ pub struct ChannelTimeouts {
 /// Creates a lazy channel to a `host:port` address, in plaintext if `security` is `None`. It connects on first use and
 /// after every disconnect, and resolves the host name each time.
 pub fn channel(address: &str, timeouts: ChannelTimeouts, security: Option<&NodeSecurity>) -> Channel {
-    let (to, security) = (address.to_owned(), security.cloned());
+    let to = address.to_owned();
+    let security = security.cloned();
     let connector = service_fn(move |_: Uri| {
-        let (to, security) = (to.clone(), security.clone());
+        let to = to.clone();
+        let security = security.clone();
         async move {
             let connected = connect(&to, security.as_ref(), timeouts.connect).await;
             connected.map(TokioIo::new)

@@ -67,7 +67,9 @@ fn try_bind_all(addresses: &[SocketAddr]) -> io::Result<BoundSockets> {
     let mut last_error = io::Error::new(io::ErrorKind::NotFound, "the host name resolves to no address");
     for address in addresses {
         let mut address = *address;
-        if let Some(first) = found.addresses.first().filter(|_| address.port() == 0) {
+        if let Some(first) = found.addresses.first()
+            && address.port() == 0
+        {
             address.set_port(first.port());
         }
         match bind_socket(address) {
@@ -81,9 +83,10 @@ fn try_bind_all(addresses: &[SocketAddr]) -> io::Result<BoundSockets> {
             Err(error) => return Err(error),
         }
     }
-    match found.sockets.is_empty() {
-        true => Err(last_error),
-        false => Ok(found),
+    if found.sockets.is_empty() {
+        Err(last_error)
+    } else {
+        Ok(found)
     }
 }
 
@@ -217,8 +220,8 @@ mod tests {
 
         let held = StdListener::bind("127.0.0.1:0").unwrap();
         let taken = held.local_addr().unwrap();
-        let refused = bind_all(&[([127, 0, 0, 2], taken.port()).into(), taken]).unwrap_err();
-        assert_eq!(refused.kind(), io::ErrorKind::AddrInUse);
+        let error = bind_all(&[([127, 0, 0, 2], taken.port()).into(), taken]).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
     }
 
     #[tokio::test]

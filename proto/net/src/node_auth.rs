@@ -158,9 +158,10 @@ impl NodeAuthenticator {
     ) -> Result<(Stream, Peer), NodeAuthError> {
         let refusal = Arc::new(OnceLock::new());
         let accept = |stream| async {
-            match self.admits_clients {
-                true => Stream::accept(stream, tls).await,
-                false => security.accept(stream, tls, refusal.clone()).await,
+            if self.admits_clients {
+                Stream::accept(stream, tls).await
+            } else {
+                security.accept(stream, tls, refusal.clone()).await
             }
         };
         match self.handshakes.accept_tls_with(stream, accept).await {

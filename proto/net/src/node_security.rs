@@ -113,18 +113,20 @@ impl NodeSecurity {
     pub(crate) fn authorize_principal(&self, principal: &Principal) -> Result<(), String> {
         let is_node =
             self.super_users.contains(principal) || self.own_principal().as_ref() == Some(principal);
-        match is_node {
-            true => Ok(()),
-            false => Err(format!(
+        if is_node {
+            Ok(())
+        } else {
+            Err(format!(
                 "{principal} {NOT_A_NODE}; if it is a node, add it to super.users"
-            )),
+            ))
         }
     }
 
     fn own_principal(&self) -> Option<Principal> {
-        match self.sasl_client.is_some() || self.sasl_server.is_some() {
-            true => self.own_user.clone(),
-            false => self.tls.as_ref()?.local_principal(),
+        if self.sasl_client.is_some() || self.sasl_server.is_some() {
+            self.own_user.clone()
+        } else {
+            self.tls.as_ref()?.local_principal()
         }
     }
 
@@ -142,7 +144,8 @@ impl NodeSecurity {
         if self.sasl_server.is_some() {
             return Stream::accept(stream, tls).await;
         }
-        let (security, verifier_tls) = (self.clone(), Arc::clone(tls));
+        let security = self.clone();
+        let verifier_tls = Arc::clone(tls);
         let authorize = move |certificate: &CertificateDer<'_>| {
             let peer = verifier_tls.peer(Some(slice::from_ref(certificate)));
             let peer = peer.map_err(|error| error.to_string());

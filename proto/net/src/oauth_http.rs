@@ -68,9 +68,10 @@ async fn fetch_http(target: &FetchTarget, timeout: Duration) -> FetchResult {
     let port = authority.port_u16().unwrap_or(if is_secure { 443 } else { 80 });
     // A URL has brackets around an IPv6 address.
     let host = authority.host().trim_start_matches('[').trim_end_matches(']');
-    let tls = match is_secure {
-        false => None,
-        true => Some(load_tls(target.tls.clone()).await?),
+    let tls = if is_secure {
+        Some(load_tls(target.tls.clone()).await?)
+    } else {
+        None
     };
     let request = build_request(target, &url).map_err(|error| error.to_string())?;
     response_body(http::send_request((host, port), tls.as_ref(), request, timeout, MAX_BODY_BYTES).await?)
@@ -115,16 +116,15 @@ fn response_body(response: Response<Bytes>) -> FetchResult {
         ));
     }
     let body = response.into_body();
-    match status.is_success() {
-        true => Ok(body),
-        false => {
-            let reason = String::from_utf8_lossy(&body);
-            let reason: String = reason.chars().take(MAX_ERROR_CHARS).collect();
-            Err(format!(
-                "the server responded with {status} {}",
-                reason.trim().escape_debug()
-            ))
-        }
+    if status.is_success() {
+        Ok(body)
+    } else {
+        let reason = String::from_utf8_lossy(&body);
+        let reason: String = reason.chars().take(MAX_ERROR_CHARS).collect();
+        Err(format!(
+            "the server responded with {status} {}",
+            reason.trim().escape_debug()
+        ))
     }
 }
 

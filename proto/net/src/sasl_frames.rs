@@ -149,9 +149,10 @@ pub async fn try_authenticate_client(
 
 /// A gRPC server without SASL sends something else, or closes the connection.
 fn map_read_error(error: io::Error) -> io::Error {
-    match error.kind() == io::ErrorKind::UnexpectedEof || oversized_length(&error).is_some() {
-        true => denied(NO_SASL_RESPONSE),
-        false => error,
+    if error.kind() == io::ErrorKind::UnexpectedEof || oversized_length(&error).is_some() {
+        denied(NO_SASL_RESPONSE)
+    } else {
+        error
     }
 }
 
@@ -282,9 +283,10 @@ async fn read_frame(stream: &mut (impl AsyncRead + Unpin), max_bytes: u32) -> io
     }
     let mut payload = Vec::new();
     stream.take(length.into()).read_to_end(&mut payload).await?;
-    match payload.len() == length as usize {
-        true => Ok(payload),
-        false => Err(io::ErrorKind::UnexpectedEof.into()),
+    if payload.len() == length as usize {
+        Ok(payload)
+    } else {
+        Err(io::ErrorKind::UnexpectedEof.into())
     }
 }
 

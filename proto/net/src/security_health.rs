@@ -27,13 +27,10 @@ impl SecurityHealth {
     /// Returns the reason why clients cannot authenticate or, if the node has peers, why they cannot connect.
     pub fn problem(&self, has_peers: bool) -> Option<String> {
         let of_certificate = || {
-            Some(
-                self.peer_tls
-                    .as_ref()
-                    .filter(|_| has_peers)?
-                    .own_certificate_problem()?
-                    .message,
-            )
+            if !has_peers {
+                return None;
+            }
+            Some(self.peer_tls.as_ref()?.own_certificate_problem()?.message)
         };
         let mut servers = self.sasl_servers.iter();
         servers

@@ -124,7 +124,8 @@ fn bucket_upper_bound(bucket: usize) -> u64 {
     if bucket < SUB_BUCKETS {
         return bucket + 1;
     }
-    let (power, step) = (bucket / SUB_BUCKETS + 2, bucket % SUB_BUCKETS);
+    let power = bucket / SUB_BUCKETS + 2;
+    let step = bucket % SUB_BUCKETS;
     (SUB_BUCKETS + step + 1) << (power - 3)
 }
 

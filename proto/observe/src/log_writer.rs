@@ -110,7 +110,8 @@ impl LogWriter {
     }
 
     fn new(out: impl Write + Send + 'static) -> LogWriter {
-        let (out, has_partial_line) = (Box::new(out), false);
+        let out = Box::new(out);
+        let has_partial_line = false;
         let shared = Arc::new(Shared {
             lines: Mutex::default(),
             changed: Condvar::new(),
@@ -207,7 +208,8 @@ impl LineQueue {
 
     /// Takes the next lines, preceded by a notice if lines were lost.
     fn take_chunk(&mut self) -> Chunk {
-        let (mut bytes, mut lines) = (Vec::new(), std::mem::take(&mut self.lost));
+        let mut bytes = Vec::new();
+        let mut lines = std::mem::take(&mut self.lost);
         if 0 < lines {
             bytes = lost_lines_message(lines).into_bytes();
         }

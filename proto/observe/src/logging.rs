@@ -17,9 +17,10 @@ fn parse_filter(list: &str) -> Option<Targets> {
         .map(str::trim)
         .filter(|part| !part.is_empty())
         .collect();
-    match parts.is_empty() {
-        true => None,
-        false => parts.join(",").parse().ok(),
+    if parts.is_empty() {
+        None
+    } else {
+        parts.join(",").parse().ok()
     }
 }
 

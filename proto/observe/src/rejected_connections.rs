@@ -56,7 +56,8 @@ impl RejectedConnections {
     /// Counts a rejection, and logs it unless it is rate-limited. `reason` is the metric label; `why` is the readable
     /// explanation with the fix.
     pub fn record(&self, listener: &str, from: IpAddr, reason: &'static str, why: &dyn Display) {
-        let (why, now) = (why.to_string(), self.clock.now());
+        let why = why.to_string();
+        let now = self.clock.now();
         let mut state = self.state.lock();
         state.count(listener, reason);
         if let Some(times) = state.record(listener, from, &why, now) {

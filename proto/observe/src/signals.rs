@@ -72,7 +72,8 @@ impl Signals {
             if stop == Signal::HUP && host::ignores_signal(stop.as_raw()) {
                 continue;
             }
-            let (sender, is_requested) = (sender.clone(), Arc::clone(&is_requested));
+            let sender = sender.clone();
+            let is_requested = Arc::clone(&is_requested);
             listen(stop, move || {
                 let was_requested = is_requested.swap(true, Ordering::Relaxed);
                 // A closing terminal and its shell each send SIGHUP, and systemd sends it after SIGTERM. None of these
@@ -119,9 +120,10 @@ mod tests {
             kill_process(getpid(), ignored).unwrap();
         }
         // The tests may be running with SIGHUP ignored.
-        let first = match host::ignores_signal(Signal::HUP.as_raw()) {
-            true => Signal::TERM,
-            false => Signal::HUP,
+        let first = if host::ignores_signal(Signal::HUP.as_raw()) {
+            Signal::TERM
+        } else {
+            Signal::HUP
         };
         for stop in [first, Signal::INT, Signal::TERM] {
             kill_process(getpid(), stop).unwrap();

@@ -22,9 +22,10 @@ impl HealthSource for FakeNode {
     }
 
     fn ready(&self) -> Result<(), NotReady> {
-        match self.is_ready.load(Ordering::Relaxed) {
-            true => Ok(()),
-            false => Err(NotReady("fenced by the controller".into())),
+        if self.is_ready.load(Ordering::Relaxed) {
+            Ok(())
+        } else {
+            Err(NotReady("fenced by the controller".into()))
         }
     }
 }
@@ -60,7 +61,7 @@ fn http_request(address: SocketAddr, line: &str) -> (String, String) {
 }
 
 #[test]
-fn a_process_that_is_not_ready_is_alive_and_says_why() {
+fn a_process_that_is_not_ready_is_alive_and_reports_why() {
     let (_runtime, address, process) = start_endpoint();
     let (status, body) = http_request(address, "GET /livez");
     assert_eq!((status.as_str(), body.as_str()), ("HTTP/1.1 200 OK", "alive\n"));
@@ -138,6 +139,6 @@ fn idle_or_non_reading_connections_do_not_block_probes() {
 #[test]
 fn bind_fails_on_a_port_in_use() {
     let (_runtime, address, _process) = start_endpoint();
-    let refused = bind("127.0.0.1", address.port()).unwrap_err();
-    assert_eq!(refused.kind(), std::io::ErrorKind::AddrInUse);
+    let error = bind("127.0.0.1", address.port()).unwrap_err();
+    assert_eq!(error.kind(), std::io::ErrorKind::AddrInUse);
 }

@@ -41,7 +41,11 @@ impl CredentialStore {
             let reason = "OAUTHBEARER is enabled without sasl.oauthbearer.jwks.endpoint.url";
             return Err(SaslError(reason.to_owned()));
         }
-        let tokens = settings.oauth.as_ref().filter(|_| is_oauth_enabled);
+        let tokens = if is_oauth_enabled {
+            settings.oauth.as_ref()
+        } else {
+            None
+        };
         let mut secret = [0; 32];
         OsEntropy.fill(&mut secret);
         Ok(CredentialStore {

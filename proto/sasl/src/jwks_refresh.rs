@@ -90,7 +90,8 @@ async fn refresh_loop(
                     );
                 }
                 rejected.clone_from(&keys.rejected);
-                (is_failing, backoff) = (false, first_backoff);
+                is_failing = false;
+                backoff = first_backoff;
                 let _before = sender.send_replace(Ok(Arc::new(keys)));
                 settings.refresh
             }

@@ -51,12 +51,13 @@ pub(crate) fn parse(message: &[u8]) -> Result<ClientInitialResponse<'_>, &'stati
     let (scheme, token) = token
         .and_then(|value| value.split_once(' '))
         .ok_or("the message has no token")?;
-    match scheme.eq_ignore_ascii_case("bearer") {
-        true => Ok(ClientInitialResponse {
+    if scheme.eq_ignore_ascii_case("bearer") {
+        Ok(ClientInitialResponse {
             authzid,
             token: token.trim_start_matches(' '),
-        }),
-        false => Err("the message's authentication scheme is not Bearer"),
+        })
+    } else {
+        Err("the message's authentication scheme is not Bearer")
     }
 }
 

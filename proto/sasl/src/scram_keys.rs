@@ -92,7 +92,8 @@ pub(crate) fn xor(one: &[u8], other: &[u8]) -> Vec<u8> {
 
 /// Compares two secrets. The timing reveals nothing about either, not even the length.
 pub(crate) fn constant_time_eq(one: &[u8], other: &[u8]) -> bool {
-    let (one, other) = (Sha256::digest(one), Sha256::digest(other));
+    let one = Sha256::digest(one);
+    let other = Sha256::digest(other);
     bool::from(one.ct_eq(&other))
 }
 

@@ -40,11 +40,14 @@ struct CachedToken {
 impl TokenProvider {
     pub(crate) fn new(source: &TokenEndpoint, fetch: &FetchFn, clock: Arc<dyn Clock>) -> TokenProvider {
         let basic = source.client_credentials.as_ref().map(|(id, secret)| {
-            let encode = |text: &str| match source.encodes_credentials {
-                true => utf8_percent_encode(text, FORM_ENCODE_SET)
-                    .to_string()
-                    .replace("%20", "+"),
-                false => text.to_owned(),
+            let encode = |text: &str| {
+                if source.encodes_credentials {
+                    utf8_percent_encode(text, FORM_ENCODE_SET)
+                        .to_string()
+                        .replace("%20", "+")
+                } else {
+                    text.to_owned()
+                }
             };
             let user_and_secret = format!("{}:{}", encode(id), encode(secret.reveal()));
             Secret::new(BASE64_STANDARD.encode(user_and_secret))
@@ -60,7 +63,7 @@ impl TokenProvider {
             target: FetchTarget {
                 url: source.url.clone(),
                 tls: source.tls.clone(),
-                basic_auth: basic.filter(|_| !is_file),
+                basic_auth: if is_file { None } else { basic },
                 form: (!is_file).then_some(form),
             },
             fetch: Arc::clone(fetch),

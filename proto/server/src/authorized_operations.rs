@@ -17,8 +17,9 @@ pub fn for_resource(ctx: &impl Authorize, resource_type: ResourceType, name: &st
 
 /// Returns the client's operations on the cluster, or none if it may not describe the cluster.
 pub fn for_cluster(ctx: &impl Authorize) -> i32 {
-    match ctx.authorize_cluster(Operation::Describe) {
-        true => for_resource(ctx, ResourceType::Cluster, CLUSTER_NAME),
-        false => 0,
+    if ctx.authorize_cluster(Operation::Describe) {
+        for_resource(ctx, ResourceType::Cluster, CLUSTER_NAME)
+    } else {
+        0
     }
 }

@@ -98,7 +98,8 @@ pub trait AdminContext: Authorize + Send + Sync + 'static {
 
     /// Returns the caller identity that the controller records with its decision, with a new request ID.
     fn caller(&self) -> v1::Caller {
-        let (LocalNode { id, entropy, .. }, client) = (self.node(), self.client());
+        let LocalNode { id, entropy, .. } = self.node();
+        let client = self.client();
         v1::Caller {
             principal: client.principal.to_string(),
             client_id: self.client_id().to_owned(),

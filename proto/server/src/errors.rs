@@ -11,7 +11,7 @@ pub const HANDLER_PANICKED: ErrorCode = ErrorCode::UNKNOWN_SERVER_ERROR;
 pub const TIMED_OUT: ErrorCode = ErrorCode::REQUEST_TIMED_OUT;
 
 /// Returns the code for a command without a reply. A command too large for the controller exceeds what one request may
-/// ask for (R2.2).
+/// contain (R2.2).
 pub fn code_for_forward_error(reason: ForwardError) -> ErrorCode {
     match reason {
         ForwardError::TimedOut(_) => TIMED_OUT,

@@ -74,7 +74,8 @@ impl Backup {
     /// # Errors
     /// [`BackupError`].
     pub fn decode(file: &Bytes) -> Result<Backup, BackupError> {
-        let (found, expected) = (file.len() as u64, file_size_bytes(file)?);
+        let found = file.len() as u64;
+        let expected = file_size_bytes(file)?;
         if found < expected {
             return Err(BackupError::Truncated { found, expected });
         }
@@ -140,9 +141,10 @@ fn identify_other_file(start: &[u8]) -> BackupError {
         return BackupError::CopiedAsText;
     }
     let matching = MAGIC.iter().zip(start).filter(|(ours, theirs)| ours == theirs);
-    match matching.count().saturating_add(1) == MAGIC.len() {
-        true => BackupError::Damaged("its first bytes were changed"),
-        false => BackupError::NotABackup,
+    if matching.count().saturating_add(1) == MAGIC.len() {
+        BackupError::Damaged("its first bytes were changed")
+    } else {
+        BackupError::NotABackup
     }
 }
 
@@ -160,7 +162,9 @@ fn put_field(file: &mut Vec<u8>, bytes: &[u8]) {
 
 fn decode_body(mut body: Bytes) -> Option<Backup> {
     let mut text = || String::from_utf8(take_field(&mut body)?.to_vec()).ok();
-    let (cluster_id, founding_id, release) = (text()?, text()?, text()?);
+    let cluster_id = text()?;
+    let founding_id = text()?;
+    let release = text()?;
     let created_ms = body.try_get_i64().ok()?;
     let position = SnapshotHeader {
         next_offset: MetadataOffset(body.try_get_i64().ok()?),

@@ -57,7 +57,8 @@ impl TryFrom<v1::FeatureRange> for (String, LevelRange) {
             i16::try_from(given)
                 .map_err(|_| MalformedField::new("feature", format!("{given} is not a valid feature level")))
         };
-        let (min, max) = (level(message.min)?, level(message.max)?);
+        let min = level(message.min)?;
+        let max = level(message.max)?;
         Ok((message.name, LevelRange { min, max }))
     }
 }

@@ -26,11 +26,12 @@ pub fn feature_ranges(ranges: SupportedFeatures) -> Vec<v1::FeatureRange> {
 /// Converts the ranges that a controller reports. An empty report comes from a release that did not send one.
 #[must_use]
 pub fn controller_features(reported: &[v1::FeatureRange]) -> SupportedFeatures {
-    match reported.is_empty() {
-        true => feature::first_release_features(),
-        false => reported
+    if reported.is_empty() {
+        feature::first_release_features()
+    } else {
+        reported
             .iter()
             .filter_map(|range| range.clone().try_into().ok())
-            .collect(),
+            .collect()
     }
 }

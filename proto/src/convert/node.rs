@@ -16,9 +16,10 @@ impl From<ClusterNode> for v1::ClusterNode {
 
 impl From<v1::ClusterNode> for ClusterNode {
     fn from(node: v1::ClusterNode) -> Self {
-        match node.is_controller {
-            true => Self::Controller(ControllerId(node.id)),
-            false => Self::Broker(BrokerId(node.id)),
+        if node.is_controller {
+            Self::Controller(ControllerId(node.id))
+        } else {
+            Self::Broker(BrokerId(node.id))
         }
     }
 }

@@ -147,7 +147,9 @@ impl v1::Inventory {
         let lineage = self.lineage.clone().unwrap_or_default().decode_for(founding_id);
         let malformed = |problem: &dyn std::fmt::Display| MalformedField::new("records", problem);
         let records = self.records.iter().map(|bytes| Record::decode(bytes));
-        let records: Vec<Record> = records.collect::<Result<_, _>>().map_err(|it| malformed(&it))?;
+        let records: Vec<Record> = records
+            .collect::<Result<_, _>>()
+            .map_err(|error| malformed(&error))?;
         let header = SnapshotHeader {
             next_offset: lineage.lineage.next_offset,
             last_term: lineage.lineage.last_term,
@@ -160,7 +162,7 @@ impl v1::Inventory {
         Ok(Inventory {
             broker: BrokerId(self.broker),
             logs: logs.try_into()?,
-            image: image.transpose().map_err(|it| malformed(&it))?,
+            image: image.transpose().map_err(|error| malformed(&error))?,
             lineage,
         })
     }

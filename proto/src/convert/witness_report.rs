@@ -16,16 +16,17 @@ impl From<WitnessReport> for v1::Testimony {
             unanswered_ms: report.suspicion.map(millis),
             is_port_closed: report
                 .suspicion
-                .is_some_and(|it| it.kind == FailureKind::ClosedPort),
+                .is_some_and(|suspicion| suspicion.kind == FailureKind::ClosedPort),
         }
     }
 }
 
 impl From<v1::Testimony> for WitnessReport {
     fn from(message: v1::Testimony) -> Self {
-        let kind = match message.is_port_closed {
-            true => FailureKind::ClosedPort,
-            false => FailureKind::Unresponsive,
+        let kind = if message.is_port_closed {
+            FailureKind::ClosedPort
+        } else {
+            FailureKind::Unresponsive
         };
         let duration = message.unanswered_ms.map(Duration::from_millis);
         Self {

@@ -20,7 +20,7 @@ impl<T> OwnedTask<T> {
     /// Cancels the task, and waits until it has ended.
     pub async fn stop(mut self) {
         self.0.abort();
-        // The result is either discarded, or tells of the cancellation.
+        // The result is either discarded, or reports the cancellation.
         let _ = (&mut self.0).await;
     }
 }

@@ -87,7 +87,8 @@ impl TlsConfigs {
         settings: &TlsSettings,
         check: impl Fn(&CertificateDer<'_>) -> bool + Send + Sync + 'static,
     ) -> Option<ServerConfig> {
-        let (identity, verifier) = (self.identity.as_ref()?, self.client_verifier.as_ref()?);
+        let identity = self.identity.as_ref()?;
+        let verifier = self.client_verifier.as_ref()?;
         let verifier = verifier.with_check(check);
         server_config(settings, identity, Some(verifier), self.client.crypto_provider()).ok()
     }

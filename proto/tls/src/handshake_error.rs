@@ -62,10 +62,11 @@ pub(crate) fn certificate_defect(error: &CertificateError) -> String {
         }
         CertificateError::NotValidForNameContext { expected, presented } => {
             let names: Vec<&str> = presented.iter().map(|name| strip_name_wrapper(name)).collect();
-            let names = match names.is_empty() {
-                true => "no host (it has no subjectAltName)".to_owned(),
-                false => names.join(", "),
-            };
+            let names = if names.is_empty() {
+"no host (it has no subjectAltName)".to_owned()
+} else {
+names.join(", ")
+};
             format!("is for {names}, not for the requested host {}", expected.to_str())
         }
         CertificateError::InvalidPurposeContext { required, .. } => {

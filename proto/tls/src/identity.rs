@@ -42,13 +42,15 @@ impl Identity {
     /// Rejects a certificate outside its validity period, because no peer would accept it.
     pub fn check_validity(&self, store_key: &StoreConfigKey, now: i64) -> Result<(), TlsError> {
         if self.not_after < now {
-            let (subject, not_after) = (&self.subject, format_time(self.not_after));
+            let subject = &self.subject;
+            let not_after = format_time(self.not_after);
             return Err(store_key.error(format_args!(
                 "the certificate of {subject} expired at {not_after}; renew it"
             )));
         }
         if now < self.not_before {
-            let (subject, not_before) = (&self.subject, format_time(self.not_before));
+            let subject = &self.subject;
+            let not_before = format_time(self.not_before);
             let what = format_args!(
                 "the certificate of {subject} is valid only from {not_before}; check the system clock"
             );

@@ -93,7 +93,8 @@ impl StoreReloader {
         };
         let identity = self.key.as_mut().and_then(|source| {
             let identity = source.reload(check, &mut errors)?;
-            let (subject, until) = (&identity.subject, format_time(identity.not_after));
+            let subject = &identity.subject;
+            let until = format_time(identity.not_after);
             events.push(ReloadEvent::Info(format!(
                 "{}: a new certificate is in use, with subject {subject}, valid until {until}",
                 source.config_key
@@ -102,7 +103,8 @@ impl StoreReloader {
         });
         let trusted = self.trust.as_mut().and_then(|source| {
             let trusted = source.reload(|_, _| Ok(()), &mut errors)?;
-            let (store_key, count) = (&source.config_key, trusted.len());
+            let store_key = &source.config_key;
+            let count = trusted.len();
             events.push(ReloadEvent::Info(format!(
                 "{store_key}: new CA certificates are in use, {count} in total"
             )));

@@ -84,5 +84,6 @@ pub(crate) fn unusable_issuers(configs: &TlsConfigs) -> Vec<String> {
 }
 
 fn is_self_issued(certificate: &CertificateDer<'_>) -> bool {
-    parse_x509_certificate(certificate).is_ok_and(|(_, it)| it.subject().as_raw() == it.issuer().as_raw())
+    parse_x509_certificate(certificate)
+        .is_ok_and(|(_, parsed)| parsed.subject().as_raw() == parsed.issuer().as_raw())
 }

@@ -150,7 +150,8 @@ fn read_store(path: &Path, purpose: StorePurpose) -> io::Result<(Vec<u8>, FileSt
         Err(error) if error.kind() == io::ErrorKind::IsADirectory && purpose == StorePurpose::Key => {}
         result => return result.map(|(bytes, stamp)| (bytes, vec![(path.to_owned(), stamp)])),
     }
-    let (mut all, mut stamps) = (Vec::new(), Vec::new());
+    let mut all = Vec::new();
+    let mut stamps = Vec::new();
     for name in K8S_SECRET_FILES {
         let file = path.join(name);
         let missing = |error| {

@@ -33,7 +33,8 @@ pub fn api_keys(apis: &[Api]) -> String {
          #[macro_export]\nmacro_rules! for_each_api {\n    ($visit:ident) => {\n",
     );
     for api in apis {
-        let (name, range) = (&api.name, api.request.versions);
+        let name = &api.name;
+        let range = api.request.versions;
         let flexible = api
             .request
             .flexible

@@ -10,7 +10,8 @@ use crate::schema::{Message, RecordKind};
 pub fn records(kinds: &[RecordKind]) -> String {
     let mut out = String::new();
     for kind in kinds {
-        let (name, module) = (&kind.name, names::snake(&kind.name));
+        let name = &kind.name;
+        let module = names::snake(&kind.name);
         // Writing to a String cannot fail.
         let _ = writeln!(
             out,

@@ -18,9 +18,10 @@ pub fn fence_broker(
     epoch: BrokerEpoch,
 ) -> Result<Decision, Refusal> {
     let current = check_broker_epoch(context.image, broker, epoch)?;
-    let records = match current.fenced {
-        true => Vec::new(),
-        false => broker_changes::handle_broker_fenced(context.image, context.settings, broker, epoch),
+    let records = if current.fenced {
+        Vec::new()
+    } else {
+        broker_changes::handle_broker_fenced(context.image, context.settings, broker, epoch)
     };
     Ok(Decision {
         records,

@@ -49,7 +49,8 @@ pub fn heartbeat(
     let is_caught_up = command.applied_end.is_some_and(|end| end > broker.registered_at);
     let current = current_state(liveness, command, broker);
     let next = next_state(context, liveness, command, current, is_caught_up);
-    let (mut records, mut reasons) = (Vec::new(), Vec::new());
+    let mut records = Vec::new();
+    let mut reasons = Vec::new();
     let mut add = |records: &mut Vec<Record>, additional: Vec<Record>, reason: &'static str| {
         reasons.extend((!additional.is_empty()).then_some(reason));
         records.extend(additional);
@@ -104,7 +105,8 @@ fn next_state(
     is_caught_up: bool,
 ) -> BrokerControlState {
     let leads = context.image.lookup().led_by(command.broker).next().is_some();
-    let (want_fence, want_shutdown) = (command.want_fence, command.want_shutdown);
+    let want_fence = command.want_fence;
+    let want_shutdown = command.want_shutdown;
     match current {
         BrokerControlState::Fenced if want_shutdown => BrokerControlState::ShutdownNow,
         BrokerControlState::Fenced if !want_fence && is_caught_up => BrokerControlState::Unfenced,
@@ -138,8 +140,10 @@ fn transition_records(
     current: BrokerControlState,
     next: BrokerControlState,
 ) -> Vec<Record> {
-    let (image, settings) = (context.image, context.settings);
-    let (id, epoch) = (command.broker, command.epoch);
+    let image = context.image;
+    let settings = context.settings;
+    let id = command.broker;
+    let epoch = command.epoch;
     match (current, next) {
         (BrokerControlState::Fenced, BrokerControlState::Unfenced) => {
             // Unfence first, so that every prefix of the records has only active leaders. Unfencing also clears a

@@ -201,7 +201,8 @@ fn previous_incarnation_records(
     command: &RegisterBroker,
     existing: Option<&Broker>,
 ) -> Vec<Record> {
-    let (image, settings) = (context.image, context.settings);
+    let image = context.image;
+    let settings = context.settings;
     let is_trusted = existing.is_some_and(|existing| had_clean_shutdown(command, existing))
         || mutants::is_selected(Mutant::UncleanRestartKeepsItsPlace);
     let tracks_crashes = is_elr_enabled(image) || RequiredLevel::FOR_LAST_KNOWN_ELR.is_met(image);

@@ -114,21 +114,26 @@ impl UncleanElection {
     /// has not reported its log end.
     #[must_use]
     pub fn records_lost(&self) -> Option<i64> {
-        let committed = self.replicas.iter().filter_map(|it| it.high_watermark).max()?;
+        let committed = self
+            .replicas
+            .iter()
+            .filter_map(|replica| replica.high_watermark)
+            .max()?;
         Some((committed - self.chosen_log_end()?.end_offset).max(0))
     }
 
     fn chosen_log_end(&self) -> Option<LogEndPosition> {
         self.replicas
             .iter()
-            .find(|it| Some(it.broker) == self.chosen)?
+            .find(|replica| Some(replica.broker) == self.chosen)?
             .log_end
     }
 }
 
 impl std::fmt::Display for UncleanElection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (name, Some(chosen)) = (&self.name, self.chosen) else {
+        let name = &self.name;
+        let Some(chosen) = self.chosen else {
             return write!(f, "no replica of {} can become leader", self.name);
         };
         match self.chosen_log_end() {

@@ -28,6 +28,6 @@ pub struct AcceptRollback {
 pub struct AdoptionPolicy {
     /// Adopt the topics that the brokers served in the lost history.
     pub adopts_served: bool,
-    /// The names of topics to adopt from logs that are set aside.
+    /// The names of topics to adopt from logs that were renamed and kept.
     pub set_aside: BTreeSet<String>,
 }

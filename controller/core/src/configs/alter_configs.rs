@@ -37,11 +37,12 @@ pub fn alter(context: &DecisionContext<'_>, command: &AlterConfigs) -> Result<De
     let mut records = Vec::new();
     let mut refusals = Vec::new();
     for alteration in &command.resources {
-        let result = match duplicates.contains(&alteration.resource) {
-            true => Err(Refusal::InvalidRequest(
+        let result = if duplicates.contains(&alteration.resource) {
+            Err(Refusal::InvalidRequest(
                 "the resource appears twice in the request".to_owned(),
-            )),
-            false => alter_one(context, alteration),
+            ))
+        } else {
+            alter_one(context, alteration)
         };
         refusals.push(match result {
             Ok(new) => {
@@ -190,9 +191,10 @@ fn current_list(resource: &ConfigResource, before: &Overrides, key: &str) -> Res
     let text = text
         .or_else(|| definition.default_value().text())
         .unwrap_or_default();
-    Ok(match text.is_empty() {
-        true => Vec::new(),
-        false => split_list(&text),
+    Ok(if text.is_empty() {
+        Vec::new()
+    } else {
+        split_list(&text)
     })
 }
 
@@ -237,11 +239,10 @@ fn validate_cordon_change(
 ) -> Result<(), Refusal> {
     let is_new = matches!(resource, ConfigResource::Broker(_))
         && before.get(CORDONED_LOG_DIRS) != after.get(CORDONED_LOG_DIRS);
-    let required_levels = match after
-        .get(CORDONED_LOG_DIRS)
-        .filter(|_| is_new)
-        .map(|given| given.trim())
-    {
+    if !is_new {
+        return Ok(());
+    }
+    let required_levels = match after.get(CORDONED_LOG_DIRS).map(|given| given.trim()) {
         None | Some("") => return Ok(()),
         Some(ALL) => RequiredLevel::FOR_CORDONS,
         Some(_) => RequiredLevel::FOR_DIRECTORY_CORDONS,

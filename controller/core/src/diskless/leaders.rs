@@ -37,7 +37,9 @@ pub fn add_elections(image: &Image, decision: &mut Decision) {
 /// the number of leaders.
 #[must_use]
 pub fn place(image: &Image, balances: bool) -> Decision {
-    let (mut placer, mut moves, mut led) = (LeaderPlacer::new(image), BTreeMap::new(), Vec::new());
+    let mut placer = LeaderPlacer::new(image);
+    let mut moves = BTreeMap::new();
+    let mut led = Vec::new();
     // A broker that follows the lost history may write to a WAL that the store does not show yet.
     let awaits_brokers = image.brokers_yet_to_rejoin().next().is_some();
     for id in image.diskless_partitions() {
@@ -53,8 +55,12 @@ pub fn place(image: &Image, balances: bool) -> Decision {
             let Some(other) = placer.alternative(id.topic, *leader) else {
                 continue;
             };
-            let [from, to] =
-                [*leader, other].map(|it| (placer.penalty(id.topic, it), placer.load(id.topic, it)));
+            let [from, to] = [*leader, other].map(|candidate| {
+                (
+                    placer.penalty(id.topic, candidate),
+                    placer.load(id.topic, candidate),
+                )
+            });
             if to.0 < from.0 || (to.0 == from.0 && is_uneven(from.1, to.1)) {
                 placer.record_move(id.topic, Some(*leader), other);
                 *leader = other;

@@ -38,7 +38,7 @@ pub fn can_lead(image: &Image, id: BrokerId) -> bool {
     image
         .brokers
         .get(&id)
-        .is_some_and(|it| it.is_active() && it.has_object_store && !it.directories.is_empty())
+        .is_some_and(|broker| broker.is_active() && broker.has_object_store && !broker.directories.is_empty())
 }
 
 /// Returns the brokers that have reported a working store and should lead their share.
@@ -48,7 +48,7 @@ pub fn ready_brokers(image: &Image) -> Vec<BrokerId> {
         .wal
         .reports
         .iter()
-        .filter(|(_, it)| it.is_working)
+        .filter(|(_, report)| report.is_working)
         .map(|(id, _)| *id);
     working
         .filter(|id| can_lead(image, *id) && !is_out_of_service(image, *id))
@@ -66,7 +66,7 @@ impl<'a> LeaderPlacer<'a> {
         let brokers = image.brokers.iter().filter(|(id, _)| can_lead(image, **id));
         let candidates = brokers.map(|(id, broker)| {
             let penalty = Penalty {
-                has_failing_store: image.wal.reports.get(id).is_some_and(|it| !it.is_working),
+                has_failing_store: image.wal.reports.get(id).is_some_and(|report| !report.is_working),
                 is_out_of_service: is_out_of_service(image, *id),
                 is_in_other_rack: false,
             };
@@ -89,10 +89,10 @@ impl<'a> LeaderPlacer<'a> {
             let rack = image.config(&ConfigResource::Topic(topic.name.clone()), LEADER_RACK);
             placer.racks.extend(
                 rack.map(str::trim)
-                    .filter(|it| !it.is_empty())
-                    .map(|it| (topic.id, it)),
+                    .filter(|rack| !rack.is_empty())
+                    .map(|rack| (topic.id, rack)),
             );
-            for leader in topic.partitions.values().filter_map(|it| it.leader) {
+            for leader in topic.partitions.values().filter_map(|partition| partition.leader) {
                 placer.record_move(topic.id, None, leader);
             }
         }
@@ -110,7 +110,11 @@ impl<'a> LeaderPlacer<'a> {
     pub(super) fn successor(&mut self, id: PartitionId) -> Option<BrokerId> {
         let state = self.image.partition(id)?;
         let last = state.replicas[0];
-        let rack = self.image.brokers.get(&last).and_then(|it| it.rack.as_deref());
+        let rack = self
+            .image
+            .brokers
+            .get(&last)
+            .and_then(|broker| broker.rack.as_deref());
         // A broker keeps a replica offline whose directory has failed.
         let is_usable = |broker: &BrokerId| *broker != last || self.image.is_replica_online(state, last);
         let chosen = self
@@ -137,12 +141,12 @@ impl<'a> LeaderPlacer<'a> {
         let reports = &self.image.wal.reports;
         let failed_at = reports
             .get(&leader)
-            .filter(|it| !it.is_working)
-            .map(|it| it.checked_at);
+            .filter(|report| !report.is_working)
+            .map(|report| report.checked_at);
         self.best(topic, |id| {
             reports
                 .get(id)
-                .is_some_and(|it| it.is_working && failed_at < Some(it.checked_at))
+                .is_some_and(|report| report.is_working && failed_at < Some(report.checked_at))
         })
     }
 

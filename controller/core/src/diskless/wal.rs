@@ -26,7 +26,10 @@ pub struct WalCommit {
 impl WalCommit {
     /// Returns true if the request is accepted. The caller has checked the broker epoch and any leader epoch.
     pub fn accept(&mut self, image: &Image, broker: BrokerId, request: WalRequest) -> bool {
-        let is_fenced = image.brokers.get(&broker).is_none_or(|it| it.fenced);
+        let is_fenced = image
+            .brokers
+            .get(&broker)
+            .is_none_or(|registration| registration.fenced);
         if is_fenced || !RequiredLevel::FOR_DISKLESS.is_met(image) {
             return false;
         }
@@ -39,29 +42,32 @@ impl WalCommit {
                     closed_at: None,
                     pending: Default::default(),
                 };
-                self.log = Some((
-                    WalId {
-                        opened_at: image.next_offset,
-                        writer,
-                    },
-                    wal,
-                ));
+                let id = WalId {
+                    opened_at: image.next_offset,
+                    writer,
+                };
+                self.log = Some((id, wal));
             }
             WalRequest::Trim { wal, first_live } => return self.trim(image, broker, wal, first_live),
             WalRequest::Report(report) => {
-                self.report = Some(report).filter(|it| image.wal.reports.get(&broker) != Some(it))
+                let is_new = image.wal.reports.get(&broker) != Some(&report);
+                self.report = is_new.then_some(report);
             }
             WalRequest::RaisePackFloor(floor) => self.pack_floor = Some(floor),
             WalRequest::Leader(id, ..) if !image.is_diskless(id.topic) => return false,
             WalRequest::Leader(_, _, LeaderRequest::CheckEpoch) => {}
-            WalRequest::Leader(id, _, LeaderRequest::Resign) => drop(self.resigned.insert(id)),
+            WalRequest::Leader(id, _, LeaderRequest::Resign) => {
+                self.resigned.insert(id);
+            }
             WalRequest::Leader(id, _, LeaderRequest::Release(known)) => {
-                let upto = match mutants::is_selected(Mutant::UnknownWalsReleased) {
-                    true => image.next_offset,
-                    false => known.min(image.next_offset),
+                let upto = if mutants::is_selected(Mutant::UnknownWalsReleased) {
+                    image.next_offset
+                } else {
+                    known.min(image.next_offset)
                 };
-                self.released
-                    .extend((image.wal.released_below(id) < upto).then_some((id, upto)));
+                if image.wal.released_below(id) < upto {
+                    self.released.insert(id, upto);
+                }
             }
         }
         true
@@ -73,17 +79,17 @@ impl WalCommit {
             wal.broker == broker
                 && (wal.closed_at.is_none() || mutants::is_selected(Mutant::ClosedWalTrimmed))
         };
-        let wal = image.wal.logs.get(&id).filter(can_trim);
-        if let Some(wal) = wal.filter(|it| it.first_live < first_live) {
-            self.log = Some((
-                id,
-                Wal {
-                    first_live,
-                    ..wal.clone()
-                },
-            ));
+        let Some(wal) = image.wal.logs.get(&id).filter(can_trim) else {
+            return false;
+        };
+        if wal.first_live < first_live {
+            let trimmed = Wal {
+                first_live,
+                ..wal.clone()
+            };
+            self.log = Some((id, trimmed));
         }
-        wal.is_some()
+        true
     }
 
     /// Returns the records. Elections come last, because they close the WAL. `new_packs` has the oldest pack of each
@@ -109,12 +115,11 @@ impl WalCommit {
         records.extend(release_records(self.released));
         if !self.resigned.is_empty() {
             let mut placer = LeaderPlacer::new(image);
-            records.extend(election_records(
-                image,
-                self.resigned
-                    .into_iter()
-                    .filter_map(|id| Some((id, placer.successor(id)?))),
-            ));
+            let successors = self
+                .resigned
+                .into_iter()
+                .filter_map(|id| Some((id, placer.successor(id)?)));
+            records.extend(election_records(image, successors));
         }
         records
     }

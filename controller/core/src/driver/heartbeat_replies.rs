@@ -36,9 +36,10 @@ impl Driver {
             return;
         }
         for deferred in std::mem::take(&mut self.deferred_replies) {
-            match deferred.is_independent {
-                true => effects.push(self.reply(deferred.id, deferred.result)),
-                false => self.deferred_replies.push_back(deferred),
+            if deferred.is_independent {
+                effects.push(self.reply(deferred.id, deferred.result))
+            } else {
+                self.deferred_replies.push_back(deferred)
             }
         }
     }

@@ -79,7 +79,8 @@ impl PendingElections {
 /// Returns true if the command should wait for more log reports, or for a broker that may be starting. The caller
 /// repeats a request that has to wait longer.
 pub(super) fn must_wait(command: &Command, waited: Duration, wait: &StartupWait<'_>) -> bool {
-    let (image, log_reports) = (wait.image, &wait.liveness.log_reports);
+    let image = wait.image;
+    let log_reports = &wait.liveness.log_reports;
     let is_awaited =
         |id| unclean_election::is_awaiting_reports(image, log_reports, id) || wait.expects_broker(id);
     waited < LOG_REPORT_TIMEOUT

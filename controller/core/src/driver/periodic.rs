@@ -122,7 +122,8 @@ impl Driver {
     pub(super) fn place_diskless_leaders(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let image = &self.decided;
         let position = (image.last_term, image.next_offset);
-        if self.diskless_placed.0 == position || !image.brokers.values().any(|it| it.has_object_store) {
+        if self.diskless_placed.0 == position || !image.brokers.values().any(|broker| broker.has_object_store)
+        {
             return;
         }
         let ready = ready_brokers(image);
@@ -144,7 +145,8 @@ impl Driver {
     /// Fences every unresponsive broker. Each decision sees the result of the previous ones.
     pub(super) fn fence_expired_brokers(&mut self, now: Now, effects: &mut Vec<Effect>) {
         for expired in self.liveness.find_expired(&self.decided, &self.settings, now.at) {
-            let (broker, epoch) = (expired.broker, expired.epoch);
+            let broker = expired.broker;
+            let epoch = expired.epoch;
             let command = match expired.cause {
                 FenceCause::SessionLapsed => Command::SessionExpired { broker, epoch },
                 FenceCause::StreamBroken => Command::StreamBroken { broker, epoch },

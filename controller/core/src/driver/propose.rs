@@ -132,7 +132,8 @@ impl Driver {
         if registration.is_none_or(|broker| broker.epoch != heartbeat.epoch) {
             return;
         }
-        let (broker, epoch) = (heartbeat.broker, heartbeat.epoch);
+        let broker = heartbeat.broker;
+        let epoch = heartbeat.epoch;
         self.liveness
             .record_heartbeat(broker, epoch, heartbeat.applied_end, request.arrived);
         self.liveness.record_reports(heartbeat);
@@ -286,9 +287,11 @@ impl Driver {
                 base_offset,
                 end: batch.end_offset(),
                 bytes,
-                reply: reply_to
-                    .filter(|_| index == last)
-                    .map(|id| (id, decision.reply.clone())),
+                reply: if index == last {
+                    reply_to.map(|id| (id, decision.reply.clone()))
+                } else {
+                    None
+                },
                 request: request.clone(),
                 unclean_elections: if index == last {
                     std::mem::take(&mut unclean)

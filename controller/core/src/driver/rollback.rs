@@ -36,7 +36,7 @@ impl Driver {
     ) {
         if let Refusal::RolledBack { .. } = refusal
             && !mutants::is_selected(Mutant::RollbackKeepsProducerIds)
-            && let Some(raised) = lineage.and_then(|it| it.seen.raised(now.wall_time_ms))
+            && let Some(raised) = lineage.and_then(|lineage| lineage.seen.raised(now.wall_time_ms))
         {
             let floor = &mut self.liveness.producer_id_floor;
             *floor = raised.next_producer_id.max(*floor);

@@ -22,8 +22,11 @@ const LISTED_NODES_MAX: usize = 10;
 /// The requester is not authorized to alter the cluster, or one of the updates is invalid.
 pub fn update(context: &DecisionContext<'_>, command: &UpdateFeatures) -> Result<Decision, Refusal> {
     context.authorize_cluster(Operation::Alter)?;
-    let by_name: BTreeMap<&str, &FeatureUpdate> =
-        command.updates.iter().map(|it| (it.name.as_str(), it)).collect();
+    let by_name: BTreeMap<&str, &FeatureUpdate> = command
+        .updates
+        .iter()
+        .map(|update| (update.name.as_str(), update))
+        .collect();
     let is_release = by_name.contains_key(METADATA_VERSION);
     let mut records = Vec::new();
     for (name, update) in by_name {
@@ -32,7 +35,8 @@ pub fn update(context: &DecisionContext<'_>, command: &UpdateFeatures) -> Result
             _ => update_supported(context, command, update),
         };
         records.extend(validated.map_err(|reason| {
-            let (name, level) = (name.escape_debug(), format_level(name, update.level));
+            let level = format_level(name, update.level);
+            let name = name.escape_debug();
             Refusal::InvalidUpdateVersion(format!(
                 "no level was changed, because {name} cannot be set to {level}: {reason}"
             ))
@@ -52,7 +56,9 @@ fn update_supported(
     command: &UpdateFeatures,
     update: &FeatureUpdate,
 ) -> Result<Vec<Record>, String> {
-    let (image, name, level) = (context.image, update.name.as_str(), update.level);
+    let image = context.image;
+    let name = update.name.as_str();
+    let level = update.level;
     feature::parse_level(name, &level.to_string())?;
     let blockers = feature_update::blockers(image, &command.controllers, name, level);
     if !blockers.is_empty() && !mutants::is_selected(Mutant::FinalisedPastOldBroker) {
@@ -109,7 +115,9 @@ fn downgrade_records(
         .collect::<Vec<_>>()
         .join(", ");
     let changed = feature::format_changes(level, image.feature_level(name)).last();
-    if let Some(changed) = changed.filter(|_| name == METADATA_VERSION) {
+    if let Some(changed) = changed
+        && name == METADATA_VERSION
+    {
         let lost = if listed.is_empty() {
             listed
         } else {

@@ -128,7 +128,9 @@ impl<B: Clone> Feed<B> {
         let Some(from) = from else {
             return FeedRead::Diverged(Arc::clone(&self.image));
         };
-        let (mut batches, mut end, mut size_bytes) = (Vec::new(), position, 0);
+        let mut batches = Vec::new();
+        let mut end = position;
+        let mut size_bytes = 0;
         for retained in self.retained.iter().skip(from) {
             size_bytes += retained.size_bytes;
             if self.limits.read_bytes_max < size_bytes && !batches.is_empty() {

@@ -51,14 +51,20 @@ pub fn handle_broker_restart(
     let mut load = DirectoryLoad::new(image, broker, directories);
     let is_displaced = |partition: &Partition| {
         let directory = partition.directory_on(broker);
-        directory.is_some_and(|it| it != DirectoryId::UNASSIGNED && !directories.contains(&it))
+        directory.is_some_and(|directory| {
+            directory != DirectoryId::UNASSIGNED && !directories.contains(&directory)
+        })
     };
     let lookup = image.lookup();
     let mut partitions: BTreeSet<PartitionId> = lookup.with_isr_member(broker).collect();
     if shutdown == ShutdownKind::Unclean {
         partitions.extend(lookup.with_elr_member(broker));
     }
-    let displaced = |id: &PartitionId| image.partition(*id).is_some_and(|it| is_displaced(it));
+    let displaced = |id: &PartitionId| {
+        image
+            .partition(*id)
+            .is_some_and(|partition| is_displaced(partition))
+    };
     partitions.extend(lookup.assigned_to(broker).filter(displaced));
     let leaving = BrokerOverrides {
         leaving: Some(broker),
@@ -113,9 +119,10 @@ pub fn handle_broker_fenced(
 ) -> Vec<Record> {
     let mut records = remove_from_isrs(image, settings, broker);
     let fence = registration_change(broker, epoch, |change| change.fenced = Some(true));
-    match mutants::is_selected(Mutant::FenceBeforeMovingLeaders) {
-        true => records.insert(0, fence),
-        false => records.push(fence),
+    if mutants::is_selected(Mutant::FenceBeforeMovingLeaders) {
+        records.insert(0, fence)
+    } else {
+        records.push(fence)
     }
     records
 }
@@ -136,7 +143,11 @@ pub fn handle_directories_offline(
     if !registration.directories.iter().any(is_lost) {
         return Vec::new();
     }
-    let online = registration.directories.iter().copied().filter(|it| !is_lost(it));
+    let online = registration
+        .directories
+        .iter()
+        .copied()
+        .filter(|directory| !is_lost(directory));
     let online: Vec<DirectoryId> = online.collect();
     let mut records = vec![registration_change(broker, registration.epoch, |change| {
         change.directories = Some(online);
@@ -168,14 +179,19 @@ pub fn handle_directory_assignments(
     broker: BrokerId,
     replicas: &BTreeMap<PartitionId, DirectoryId>,
 ) -> Vec<Record> {
-    let online = image.brokers.get(&broker).map_or(&[][..], |it| &it.directories);
+    let online = image
+        .brokers
+        .get(&broker)
+        .map_or(&[][..], |registration| &registration.directories);
     let moved = replicas.iter().filter(|(id, directory)| {
-        let known = image.partition(**id).and_then(|it| it.directory_on(broker));
+        let known = image
+            .partition(**id)
+            .and_then(|partition| partition.directory_on(broker));
         known.is_some_and(|known| known != **directory)
     });
     let records = moved.flat_map(|(id, directory)| {
         let overrides = BrokerOverrides {
-            leaving: Some(broker).filter(|_| !online.contains(directory)),
+            leaving: (!online.contains(directory)).then_some(broker),
             ..BrokerOverrides::default()
         };
         build_changes(image, settings, [*id].into_iter(), |change, _| {

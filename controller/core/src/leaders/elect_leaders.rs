@@ -89,14 +89,15 @@ fn elect_one(
     kind: ElectionType,
     name: &PartitionName,
 ) -> Result<PartitionChanged, Refusal> {
-    let (image, log_reports) = (wait.image, &wait.liveness.log_reports);
+    let image = wait.image;
+    let log_reports = &wait.liveness.log_reports;
     let id = name.resolve(image)?;
     let topic = &image.topics[&id.topic];
     let partition = &topic.partitions[&id.index];
     let config = config.for_topic(topic);
     let explanation = || {
         explain::partition(image, &EventIndex::default(), topic, id.index)
-            .map(|it| it.to_string())
+            .map(|explanation| explanation.to_string())
             .unwrap_or_default()
     };
     let preferred = partition.replicas.first().copied();

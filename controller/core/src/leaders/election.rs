@@ -234,7 +234,8 @@ impl<'a> PartitionChangeBuilder<'a> {
             .leader
             .is_some_and(|leader| !self.is_valid_leader(leader))
         {
-            (record.leader, record.isr) = (Some(LeaderChange::Nobody), Some(Vec::new()));
+            record.leader = Some(LeaderChange::Nobody);
+            record.isr = Some(Vec::new());
         }
         self.write_assignment(&mut record);
         (!record.is_empty()).then_some(record)

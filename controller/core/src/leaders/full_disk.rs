@@ -70,7 +70,13 @@ fn is_full(image: &Image, liveness: &BrokerLiveness, partition: &Partition, id: 
     if full.is_empty() {
         return false;
     }
-    let is_in_directory = partition.directory_on(id).is_some_and(|it| full.contains(&it));
+    let is_in_directory = partition
+        .directory_on(id)
+        .is_some_and(|directory| full.contains(&directory));
     // The replica's directory may be unknown.
-    is_in_directory || broker.directories.iter().all(|it| full.contains(it))
+    is_in_directory
+        || broker
+            .directories
+            .iter()
+            .all(|directory| full.contains(directory))
 }

@@ -76,7 +76,7 @@ pub fn electable_partitions(image: &Image) -> impl Iterator<Item = PartitionId> 
 
 fn is_electable(image: &Image, state: &Partition) -> bool {
     let can_lead = |id: &BrokerId| {
-        image.brokers.get(id).is_some_and(|it| it.is_active()) && image.is_replica_online(state, *id)
+        image.brokers.get(id).is_some_and(|broker| broker.is_active()) && image.is_replica_online(state, *id)
     };
     state.leader.is_none() && state.replicas.iter().any(can_lead)
 }

@@ -59,7 +59,8 @@ pub fn can_elect(
 pub fn is_awaiting_reports(image: &Image, log_reports: &LogReports, id: PartitionId) -> bool {
     let state = image.partition(id).filter(|state| state.leader.is_none());
     state.is_some_and(|state| {
-        candidates(image, log_reports, id, state).any(|it| it.can_lead && it.log_end.is_none())
+        candidates(image, log_reports, id, state)
+            .any(|candidate| candidate.can_lead && candidate.log_end.is_none())
     })
 }
 
@@ -142,7 +143,8 @@ pub fn unclean_elections_in(
         else {
             return None;
         };
-        let (id, state) = (change.partition, image.partition(change.partition)?);
+        let id = change.partition;
+        let state = image.partition(change.partition)?;
         let is_unclean = change.recovery.unwrap_or(state.recovery) == LeaderRecovery::Recovering
             && !state.is_in_isr_or_elr(*leader);
         is_unclean.then(|| {
@@ -168,14 +170,14 @@ fn candidates<'a>(
         let oldest = state.leader_epoch.0 - i32::from(!can_lead);
         let report = log_reports
             .get(image, broker, id)
-            .filter(|it| oldest <= it.leader_epoch.0);
+            .filter(|report| oldest <= report.leader_epoch.0);
         Candidate {
             broker,
             can_lead,
             is_in_isr_or_elr: state.is_in_isr_or_elr(broker),
-            log_end: report.map(|it| it.log_end),
+            log_end: report.map(|report| report.log_end),
             before_last_epoch: report.and_then(|report| report.before_last_epoch),
-            high_watermark: report.map(|it| it.committed_end),
+            high_watermark: report.map(|report| report.committed_end),
         }
     })
 }

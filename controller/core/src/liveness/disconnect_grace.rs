@@ -49,8 +49,8 @@ impl DisconnectTracker {
             (&mut self.recent, CORRELATION_WINDOW * 2),
             (&mut self.fenced, FENCING_HISTORY),
         ] {
-            list.values_mut().for_each(|it| it.prune(now, horizon));
-            list.retain(|_, it| !it.is_empty());
+            list.values_mut().for_each(|entry| entry.prune(now, horizon));
+            list.retain(|_, entry| !entry.is_empty());
         }
     }
 

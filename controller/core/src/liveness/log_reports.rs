@@ -20,7 +20,13 @@ impl LogReports {
     #[must_use]
     pub fn get(&self, image: &Image, broker: BrokerId, partition: PartitionId) -> Option<LogReport> {
         let (epoch, reports) = self.0.get(&broker)?;
-        let is_registered = image.brokers.get(&broker).is_some_and(|it| it.epoch == *epoch);
-        reports.get(&partition).copied().filter(|_| is_registered)
+        let is_registered = image
+            .brokers
+            .get(&broker)
+            .is_some_and(|registration| registration.epoch == *epoch);
+        if !is_registered {
+            return None;
+        }
+        reports.get(&partition).copied()
     }
 }

@@ -99,7 +99,8 @@ impl BrokerLiveness {
         }
         session.last_contact = session.last_contact.max(arrived);
         session.applied_end = applied_end.or(session.applied_end);
-        (session.excused_delay, session.ignores_witnesses) = (Duration::ZERO, false);
+        session.excused_delay = Duration::ZERO;
+        session.ignores_witnesses = false;
         if matches!(
             session.stream_state,
             StreamState::Goodbye | StreamState::AwaitingReconnect
@@ -111,7 +112,7 @@ impl BrokerLiveness {
     /// Records a heartbeat's full directories and witness reports.
     pub fn record_reports(&mut self, heartbeat: &Heartbeat) {
         let session = self.sessions.get_mut(&heartbeat.broker);
-        if let Some(session) = session.filter(|it| it.epoch == heartbeat.epoch) {
+        if let Some(session) = session.filter(|session| session.epoch == heartbeat.epoch) {
             session.full_directories.clone_from(&heartbeat.full_directories);
             session.witness_reports.clone_from(&heartbeat.witness_reports);
         }
@@ -128,7 +129,11 @@ impl BrokerLiveness {
     /// next stream before it closes the previous one.
     pub fn bind_stream(&mut self, stream: StreamId, broker: BrokerId, epoch: BrokerEpoch, arrived: Moment) {
         self.streams.insert(stream, (broker, epoch));
-        let Some(session) = self.sessions.get_mut(&broker).filter(|it| it.epoch == epoch) else {
+        let Some(session) = self
+            .sessions
+            .get_mut(&broker)
+            .filter(|session| session.epoch == epoch)
+        else {
             return;
         };
         let is_same =
@@ -149,7 +154,11 @@ impl BrokerLiveness {
         if end == StreamEnd::Goodbye {
             self.startups.on_exit(broker, epoch);
         }
-        let Some(session) = self.sessions.get_mut(&broker).filter(|it| it.epoch == epoch) else {
+        let Some(session) = self
+            .sessions
+            .get_mut(&broker)
+            .filter(|session| session.epoch == epoch)
+        else {
             return;
         };
         let StreamState::Open { stream: known, since } = session.stream_state else {
@@ -211,7 +220,11 @@ impl BrokerLiveness {
 
     /// Records that the broker entered controlled shutdown in the batch that ends at `end`. The first offset is kept.
     pub fn enter_shutdown(&mut self, broker: BrokerId, epoch: BrokerEpoch, end: MetadataOffset) {
-        if let Some(session) = self.sessions.get_mut(&broker).filter(|it| it.epoch == epoch) {
+        if let Some(session) = self
+            .sessions
+            .get_mut(&broker)
+            .filter(|session| session.epoch == epoch)
+        {
             session.shutdown_end = session.shutdown_end.or(Some(end));
         }
     }

@@ -11,7 +11,7 @@ use metadata::restart::ClusterNode;
 
 use crate::command::LeaseDenial;
 
-/// A node that waits asks several times a second. After this time without a request, it no longer counts as waiting.
+/// A waiting node retries several times a second. After this time without a request, it no longer counts as waiting.
 const WAITER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The lease timers and the recent denials.

@@ -158,7 +158,7 @@ impl BrokerSession {
     /// Returns true if this is the session of the broker's registered, unfenced incarnation.
     pub(super) fn is_unfenced(&self, broker: BrokerId, image: &Image) -> bool {
         let registration = image.brokers.get(&broker);
-        registration.is_some_and(|it| it.epoch == self.epoch && !it.fenced)
+        registration.is_some_and(|registration| registration.epoch == self.epoch && !registration.fenced)
     }
 
     pub(super) fn to_expired(&self, broker: BrokerId, now: Moment, cause: FenceCause) -> ExpiredSession {

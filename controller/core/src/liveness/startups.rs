@@ -22,7 +22,7 @@ const REGISTRATION_GRACE: Duration = Duration::from_secs(5);
 pub enum StartupEvidence {
     /// The broker has registered or sent a heartbeat within the session timeout.
     Contact,
-    /// The broker has not been heard from, but this controller has just become active or another broker has just
+    /// The broker has sent nothing yet, but this controller has just become active or another broker has just
     /// started.
     Circumstantial,
 }
@@ -73,10 +73,10 @@ impl BrokerStartups {
                 let interrupted = self
                     .startups
                     .get(&it.broker)
-                    .filter(|it| it.is_live(settings, now));
+                    .filter(|startup| startup.is_live(settings, now));
                 let startup = Startup {
                     epoch: it.epoch,
-                    since: interrupted.map_or(now, |it| it.since),
+                    since: interrupted.map_or(now, |startup| startup.since),
                     last_contact: now,
                     evidence: StartupEvidence::Contact,
                 };
@@ -106,7 +106,11 @@ impl BrokerStartups {
 
     /// Notes that an incarnation will never serve.
     pub(super) fn on_exit(&mut self, broker: BrokerId, epoch: BrokerEpoch) {
-        if self.startups.get(&broker).is_some_and(|it| it.epoch == epoch) {
+        if self
+            .startups
+            .get(&broker)
+            .is_some_and(|startup| startup.epoch == epoch)
+        {
             self.startups.remove(&broker);
             self.absent_at_last_start.remove(&broker);
         }
@@ -136,7 +140,11 @@ impl BrokerStartups {
     ) -> Option<StartupEvidence> {
         let electable_since = self.electable_since.get(&partition).copied().unwrap_or(now);
         let may_wait = |since: Moment| now.since(since) < settings.unclean_election_wait;
-        if let Some(startup) = self.startups.get(&broker).filter(|it| it.is_live(settings, now)) {
+        if let Some(startup) = self
+            .startups
+            .get(&broker)
+            .filter(|startup| startup.is_live(settings, now))
+        {
             return may_wait(startup.since.max(electable_since)).then_some(startup.evidence);
         }
         let absent_at = self.absent_at_last_start.get(&broker)?;

@@ -53,9 +53,12 @@ impl WitnessReports {
         }
         let is_current = |id: BrokerId, epoch| {
             let session = sessions.get(&id);
-            session.is_some_and(|it| it.epoch == epoch && it.is_unfenced(id, image))
+            session.is_some_and(|session| session.epoch == epoch && session.is_unfenced(id, image))
         };
-        for (witness, session) in sessions.iter().filter(|(id, it)| it.is_unfenced(**id, image)) {
+        for (witness, session) in sessions
+            .iter()
+            .filter(|(id, session)| session.is_unfenced(**id, image))
+        {
             // A suspicion may be outdated, so it must be fresh. A report of reachability is valid until it is
             // withdrawn.
             let is_fresh =
@@ -63,7 +66,7 @@ impl WitnessReports {
             for report in session
                 .witness_reports
                 .iter()
-                .filter(|it| is_current(it.broker, it.epoch))
+                .filter(|report| is_current(report.broker, report.epoch))
             {
                 let broker_reports = reports.0.entry(report.broker).or_default();
                 match report.suspicion {
@@ -132,7 +135,7 @@ impl WitnessReports {
         suspected.into_iter().find_map(|(id, broker_reports)| {
             let session = sessions
                 .get_mut(id)
-                .filter(|it| !it.ignores_witnesses && !self.is_reachable(*id))?;
+                .filter(|session| !session.ignores_witnesses && !self.is_reachable(*id))?;
             let (cause, witnesses) = broker_reports.evaluate(session, settings, now)?;
             session.ignores_witnesses = causes_unclean_election(*id, image, settings);
             (!session.ignores_witnesses).then(|| ExpiredSession {
@@ -159,7 +162,8 @@ impl BrokerReports {
         let since_contact = now
             .since(session.last_contact)
             .saturating_sub(session.excused_delay);
-        let (grace, silence) = (settings.disconnect_grace, settings.witness_silence_timeout?);
+        let grace = settings.disconnect_grace;
+        let silence = settings.witness_silence_timeout?;
         let heartbeat_is_late =
             since_contact >= silence.max(settings.heartbeat_interval + HEARTBEAT_LATE_MAX);
         let (cause, is_overdue, min_duration) = match session.stream_state {
@@ -184,9 +188,10 @@ impl BrokerReports {
 }
 
 fn witnesses_needed() -> usize {
-    match mutants::is_selected(Mutant::FencesOnOneWitness) {
-        true => 1,
-        false => WITNESSES_MIN,
+    if mutants::is_selected(Mutant::FencesOnOneWitness) {
+        1
+    } else {
+        WITNESSES_MIN
     }
 }
 
@@ -196,8 +201,8 @@ fn causes_unclean_election(broker: BrokerId, image: &Image, settings: &Settings)
     image.lookup().with_isr_member(broker).any(|id| {
         let is_last = image
             .partition(id)
-            .is_some_and(|it| it.isr.len() == 1 && it.replicas.len() > 1);
-        let topic = image.topics.get(&id.topic).filter(|_| is_last);
-        topic.is_some_and(|topic| config.for_topic(topic).unclean == UncleanPolicy::Allowed)
+            .is_some_and(|partition| partition.isr.len() == 1 && partition.replicas.len() > 1);
+        let topic = image.topics.get(&id.topic);
+        is_last && topic.is_some_and(|topic| config.for_topic(topic).unclean == UncleanPolicy::Allowed)
     })
 }

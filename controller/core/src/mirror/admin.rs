@@ -22,9 +22,10 @@ pub(super) fn create(
     command: &MirrorCommand,
     settings: &MirrorSettings,
 ) -> Result<Decision, Refusal> {
-    let (name, mirrors) = (&command.mirror, &context.image.mirrors.by_name);
+    let name = &command.mirror;
+    let mirrors = &context.image.mirrors.by_name;
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-    if !name.starts_with(|it: char| it.is_ascii_alphanumeric())
+    if !name.starts_with(|first: char| first.is_ascii_alphanumeric())
         || NAME_BYTES_MAX < name.len()
         || !name.bytes().all(is_allowed)
     {
@@ -125,7 +126,7 @@ pub(super) fn delete(
         reply = *inner;
     }
     if let Reply::TopicsDeleted(results) = reply
-        && let Some(refusal) = results.into_iter().find_map(|it| it.refusal)
+        && let Some(refusal) = results.into_iter().find_map(|result| result.refusal)
     {
         return Err(refusal);
     }
@@ -148,16 +149,16 @@ pub fn pause_all(image: &Image) -> impl Iterator<Item = Record> {
         .mirrors
         .by_name
         .iter()
-        .filter(|(_, it)| it.state == MirrorState::Running);
+        .filter(|(_, mirror)| mirror.state == MirrorState::Running);
     running.map(|(name, _)| Record::MirrorChanged(name.clone(), MirrorChange::StateSet(MirrorState::Paused)))
 }
 
 fn validate(context: &DecisionContext<'_>, settings: &MirrorSettings) -> Result<(), Refusal> {
     settings.validate().map_err(Refusal::InvalidConfig)?;
-    match settings.copies_acls && context.authorizer().is_none() {
-        true => Err(Refusal::SecurityDisabled),
-        false => Ok(()),
+    if settings.copies_acls && context.authorizer().is_none() {
+        return Err(Refusal::SecurityDisabled);
     }
+    Ok(())
 }
 
 fn check_not_promoted(name: &str, mirror: &Mirror) -> Result<(), Refusal> {

@@ -34,7 +34,8 @@ pub(super) fn apply(
         records: acl_records(image, name, changes),
         failures: Vec::new(),
     };
-    let (mut new, mut existing) = (Vec::new(), Vec::new());
+    let mut new = Vec::new();
+    let mut existing = Vec::new();
     for source in &changes.topics {
         match image.topic_by_name(&source.name) {
             None => new.push(source),
@@ -101,25 +102,24 @@ fn is_current_leader(image: &Image, name: &str, id: PartitionId, epoch: LeaderEp
 
 /// A mirror removes only the ACLs that it has added, and never takes over one that an operator has created.
 fn acl_records(image: &Image, name: &str, changes: &SourceChanges) -> Vec<Record> {
-    let (mut acls, mut records) = (image.security.acls.clone(), Vec::new());
+    let mut acls = image.security.acls.clone();
+    let mut records = Vec::new();
     if !image.mirrors.by_name[name].settings.copies_acls {
         return records;
     }
     for acl in &changes.removed_acls {
         if image.mirrors.acls.get(acl).is_some_and(|owner| owner == name) {
-            records.extend(acls.remove(acl).then(|| Record::AclRemoved(acl.clone())));
+            if acls.remove(acl) {
+                records.push(Record::AclRemoved(acl.clone()));
+            }
             records.push(record(name, MirrorChange::AclRemoved(acl.clone())));
         }
     }
-    for acl in changes
-        .added_acls
-        .iter()
-        .filter(|acl| acls.insert((*acl).clone()))
-    {
-        records.extend([
-            Record::AclAdded(acl.clone()),
-            record(name, MirrorChange::AclAdded(acl.clone())),
-        ]);
+    for acl in &changes.added_acls {
+        if acls.insert(acl.clone()) {
+            records.push(Record::AclAdded(acl.clone()));
+            records.push(record(name, MirrorChange::AclAdded(acl.clone())));
+        }
     }
     records
 }
@@ -140,7 +140,9 @@ struct Follower<'a> {
 impl Follower<'_> {
     fn is_copy_of(&self, local: &Topic, source: &SourceTopic) -> bool {
         let origin = self.context.image.mirrors.topics.get(&local.id);
-        origin.is_some_and(|it| it.mirror == self.name && it.source_id.is_none_or(|id| Some(id) == source.id))
+        origin.is_some_and(|origin| {
+            origin.mirror == self.name && origin.source_id.is_none_or(|id| Some(id) == source.id)
+        })
     }
 
     fn take_reply(&mut self, decision: Decision) -> Reply {
@@ -171,12 +173,15 @@ impl Follower<'_> {
             .is_met(self.context.image)
             .then_some(self.context.wall_time_ms);
         for created in results {
-            let source_id = new.iter().find(|it| it.name == created.name).and_then(|it| it.id);
+            let source_id = new
+                .iter()
+                .find(|source| source.name == created.name)
+                .and_then(|source| source.id);
             match created.result {
-                Ok(it) => self.records.push(record(
+                Ok(added) => self.records.push(record(
                     self.name,
                     MirrorChange::TopicAdded {
-                        topic: it.topic,
+                        topic: added.topic,
                         source_id,
                         created_ms,
                     },
@@ -189,11 +194,13 @@ impl Follower<'_> {
 
     /// Fenced brokers count, so that an outage does not lower the replication factor.
     fn replication_factor(&self, source: &SourceTopic) -> i32 {
-        let (image, default) = (
-            self.context.image,
-            self.context.settings.topics.replication_factor,
-        );
-        let brokers = image.brokers.values().filter(|it| !it.is_ephemeral).count();
+        let image = self.context.image;
+        let default = self.context.settings.topics.replication_factor;
+        let brokers = image
+            .brokers
+            .values()
+            .filter(|broker| !broker.is_ephemeral)
+            .count();
         let possible = i32::try_from(brokers).unwrap_or(i32::MAX).max(1);
         let configured = image.mirrors.by_name[self.name].settings.replication_factor;
         configured.unwrap_or(source.replication_factor.max(default.into()).min(possible))
@@ -201,7 +208,7 @@ impl Follower<'_> {
 
     fn add_partitions(&mut self, existing: &[(&Topic, &SourceTopic)]) -> Result<(), Refusal> {
         let grown = existing.iter().filter(|(local, source)| {
-            usize::try_from(source.partitions).is_ok_and(|it| local.partitions.len() < it)
+            usize::try_from(source.partitions).is_ok_and(|count| local.partitions.len() < count)
         });
         let topics = grown.map(|(_, source)| NewPartitions {
             name: source.name.clone(),
@@ -218,8 +225,11 @@ impl Follower<'_> {
         if let Reply::PartitionsCreated(results) =
             self.take_reply(create_partitions::create(self.context, &request)?)
         {
-            self.failures
-                .extend(results.into_iter().filter_map(|it| Some((it.name, it.refusal?))));
+            self.failures.extend(
+                results
+                    .into_iter()
+                    .filter_map(|result| Some((result.name, result.refusal?))),
+            );
         }
         Ok(())
     }

@@ -45,8 +45,10 @@ impl MutationAccounts {
 
     /// Charges the requester for the partitions that it created or deleted.
     pub fn charge(&mut self, quotas: &Quotas, requester: &Requester, partitions: u32, now: Moment) {
-        let Some((entity, cost_per_partition)) = find_limit(quotas, requester).filter(|_| 0 < partitions)
-        else {
+        if partitions == 0 {
+            return;
+        }
+        let Some((entity, cost_per_partition)) = find_limit(quotas, requester) else {
             return;
         };
         let owed = self.debt(&entity, cost_per_partition, now);
@@ -83,12 +85,11 @@ impl MutationAccounts {
 
 /// Returns the entity that shares the client's quota, and the cost of one partition.
 fn find_limit(quotas: &Quotas, requester: &Requester) -> Option<(QuotaEntity, Duration)> {
-    let (user, client_id) = (&requester.principal.name, &requester.client_id);
+    let user = &requester.principal.name;
+    let client_id = &requester.client_id;
     let (entity, rate) = quotas.for_client(QuotaKey::ControllerMutationRate, user, client_id)?;
-    let (user, client) = (
-        EntityName::Named(user.clone()),
-        EntityName::Named(client_id.clone()),
-    );
+    let user = EntityName::Named(user.clone());
+    let client = EntityName::Named(client_id.clone());
     // A default quota applies to each client separately.
     let shared_entity = match entity {
         QuotaEntity::UserClient(..) => QuotaEntity::UserClient(user, client),
@@ -128,7 +129,7 @@ mod tests {
         quotas
     }
 
-    fn is_refused(accounts: &MutationAccounts, quotas: &Quotas, who: usize) -> bool {
+    fn is_rejected(accounts: &MutationAccounts, quotas: &Quotas, who: usize) -> bool {
         let quota = accounts.quota_for(quotas, Some(&client(who)), WINDOW, Moment::default());
         quota.start(true).acquire(1).is_err()
     }
@@ -139,9 +140,9 @@ mod tests {
         let mut accounts = MutationAccounts::default();
         accounts.charge(&slow, &client(1), 1000, Moment::default());
 
-        assert!(is_refused(&accounts, &slow, 1));
-        assert!(!is_refused(&accounts, &quick, 1));
-        assert!(!is_refused(&accounts, &Quotas::default(), 1));
+        assert!(is_rejected(&accounts, &slow, 1));
+        assert!(!is_rejected(&accounts, &quick, 1));
+        assert!(!is_rejected(&accounts, &Quotas::default(), 1));
     }
 
     #[test]
@@ -151,8 +152,8 @@ mod tests {
         accounts.charge(&most, &client(1), u32::MAX, Moment::default());
         accounts.charge(&least, &client(2), u32::MAX, Moment::default());
 
-        assert!(!is_refused(&accounts, &most, 1));
-        assert!(is_refused(&accounts, &least, 2));
+        assert!(!is_rejected(&accounts, &most, 1));
+        assert!(is_rejected(&accounts, &least, 2));
     }
 
     #[test]
@@ -166,6 +167,6 @@ mod tests {
         }
 
         assert_eq!(accounts.0.len(), ACCOUNTS_MAX);
-        assert!(is_refused(&accounts, &quotas, 0));
+        assert!(is_rejected(&accounts, &quotas, 0));
     }
 }

@@ -99,7 +99,10 @@ impl QuotaUsage {
     /// Returns the client's throttle time, or 0 if the quota was not exceeded.
     #[must_use]
     pub fn throttle_ms(&self) -> i32 {
-        let Some(limit) = self.quota.limit.filter(|_| self.is_exceeded) else {
+        if !self.is_exceeded {
+            return 0;
+        }
+        let Some(limit) = self.quota.limit else {
             return 0;
         };
         let excess = self.debt(limit).saturating_sub(limit.window);

@@ -133,7 +133,7 @@ fn cancel(
     }
     let with_first_replica = change.clone().with_first_replica_as_fallback().build();
     let can_elect = matches!(
-        with_first_replica.as_ref().and_then(|it| it.leader),
+        with_first_replica.as_ref().and_then(|change| change.leader),
         Some(LeaderChange::To(_))
     );
     if config.unclean == UncleanPolicy::Allowed && can_elect {

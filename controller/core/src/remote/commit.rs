@@ -31,7 +31,8 @@ pub fn commit(
             "a commit may have at most {COMMIT_CHANGES_MAX} changes"
         )));
     }
-    let (mut logs, mut store) = (BTreeMap::new(), image.remote.store);
+    let mut logs = BTreeMap::new();
+    let mut store = image.remote.store;
     let mut wal = WalCommit::default();
     let mut accept = |change: &RemoteChange| match *change {
         RemoteChange::Wal(WalRequest::Leader(id, epoch, _)) if !is_leader(image, id, broker, epoch) => false,
@@ -63,7 +64,9 @@ pub fn commit(
     let new_packs = logs.values().filter_map(|log| Some(log.as_ref()?.packs?.oldest));
     let wal_records = wal.into_records(image, broker, new_packs);
     let mut records = pointer_records(logs);
-    records.extend((store != image.remote.store).then_some(Record::ObjectStoreSet(store)));
+    if store != image.remote.store {
+        records.push(Record::ObjectStoreSet(store));
+    }
     records.extend(wal_records);
     Ok(Decision {
         records,
@@ -92,12 +95,12 @@ pub fn replace(image: &Image, partition: PartitionId, log: &RemoteLog) -> Result
     }
     let version = image.next_offset;
     let mut records = pointer_records([(partition, Some(RemoteLog { version, ..*log }))]);
-    records.extend(state.leader.map(|leader| {
-        Record::PartitionChanged(PartitionChanged {
+    if let Some(leader) = state.leader {
+        records.push(Record::PartitionChanged(PartitionChanged {
             leader: Some(LeaderChange::To(leader)),
             ..PartitionChanged::new(partition)
-        })
-    }));
+        }));
+    }
     Ok(Decision {
         records,
         ..Decision::new(Reply::Done).with_reason("an operator rebuilt the manifest")
@@ -106,7 +109,7 @@ pub fn replace(image: &Image, partition: PartitionId, log: &RemoteLog) -> Result
 
 fn is_leader(image: &Image, partition: PartitionId, broker: BrokerId, epoch: LeaderEpoch) -> bool {
     image.partition(partition).is_some_and(|state| {
-        (state.leader, state.leader_epoch) == (Some(broker), epoch)
+        (state.leader == Some(broker) && state.leader_epoch == epoch)
             || mutants::is_selected(Mutant::RemoteCommitIgnoresEpoch)
     })
 }
@@ -114,9 +117,9 @@ fn is_leader(image: &Image, partition: PartitionId, broker: BrokerId, epoch: Lea
 fn can_replace(image: &Image, partition: PartitionId, log: &RemoteLog) -> bool {
     let is_current = image.remote.log(partition).version == log.version
         || mutants::is_selected(Mutant::RemoteCommitIgnoresVersion);
-    let has_valid_packs = log.packs.is_none_or(|it| {
+    let has_valid_packs = log.packs.is_none_or(|packs| {
         image.is_diskless(partition.topic)
-            && (image.wal.pack_floor <= it.oldest || mutants::is_selected(Mutant::PackFloorIgnored))
+            && (image.wal.pack_floor <= packs.oldest || mutants::is_selected(Mutant::PackFloorIgnored))
     });
     let needs_manifest =
         log.start < log.end || (log.start == log.end && image.keeps_producers(partition.topic));

@@ -18,7 +18,7 @@ const DELETE_ON_DISABLE: &str = "remote.log.delete.on.disable";
 
 /// Stores the default as an override of a new topic, so that the topic keeps its kind when the default changes.
 pub fn apply_diskless_default(image: &Image, node: &NodeConfig, overrides: &mut BTreeMap<String, String>) {
-    let has_no_disks = !image.brokers.is_empty() && image.brokers.values().all(|it| it.is_ephemeral);
+    let has_no_disks = !image.brokers.is_empty() && image.brokers.values().all(|broker| broker.is_ephemeral);
     if (node.boolean("log.diskless.enable") || has_no_disks) && !is_enabled(overrides, REMOTE_STORAGE_ENABLE)
     {
         overrides
@@ -27,7 +27,7 @@ pub fn apply_diskless_default(image: &Image, node: &NodeConfig, overrides: &mut 
     }
 }
 
-/// Checks that the cluster has tiered storage, if these topic overrides ask for it.
+/// Checks that the cluster has tiered storage, if these topic overrides enable it.
 ///
 /// # Errors
 /// An unfenced broker has no object store, or the feature level is too low.
@@ -41,7 +41,9 @@ pub fn check_available(image: &Image, overrides: &BTreeMap<String, String>) -> R
     };
     let none_has_store = image.brokers.values().all(|broker| !broker.has_object_store);
     let mut brokers = image.brokers.iter();
-    if let Some((id, _)) = brokers.find(|(_, it)| !it.has_object_store && (none_has_store || !it.fenced)) {
+    if let Some((id, _)) =
+        brokers.find(|(_, broker)| !broker.has_object_store && (none_has_store || !broker.fenced))
+    {
         return Err(Refusal::InvalidConfig(format!(
             "{key}=true: tiered storage is disabled on broker {id}; restart every broker with \
              remote.log.storage.system.enable=true and object.store.url"
@@ -65,11 +67,13 @@ pub fn alter_topic(
             "{DISKLESS_ENABLE} cannot be changed; create a new topic and copy the records"
         )));
     }
-    match [before, after].map(|overrides| is_enabled(overrides, REMOTE_STORAGE_ENABLE)) {
-        [false, true] => check_available(image, after).map(|()| Vec::new()),
-        [false, false] | [true, true] => Ok(Vec::new()),
-        [true, false] if is_enabled(after, DELETE_ON_DISABLE) => Ok(empty_pointers(image, name)),
-        [true, false] => Err(Refusal::InvalidConfig(format!(
+    let was_tiered = is_enabled(before, REMOTE_STORAGE_ENABLE);
+    let is_tiered = is_enabled(after, REMOTE_STORAGE_ENABLE);
+    match (was_tiered, is_tiered) {
+        (false, true) => check_available(image, after).map(|()| Vec::new()),
+        (false, false) | (true, true) => Ok(Vec::new()),
+        (true, false) if is_enabled(after, DELETE_ON_DISABLE) => Ok(empty_pointers(image, name)),
+        (true, false) => Err(Refusal::InvalidConfig(format!(
             "turning {REMOTE_STORAGE_ENABLE} off deletes the topic's remote records: confirm that with \
              {DELETE_ON_DISABLE}=true, or keep them and stop copying with remote.log.copy.disable=true"
         ))),

@@ -14,20 +14,19 @@ use crate::liveness::BrokerLiveness;
 /// own lease once it has caught up.
 #[must_use]
 pub fn end_leases(context: &DecisionContext<'_>, liveness: &BrokerLiveness) -> Decision {
-    let ended = context.image.restarts.leases.iter().filter_map(|(node, lease)| {
+    let mut records = Vec::new();
+    let mut reasons = Vec::new();
+    for (&node, lease) in &context.image.restarts.leases {
         let is_expired =
-            context.settings.restart_lease_timeout <= liveness.restarts.lease_age(*node, context.now);
-        let reason = broker_release_reason(context.image, *node, lease)
-            .or(is_expired.then_some("was not back within restart.lease.timeout.ms"))?;
-        Some((
-            Record::RestartLeaseSet {
-                node: *node,
-                lease: None,
-            },
-            format!("{node} {reason}"),
-        ))
-    });
-    let (records, reasons): (_, Vec<String>) = ended.unzip();
+            context.settings.restart_lease_timeout <= liveness.restarts.lease_age(node, context.now);
+        let reason = match broker_release_reason(context.image, node, lease) {
+            Some(reason) => reason,
+            None if is_expired => "was not back within restart.lease.timeout.ms",
+            None => continue,
+        };
+        records.push(Record::RestartLeaseSet { node, lease: None });
+        reasons.push(format!("{node} {reason}"));
+    }
     Decision {
         records,
         ..Decision::new(Reply::Done).with_reason(reasons.join("; "))

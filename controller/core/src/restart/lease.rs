@@ -25,7 +25,8 @@ pub fn acquire(
     liveness: &BrokerLiveness,
     command: &AcquireRestartLease,
 ) -> Result<Decision, Refusal> {
-    let (image, node) = (context.image, command.node);
+    let image = context.image;
+    let node = command.node;
     gate::require_levels(image, &[RequiredLevel::FOR_RESTARTS])?;
     if command
         .tool
@@ -40,7 +41,7 @@ pub fn acquire(
         image
             .brokers
             .get(&id)
-            .map(|it| it.epoch)
+            .map(|broker| broker.epoch)
             .ok_or(Refusal::BrokerNotRegistered(id))
     };
     let broker_epoch = node.broker().map(epoch_of).transpose()?;
@@ -51,12 +52,12 @@ pub fn acquire(
             is_shutting_down,
             reason: objection + &describe_holders(context, command),
         };
-        return Ok(Decision::new(
-            match is_shutting_down && is_cluster_stopping(context, liveness, command) {
-                true => Reply::ClusterStopping(denial),
-                false => Reply::LeaseDenied(denial),
-            },
-        ));
+        let reply = if is_shutting_down && is_cluster_stopping(context, liveness, command) {
+            Reply::ClusterStopping(denial)
+        } else {
+            Reply::LeaseDenied(denial)
+        };
+        return Ok(Decision::new(reply));
     }
     let tool = command
         .tool
@@ -80,13 +81,13 @@ pub fn release(context: &DecisionContext<'_>, node: ClusterNode, tool: Option<&s
         .leases
         .get(&node)
         .filter(|lease| tool.is_none() || lease.tool.as_deref() == tool);
-    Decision {
-        records: held
-            .map(|_| Record::RestartLeaseSet { node, lease: None })
-            .into_iter()
-            .collect(),
-        ..Decision::new(Reply::Done)
+    let mut decision = Decision::new(Reply::Done);
+    if held.is_some() {
+        decision
+            .records
+            .push(Record::RestartLeaseSet { node, lease: None });
     }
+    decision
 }
 
 fn objection(
@@ -94,7 +95,9 @@ fn objection(
     liveness: &BrokerLiveness,
     command: &AcquireRestartLease,
 ) -> Option<String> {
-    let (image, settings, leases) = (context.image, context.settings, &context.image.restarts.leases);
+    let image = context.image;
+    let settings = context.settings;
+    let leases = &context.image.restarts.leases;
     match (leases.get(&command.node), &command.tool) {
         (Some(held), Some(_)) if held.tool != command.tool => {
             return Some(format!("it is already restarting for {}", held.purpose()));
@@ -144,13 +147,14 @@ fn is_cluster_stopping(
     liveness: &BrokerLiveness,
     command: &AcquireRestartLease,
 ) -> bool {
-    let (image, leases) = (context.image, &context.image.restarts.leases);
+    let image = context.image;
+    let leases = &context.image.restarts.leases;
     let is_stopping = |node| {
         node == command.node
             || liveness
                 .restarts
                 .waiters(context.now)
-                .any(|it| it.node == node && it.is_shutting_down)
+                .any(|waiter| waiter.node == node && waiter.is_shutting_down)
     };
     let mut brokers = image
         .brokers
@@ -165,5 +169,5 @@ fn is_cluster_stopping(
     let is_controller = command.node.broker().is_none();
     leases.values().all(|lease| lease.tool.is_none())
         && (brokers.all(is_stopping)
-            || is_controller && voters.all(|node| is_stopping(node) || leases.contains_key(&node)))
+            || (is_controller && voters.all(|node| is_stopping(node) || leases.contains_key(&node))))
 }

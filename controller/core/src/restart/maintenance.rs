@@ -25,9 +25,12 @@ pub fn set(context: &DecisionContext<'_>, broker: BrokerId, is_on: bool) -> Resu
         .replay_all(&records)
         .expect("a maintenance record must replay on any image");
     let is_affected = |id: &PartitionId| {
-        image.partition(*id).is_some_and(|it| match is_on {
-            true => it.leader == Some(broker),
-            false => it.replicas.first() == Some(&broker),
+        image.partition(*id).is_some_and(|partition| {
+            if is_on {
+                partition.leader == Some(broker)
+            } else {
+                partition.replicas.first() == Some(&broker)
+            }
         })
     };
     records.extend(elect(
@@ -41,8 +44,13 @@ pub fn set(context: &DecisionContext<'_>, broker: BrokerId, is_on: bool) -> Resu
 /// Moves the leaderships that brokers in maintenance have gained or had to keep, such as those of new partitions.
 #[must_use]
 pub fn enforce(context: &DecisionContext<'_>) -> Decision {
-    let (image, brokers) = (context.image, &context.image.restarts.maintenance);
-    let has_follower = |id: &PartitionId| image.partition(*id).is_some_and(|it| 1 < it.isr.len());
+    let image = context.image;
+    let brokers = &context.image.restarts.maintenance;
+    let has_follower = |id: &PartitionId| {
+        image
+            .partition(*id)
+            .is_some_and(|partition| 1 < partition.isr.len())
+    };
     let led = brokers.iter().flat_map(|broker| image.lookup().led_by(*broker));
     let mut records = elect(image, context.settings, led.filter(has_follower));
     let unregistered = brokers

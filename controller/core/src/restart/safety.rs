@@ -118,10 +118,11 @@ pub fn lagging_partitions(image: &Image, broker: BrokerId) -> impl Iterator<Item
             && !partition.adding_replicas.contains(&broker)
             && image.is_replica_online(partition, broker)
     };
-    image
-        .lookup()
-        .assigned_to(broker)
-        .filter(move |id| image.partition(*id).is_some_and(|it| is_lagging(it)))
+    image.lookup().assigned_to(broker).filter(move |id| {
+        image
+            .partition(*id)
+            .is_some_and(|partition| is_lagging(partition))
+    })
 }
 
 /// Names the first few of these partitions.
@@ -150,16 +151,18 @@ pub fn broker_objection(
     let missing: BTreeSet<&BrokerId> = blocking
         .iter()
         .filter_map(|id| image.partition(*id))
-        .flat_map(|it| {
-            it.replicas
+        .flat_map(|partition| {
+            partition
+                .replicas
                 .iter()
-                .filter(|id| **id != broker && !(it.isr.contains(id) && staying.contains(id)))
+                .filter(|id| **id != broker && !(partition.isr.contains(id) && staying.contains(id)))
         })
         .collect();
     let missing: Vec<String> = missing.iter().map(|id| format!("broker {id}")).collect();
-    let cause = match missing.is_empty() {
-        true => String::new(),
-        false => format!(" without {}", missing.join(", ")),
+    let cause = if missing.is_empty() {
+        String::new()
+    } else {
+        format!(" without {}", missing.join(", "))
     };
     Some(format!(
         "{} would have too few in-sync replicas{cause}",

@@ -20,7 +20,8 @@ pub fn accept(
     command: &AcceptRollback,
 ) -> Result<Decision, Refusal> {
     let image = context.image;
-    let (mut seen, mut fork) = (Counters::default(), None);
+    let mut seen = Counters::default();
+    let mut fork = None;
     for inventory in &command.inventories {
         if admission::has_diverged(image, &inventory.lineage) {
             seen = seen.max(inventory.lineage.seen_with(&inventory.logs.found));
@@ -30,8 +31,8 @@ pub fn accept(
             .logs
             .found
             .iter()
-            .filter(|it| it.is_stray && command.policy.set_aside.contains(&it.topic_name));
-        let last_epoch = adopted.filter_map(|it| it.log.last_epoch).max();
+            .filter(|stored| stored.is_stray && command.policy.set_aside.contains(&stored.topic_name));
+        let last_epoch = adopted.filter_map(|stored| stored.log.last_epoch).max();
         seen.leader_epoch = seen.leader_epoch.max(last_epoch.unwrap_or_default());
     }
     let mut draft = Draft::new(image);

@@ -30,7 +30,7 @@ pub fn check(image: &Image, lineage: Option<&BrokerLineage>, command: &Command) 
     let is_replica = |id: PartitionId| {
         image
             .partition(id)
-            .is_some_and(|it| it.replicas.contains(&broker))
+            .is_some_and(|partition| partition.replicas.contains(&broker))
     };
     let must_report = match command {
         // An earlier report is from another process, and the disk may have changed since.
@@ -40,10 +40,10 @@ pub fn check(image: &Image, lineage: Option<&BrokerLineage>, command: &Command) 
         }
         _ => false,
     };
-    match must_report {
-        true => Err(Refusal::RejoinRequired(broker)),
-        false => Ok(()),
+    if must_report {
+        return Err(Refusal::RejoinRequired(broker));
     }
+    Ok(())
 }
 
 /// Returns true if the broker cannot simply continue with this image, which must contain every committed batch.
@@ -71,22 +71,25 @@ pub fn check_accepted(image: &Image, broker: BrokerId, theirs: &BrokerLineage) -
         .rollback
         .last
         .is_some_and(|last| last.is_accepted && fork <= last.offset);
-    match is_accepted || theirs.is_discarded {
-        true => Ok(()),
-        false => Err(rolled_back(image, broker, theirs)),
+    if is_accepted || theirs.is_discarded {
+        Ok(())
+    } else {
+        Err(rolled_back(image, broker, theirs))
     }
 }
 
 /// Returns the error for a diverged broker.
 #[must_use]
 pub fn rolled_back(image: &Image, broker: BrokerId, theirs: &BrokerLineage) -> Refusal {
-    let (end, term) = (theirs.lineage.next_offset, theirs.lineage.last_term);
-    let evidence = match theirs.is_from_other_quorum {
-        true => "this quorum was bootstrapped or restored after the broker last followed one".to_owned(),
-        false => format!(
+    let end = theirs.lineage.next_offset;
+    let term = theirs.lineage.last_term;
+    let evidence = if theirs.is_from_other_quorum {
+        "this quorum was bootstrapped or restored after the broker last followed one".to_owned()
+    } else {
+        format!(
             "it followed the log up to offset {end} in term {term}, and the two histories differ from offset {} on",
             image.lineage().fork_offset(&theirs.lineage)
-        ),
+        )
     };
     Refusal::RolledBack { broker, evidence }
 }

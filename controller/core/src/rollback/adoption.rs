@@ -18,7 +18,7 @@ use crate::command::AcceptRollback;
 use crate::topics::names::validate_name;
 use metadata::inventory::Inventory;
 
-/// The highest partition index to adopt. It bounds the work for a directory with a made-up name.
+/// The highest partition index to adopt. It bounds the work for a directory with a fake name.
 const PARTITION_INDEX_MAX: i32 = 100_000;
 
 /// The logs of one topic ID on all brokers.
@@ -51,9 +51,9 @@ struct Reporter {
 pub fn newest_lost_image<'a>(image: &Image, inventories: &'a [Inventory]) -> Option<&'a Image> {
     let diverged = inventories
         .iter()
-        .filter(|it| followed_lost_history(image, &it.lineage));
-    let images = diverged.filter_map(|it| it.image.as_ref());
-    images.max_by_key(|it| (it.last_term, it.next_offset))
+        .filter(|inventory| followed_lost_history(image, &inventory.lineage));
+    let images = diverged.filter_map(|inventory| inventory.image.as_ref());
+    images.max_by_key(|image| (image.last_term, image.next_offset))
 }
 
 /// Returns true if the broker may have topics of the lost history that neither its logs nor its metadata show.
@@ -67,20 +67,27 @@ pub fn may_have_unlisted_topics(image: &Image, inventory: &Inventory) -> bool {
 /// Adds the topics that the command selects. `before` is the image from before the counters were raised.
 pub(super) fn adopt(draft: &mut Draft, before: &Image, command: &AcceptRollback) {
     let inventories = &command.inventories;
-    let reporter = |it: &Inventory| Reporter {
-        will_rejoin: has_diverged(before, &it.lineage),
-        logs: it
+    let reporter = |inventory: &Inventory| Reporter {
+        will_rejoin: has_diverged(before, &inventory.lineage),
+        logs: inventory
             .logs
             .found
             .iter()
             .filter(|log| !log.is_stray)
             .map(|log| log.partition)
             .collect(),
-        unlisted: it.logs.report_for_unlisted(),
+        unlisted: inventory.logs.report_for_unlisted(),
     };
     let evidence = Evidence {
-        lost: newest_lost_image(before, inventories).filter(|_| command.policy.adopts_served),
-        reporters: inventories.iter().map(|it| (it.broker, reporter(it))).collect(),
+        lost: if command.policy.adopts_served {
+            newest_lost_image(before, inventories)
+        } else {
+            None
+        },
+        reporters: inventories
+            .iter()
+            .map(|inventory| (inventory.broker, reporter(inventory)))
+            .collect(),
     };
     let found = find_topics(before, command, evidence.lost);
     // Of several topics with one name, the one that was served last gets it.
@@ -88,8 +95,8 @@ pub(super) fn adopt(draft: &mut Draft, before: &Image, command: &AcceptRollback)
     ordered.sort_by_key(|(id, topic)| {
         let logs = || topic.logs.values().flat_map(BTreeMap::values);
         let is_newest = evidence.lost.is_some_and(|lost| lost.topics.contains_key(*id));
-        let records: i64 = logs().fold(0, |sum, it| sum.saturating_add(it.log.log_end.0));
-        std::cmp::Reverse((is_newest, logs().any(|it| !it.is_stray), records))
+        let records: i64 = logs().fold(0, |sum, stored| sum.saturating_add(stored.log.log_end.0));
+        std::cmp::Reverse((is_newest, logs().any(|stored| !stored.is_stray), records))
     });
     let mut names = BTreeSet::new();
     for (id, topic) in ordered {
@@ -98,11 +105,8 @@ pub(super) fn adopt(draft: &mut Draft, before: &Image, command: &AcceptRollback)
             && claim_name(draft, *id, topic, inventories)
         {
             draft.extend(config_records(&draft.image, evidence.lost, *id, topic.name));
-            draft.extend(
-                tiering_record(&draft.image, evidence.lost, *id, topic)
-                    .into_iter()
-                    .collect(),
-            );
+            let tiering = tiering_record(&draft.image, evidence.lost, *id, topic);
+            draft.extend(Vec::from_iter(tiering));
             draft.extend(partition_records(&draft.image, &evidence, *id, topic));
         }
     }
@@ -123,11 +127,10 @@ fn find_topics<'a>(
         let newer = lost.filter(|lost| lost.lineage().contains(&inventory.lineage.lineage));
         let is_deleted = |topic| newer.is_some_and(|lost| !lost.topics.contains_key(&topic));
         for (id, stored) in best_copies(&inventory.logs.found) {
-            let is_selected = match stored.is_stray {
-                true => {
-                    command.policy.set_aside.contains(&stored.topic_name) && image.partition(id).is_none()
-                }
-                false => adopts_served && !is_deleted(id.topic),
+            let is_selected = if stored.is_stray {
+                command.policy.set_aside.contains(&stored.topic_name) && image.partition(id).is_none()
+            } else {
+                adopts_served && !is_deleted(id.topic)
             };
             if is_selected && id.index.0 <= PARTITION_INDEX_MAX {
                 let topic = found.entry(id.topic).or_default();
@@ -150,13 +153,13 @@ fn claim_name(draft: &mut Draft, id: TopicId, topic: &FoundTopic<'_>, inventorie
     }
     if let Some(other) = draft.image.topic_by_name(topic.name) {
         // The lost history deleted the other topic if no broker has served it since, and none has its logs.
-        let mut logs = inventories.iter().flat_map(|it| &it.logs.found);
+        let mut logs = inventories.iter().flat_map(|inventory| &inventory.logs.found);
         let mut partitions = other.partitions.keys().map(|index| PartitionId {
             topic: other.id,
             index: *index,
         });
-        if logs.any(|it| !it.is_stray && it.partition.topic == other.id)
-            || !partitions.all(|it| draft.image.rollback.deferred.contains_key(&it))
+        if logs.any(|stored| !stored.is_stray && stored.partition.topic == other.id)
+            || !partitions.all(|partition| draft.image.rollback.deferred.contains_key(&partition))
         {
             return false;
         }
@@ -174,7 +177,7 @@ fn config_records(image: &Image, lost: Option<&Image>, id: TopicId, name: &str) 
         image
             .configs
             .get(&resource)
-            .map(|it| (**it).clone())
+            .map(|values| (**values).clone())
             .unwrap_or_default()
     };
     let partitions = &image.topics[&id].partitions;
@@ -219,13 +222,14 @@ fn tiering_record(
     let resource = ConfigResource::Topic(topic.name.to_owned());
     let is_compacted = image
         .config(&resource, "cleanup.policy")
-        .is_some_and(|it| it.contains("compact"));
-    (is_config_lost && has_remote_records && !is_compacted && !image.is_tiered(id)).then(|| {
-        Record::ConfigChanged {
-            resource,
-            key: REMOTE_STORAGE_ENABLE.to_owned(),
-            value: Some(true.to_string()),
-        }
+        .is_some_and(|policy| policy.contains("compact"));
+    if !is_config_lost || !has_remote_records || is_compacted || image.is_tiered(id) {
+        return None;
+    }
+    Some(Record::ConfigChanged {
+        resource,
+        key: REMOTE_STORAGE_ENABLE.to_owned(),
+        value: Some(true.to_string()),
     })
 }
 
@@ -259,7 +263,7 @@ fn partition_records(
 ) -> Vec<Record> {
     let lost_topic = evidence.lost.and_then(|lost| lost.topics.get(&topic));
     let last_known = lost_topic
-        .and_then(|it| it.partitions.get_max())
+        .and_then(|topic| topic.partitions.get_max())
         .map(|(index, _)| index);
     let last = last_known
         .max(found.logs.keys().last())
@@ -267,10 +271,8 @@ fn partition_records(
     let no_logs = BTreeMap::new();
     let mut records = Vec::new();
     for index in (0..=last).map(PartitionIndex) {
-        let (id, logs) = (
-            PartitionId { topic, index },
-            found.logs.get(&index).unwrap_or(&no_logs),
-        );
+        let id = PartitionId { topic, index };
+        let logs = found.logs.get(&index).unwrap_or(&no_logs);
         let current = image.partition(id);
         let mut replicas = choose_replicas(image, evidence, id, logs);
         if replicas.is_empty() {
@@ -279,7 +281,7 @@ fn partition_records(
         let directory = |broker: &BrokerId| {
             let assigned = current.and_then(|state| state.directory_on(*broker));
             logs.get(broker)
-                .map(|it| it.directory)
+                .map(|stored| stored.directory)
                 .or(assigned)
                 .unwrap_or(DirectoryId::UNASSIGNED)
         };
@@ -287,9 +289,9 @@ fn partition_records(
         match current {
             None => records.push(created_record(image, id, replicas, directories)),
             Some(state) if image.rollback.deferred.contains_key(&id) => {
-                records.extend(
-                    (state.replicas != replicas).then(|| reassigned_record(id, replicas, directories)),
-                );
+                if state.replicas != replicas {
+                    records.push(reassigned_record(id, replicas, directories));
+                }
                 continue;
             }
             // An interrupted adoption has created the partition.
@@ -310,22 +312,22 @@ fn choose_replicas(
 ) -> Vec<BrokerId> {
     let may_have_unlisted_log = |broker: &BrokerId| {
         let reporter = evidence.reporters.get(broker);
-        reporter.is_none_or(|it| it.unlisted == LogReport::Unreadable)
+        reporter.is_none_or(|reporter| reporter.unlisted == LogReport::Unreadable)
     };
     let has_log = |broker: &BrokerId| {
         evidence
             .reporters
             .get(broker)
-            .is_some_and(|it| it.logs.contains(&id))
+            .is_some_and(|reporter| reporter.logs.contains(&id))
     };
-    let mut replicas = match (
-        evidence.lost.and_then(|lost| lost.partition(id)),
-        image.partition(id),
-    ) {
+    let lost_state = evidence.lost.and_then(|lost| lost.partition(id));
+    let mut replicas = match (lost_state, image.partition(id)) {
         (Some(lost), _) => lost.replicas.clone(),
-        (None, Some(state)) if logs.keys().all(|it| state.replicas.contains(it)) => state.replicas.clone(),
+        (None, Some(state)) if logs.keys().all(|holder| state.replicas.contains(holder)) => {
+            state.replicas.clone()
+        }
         (None, Some(state)) => {
-            let may_have_log = |it: &BrokerId| has_log(it) || may_have_unlisted_log(it);
+            let may_have_log = |broker: &BrokerId| has_log(broker) || may_have_unlisted_log(broker);
             state.replicas.iter().copied().filter(may_have_log).collect()
         }
         (None, None) => {
@@ -335,15 +337,22 @@ fn choose_replicas(
                 .unwrap_or(0)
                 .checked_rem(holders.len());
             holders.rotate_left(shift.unwrap_or(0));
-            let others = image.brokers.keys().copied().filter(|it| !logs.contains_key(it));
+            let others = image
+                .brokers
+                .keys()
+                .copied()
+                .filter(|broker| !logs.contains_key(broker));
             holders.extend(others.filter(may_have_unlisted_log));
             holders
         }
     };
     // A replica that was down during the lost history may still have the only complete log.
     let current = image.partition(id).into_iter().flat_map(|state| &state.replicas);
-    let holders = logs.keys().chain(current.filter(|it| has_log(it)));
-    let others: BTreeSet<BrokerId> = holders.copied().filter(|it| !replicas.contains(it)).collect();
+    let holders = logs.keys().chain(current.filter(|broker| has_log(broker)));
+    let others: BTreeSet<BrokerId> = holders
+        .copied()
+        .filter(|broker| !replicas.contains(broker))
+        .collect();
     replicas.extend(others);
     replicas
 }
@@ -392,14 +401,14 @@ fn deferred_record(
     id: PartitionId,
     logs: &BTreeMap<BrokerId, &StoredLog>,
 ) -> Record {
-    let staying = evidence.reporters.iter().filter(|(_, it)| !it.will_rejoin);
+    let staying = evidence
+        .reporters
+        .iter()
+        .filter(|(_, reporter)| !reporter.will_rejoin);
     let reported: ReportedLogs = staying
         .map(|(broker, reporter)| {
-            (
-                *broker,
-                logs.get(broker)
-                    .map_or(reporter.unlisted, |it| LogReport::Found(it.log)),
-            )
+            let found = logs.get(broker).map(|stored| LogReport::Found(stored.log));
+            (*broker, found.unwrap_or(reporter.unlisted))
         })
         .collect();
     Record::ElectionDeferred {

@@ -44,14 +44,22 @@ fn elect_in(settings: &Settings, draft: &mut Draft) {
     let all_rejoined = all_brokers_rejoined(image);
     let min_isr_changed = image.rollback.last.is_some_and(|last| last.min_isr_changed);
     let records = image.rollback.deferred.iter().filter_map(|(id, reported)| {
-        let state = image.partition(*id).filter(|_| !image.is_diskless(id.topic))?;
-        let min_isr = match min_isr_changed {
-            true => 1,
-            false => config.for_topic(image.topics.get(&id.topic)?).min_isr,
+        let state = image.partition(*id)?;
+        if image.is_diskless(id.topic) {
+            return None;
+        }
+        let min_isr = if min_isr_changed {
+            1
+        } else {
+            config.for_topic(image.topics.get(&id.topic)?).min_isr
         };
         let logs = reported_logs(state, reported);
         // A replica without a log suggests that the lost history moved the partition to another broker.
-        let has_reported = |id| reported.get(id).is_some_and(|it| *it != LogReport::Unreadable);
+        let has_reported = |id| {
+            reported
+                .get(id)
+                .is_some_and(|report| *report != LogReport::Unreadable)
+        };
         let is_complete = all_rejoined && state.replicas.iter().all(has_reported);
         let intact = logs.iter().filter(|(_, log)| !log.is_after_crash).count();
         let has_committed_records =
@@ -113,7 +121,7 @@ fn eligibility_record(image: &Image, id: PartitionId, best: Vec<BrokerId>) -> Re
         // Without the ELR, only the last ISR member stays listed while it is fenced (R3.17).
         let active = best
             .iter()
-            .find(|id| image.brokers.get(*id).is_some_and(|it| it.is_active()));
+            .find(|id| image.brokers.get(*id).is_some_and(|broker| broker.is_active()));
         change.isr = Some(active.or(best.first()).copied().into_iter().collect());
     }
     Record::PartitionChanged(change)

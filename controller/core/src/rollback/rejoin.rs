@@ -25,7 +25,8 @@ pub fn rejoin(
     liveness: &BrokerLiveness,
     command: &RejoinBroker,
 ) -> Result<Decision, Refusal> {
-    let (broker, theirs) = (command.registration.broker, &command.lineage);
+    let broker = command.registration.broker;
+    let theirs = &command.lineage;
     let mut draft = Draft::new(context.image);
     if admission::has_diverged(context.image, theirs) {
         admission::check_accepted(context.image, broker, theirs)?;
@@ -68,8 +69,11 @@ type LogsByPartition<'a> = BTreeMap<PartitionId, &'a StoredLog>;
 /// Returns the log that a broker would serve for each partition: the one in place, or else its longest stray.
 pub(super) fn best_copies(logs: &[StoredLog]) -> LogsByPartition<'_> {
     let mut sorted: Vec<&StoredLog> = logs.iter().collect();
-    sorted.sort_by_key(|it| (!it.is_stray, it.log.last_epoch, it.log.log_end));
-    sorted.into_iter().map(|it| (it.partition, it)).collect()
+    sorted.sort_by_key(|stored| (!stored.is_stray, stored.log.last_epoch, stored.log.log_end));
+    sorted
+        .into_iter()
+        .map(|stored| (stored.partition, stored))
+        .collect()
 }
 
 /// Returns the logs that may differ from their leader's within one leader epoch, which replication cannot detect.
@@ -77,11 +81,11 @@ fn ambiguous_logs(image: &Image, broker: BrokerId, logs: &LogsByPartition<'_>) -
     if image.rollback.last.is_none_or(|last| !last.may_share_epochs) {
         return Vec::new();
     }
-    let is_ambiguous = |it: &&StoredLog| {
-        let state = image.partition(it.partition);
-        !it.is_stray
-            && it.log.last_epoch.is_some()
-            && !image.rollback.deferred.contains_key(&it.partition)
+    let is_ambiguous = |stored: &&StoredLog| {
+        let state = image.partition(stored.partition);
+        !stored.is_stray
+            && stored.log.last_epoch.is_some()
+            && !image.rollback.deferred.contains_key(&stored.partition)
             && state.is_some_and(|state| {
                 !state.is_in_isr_or_elr(broker) && complete_before_crash(state).all(|id| id != broker)
             })
@@ -89,7 +93,7 @@ fn ambiguous_logs(image: &Image, broker: BrokerId, logs: &LogsByPartition<'_>) -
     logs.values()
         .copied()
         .filter(is_ambiguous)
-        .map(|it| it.partition)
+        .map(|stored| stored.partition)
         .collect()
 }
 
@@ -97,15 +101,15 @@ fn ambiguous_logs(image: &Image, broker: BrokerId, logs: &LogsByPartition<'_>) -
 fn add_moved_replicas(image: &Image, broker: BrokerId, logs: &LogsByPartition<'_>) -> Vec<Record> {
     let moved = logs
         .values()
-        .filter(|it| !it.is_stray && image.rollback.deferred.contains_key(&it.partition));
-    let records = moved.filter_map(|it| {
+        .filter(|stored| !stored.is_stray && image.rollback.deferred.contains_key(&stored.partition));
+    let records = moved.filter_map(|stored| {
         let state = image
-            .partition(it.partition)
+            .partition(stored.partition)
             .filter(|state| !state.replicas.contains(&broker))?;
         Some(Record::PartitionChanged(PartitionChanged {
             replicas: Some([&state.replicas[..], &[broker]].concat()),
-            directories: Some([&state.directories[..], &[it.directory]].concat()),
-            ..PartitionChanged::new(it.partition)
+            directories: Some([&state.directories[..], &[stored.directory]].concat()),
+            ..PartitionChanged::new(stored.partition)
         }))
     });
     records.collect()
@@ -114,13 +118,14 @@ fn add_moved_replicas(image: &Image, broker: BrokerId, logs: &LogsByPartition<'_
 /// Adds the broker's logs to the deferred elections of its partitions.
 fn log_records(image: &Image, command: &RejoinBroker, logs: &LogsByPartition<'_>) -> Vec<Record> {
     let registration = &command.registration;
-    let (broker, is_after_crash) = (registration.broker, registration.previous_epoch.is_none());
+    let broker = registration.broker;
+    let is_after_crash = registration.previous_epoch.is_none();
     let records = image.lookup().assigned_to(broker).filter_map(|partition| {
         let mut reported = image.rollback.deferred.get(&partition)?.clone();
         let report = match logs.get(&partition) {
-            Some(it) => LogReport::Found(ReplicaLog {
+            Some(stored) => LogReport::Found(ReplicaLog {
                 is_after_crash,
-                ..it.log
+                ..stored.log
             }),
             None => command.logs.report_for_unlisted(),
         };

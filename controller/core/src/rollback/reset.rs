@@ -120,24 +120,18 @@ fn reset(
         is_accepted: false,
         may_share_epochs: image
             .partitions()
-            .any(|(_, it)| !image.depends_only_on(it, &distrusted)),
+            .any(|(_, partition)| !image.depends_only_on(partition, &distrusted)),
         min_isr_changed: !image.rollback.deferred.is_empty()
             && image.rollback.last.is_some_and(|last| last.min_isr_changed),
         is_retention_paused,
     };
     let level = level_record(image, &distrusted)?;
     // These records are first in the decision and few, so they commit in one batch.
-    let records = [
-        Record::EpochsRaised { floor, distrusted },
-        Record::RollbackSet(Some(rollback)),
-    ];
-    draft.extend(
-        level
-            .into_iter()
-            .chain(records)
-            .chain(mirror::pause_all(&draft.image))
-            .collect(),
-    );
+    let mut records = Vec::from_iter(level);
+    records.push(Record::EpochsRaised { floor, distrusted });
+    records.push(Record::RollbackSet(Some(rollback)));
+    records.extend(mirror::pause_all(&draft.image));
+    draft.extend(records);
     draft.extend(broker_changes::elect_leaderless(&draft.image, context.settings));
     Ok(())
 }
@@ -150,9 +144,9 @@ fn level_record(image: &Image, distrusted: &[BrokerId]) -> Result<Option<Record>
         return Ok(None);
     }
     let mut following = image.clone();
-    distrusted
-        .iter()
-        .for_each(|id| drop(following.brokers.remove(id)));
+    for id in distrusted {
+        following.brokers.remove(id);
+    }
     if let Some(blocker) = blockers(&following, &[].into(), required.feature, required.level).first() {
         return Err(Refusal::Unavailable(format!(
             "cannot recover from the metadata rollback: {blocker}"

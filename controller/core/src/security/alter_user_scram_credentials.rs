@@ -23,8 +23,8 @@ pub fn alter(
     for (user, mechanism) in &command.deletions {
         users.validate(user, || validate_deletion(context, user, *mechanism));
     }
-    for wish in &command.upsertions {
-        users.validate(&wish.user, || validate_upsertion(wish));
+    for upsertion in &command.upsertions {
+        users.validate(&upsertion.user, || validate_upsertion(upsertion));
     }
     let mut records = Vec::new();
     let mut outcomes = Vec::new();

@@ -76,10 +76,10 @@ pub fn create(context: &DecisionContext<'_>, command: &CreatePartitions) -> Resu
 
 /// Only its mirror may add partitions to a mirror topic.
 fn check_not_mirrored(context: &DecisionContext<'_>, name: &str) -> Result<(), Refusal> {
-    let topic = context
-        .image
-        .topic_by_name(name)
-        .filter(|_| context.requester.is_some());
+    if context.requester.is_none() {
+        return Ok(());
+    }
+    let topic = context.image.topic_by_name(name);
     match topic.and_then(|topic| context.image.mirrors.owner_of(topic.id)) {
         Some((mirror, _)) => Err(Refusal::PolicyViolation(format!(
             "topic {name} belongs to mirror {mirror}; add the partitions at its source"
@@ -142,7 +142,8 @@ fn add_partitions(
         let mut state = initial_partition_state(image, replicas, directories);
         // The metadata that a rollback has lost may have had this partition already.
         if let Some(rollback) = image.rollback.last {
-            (state.leader_epoch, state.epoch) = (rollback.floor.leader_epoch, rollback.floor.partition_epoch);
+            state.leader_epoch = rollback.floor.leader_epoch;
+            state.epoch = rollback.floor.partition_epoch;
         }
         Record::PartitionCreated(PartitionCreated { partition, state })
     });
@@ -169,7 +170,8 @@ fn manual_assignment(
         );
         return Err(Refusal::InvalidReplicaAssignment(reason));
     }
-    let (factor, is_diskless) = (replication_factor(topic), image.is_diskless(topic.id));
+    let factor = replication_factor(topic);
+    let is_diskless = image.is_diskless(topic.id);
     manual
         .iter()
         .zip(current..)

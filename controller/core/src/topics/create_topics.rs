@@ -34,13 +34,17 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 pub fn create(context: &DecisionContext<'_>, command: &CreateTopics) -> Result<Decision, Refusal> {
     check_timeout(command.timeout_ms)?;
     let mut rng = SeededRng::from_seed(command.entropy);
-    let (mut directories, mut placer) = (DirectoryAssigner::new(context.image), None);
+    let mut directories = DirectoryAssigner::new(context.image);
+    let mut placer = None;
     let normalised = NormalisedNames::from_image(context.image);
     let (unique, repeated) = split_duplicates(&command.topics, |topic| &topic.name);
     let can_create_any = context.authorize_cluster(Operation::Create).is_ok();
-    let authorize = |topic: &NewTopic| match can_create_any {
-        true => Ok(()),
-        false => context.authorize_topic(Operation::Create, &topic.name),
+    let authorize = |topic: &NewTopic| {
+        if can_create_any {
+            Ok(())
+        } else {
+            context.authorize_topic(Operation::Create, &topic.name)
+        }
     };
     // Unauthorized topics do not count toward the partition limit.
     let allowed: Vec<&NewTopic> = unique

@@ -43,12 +43,13 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteTopics) -> Result<D
         if is_repeated && matches!(given, TopicRef::Id(_)) {
             continue;
         }
-        let deleted = match is_repeated {
-            true => Err(Refusal::InvalidRequest(format!(
+        let deleted = if is_repeated {
+            Err(Refusal::InvalidRequest(format!(
                 "topic {} appears twice in the request",
                 topic.name
-            ))),
-            false => usage.acquire(topic.partitions.len()),
+            )))
+        } else {
+            usage.acquire(topic.partitions.len())
         };
         if deleted.is_ok() {
             records.push(Record::TopicDeleted { topic: topic.id });
@@ -73,9 +74,12 @@ fn resolve_topic<'a>(
     can_delete_any: bool,
     given: &TopicRef,
 ) -> Result<&'a Topic, Box<DeleteTopicResult>> {
-    let authorize = |operation, name: &str| match can_delete_any {
-        true => Ok(()),
-        false => context.authorize_topic(operation, name),
+    let authorize = |operation, name: &str| {
+        if can_delete_any {
+            Ok(())
+        } else {
+            context.authorize_topic(operation, name)
+        }
     };
     let error = |refusal| Box::new(error_result(given, refusal));
     match given {

@@ -18,9 +18,10 @@ pub(super) fn place(
     rng: &mut SeededRng,
 ) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     let given = i32::try_from(factor).unwrap_or(i32::MAX);
-    let hint = match image.brokers.values().any(|it| it.is_ephemeral) {
-        true => "; ephemeral brokers host only topics with diskless.enable=true",
-        false => "",
+    let hint = if image.brokers.values().any(|broker| broker.is_ephemeral) {
+        "; ephemeral brokers host only topics with diskless.enable=true"
+    } else {
+        ""
     };
     let replicas = ReplicaPlacer::from_image(image)
         .place(partitions, factor, rng)

@@ -53,9 +53,10 @@ fn admit_new_controller(
 
 /// Returns the desired role of a controller that no operator has added or removed.
 fn configured_role(view: &MembershipView, id: ControllerId, probed: &ProbedController) -> DesiredRole {
-    match probed.is_static_voter || probed.auto_join || view.static_voters.contains(&id) {
-        true => DesiredRole::Vote,
-        false => DesiredRole::Observe,
+    if probed.is_static_voter || probed.auto_join || view.static_voters.contains(&id) {
+        DesiredRole::Vote
+    } else {
+        DesiredRole::Observe
     }
 }
 
@@ -125,7 +126,7 @@ fn update_member(
 }
 
 /// Returns the entry for a new incarnation. It inherits the desired role but none of the old one's acknowledgements, so
-/// the entry is vacant in between. A new disk that asks to join counts as a new controller (BC-030).
+/// the entry is vacant in between. A new disk that requests to join counts as a new controller (BC-030).
 fn replace_directory(member: &QuorumMember, probed: &ProbedController) -> QuorumMember {
     QuorumMember {
         address: probed.address.clone(),

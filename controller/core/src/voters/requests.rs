@@ -31,7 +31,8 @@ impl VoterRequest {
     /// # Errors
     /// The reason why the request is rejected.
     pub fn validate(&self, view: &MembershipView) -> Result<Option<QuorumMember>, Refusal> {
-        let (id, member) = (self.controller, view.members.get(&self.controller));
+        let id = self.controller;
+        let member = view.members.get(&self.controller);
         match self.change {
             VoterChange::Unregister => validate_unregister(view, id, member).map(|()| None),
             _ if member.is_none() && is_static(view) => Err(Refusal::StaticVoters(id)),
@@ -74,11 +75,14 @@ impl VoterRequest {
         if self.is_complete(&view.members) {
             return Err(Refusal::DuplicateVoter(id));
         }
-        let Some(member) = member.filter(|_| view.responsive.contains(&id)) else {
-            return Err(Refusal::VotersNotYet(format!(
-                "controller {id} is not replicating from the quorum leader; start it with \
+        let member = match member {
+            Some(member) if view.responsive.contains(&id) => member,
+            _ => {
+                return Err(Refusal::VotersNotYet(format!(
+                    "controller {id} is not replicating from the quorum leader; start it with \
                  controller.quorum.bootstrap.servers, and check its log"
-            )));
+                )));
+            }
         };
         if let Some(reason) = self.directory_mismatch(member) {
             return Err(Refusal::VotersNotYet(reason));

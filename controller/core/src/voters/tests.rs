@@ -114,13 +114,9 @@ fn learner_is_promoted_only_when_caught_up_and_responsive() {
     let mut view = quorum(1);
     assert_eq!(view.probe_finds(2, joining("new")), ["2 new Learner Vote"]);
     view.caught_up.insert(ControllerId(2));
-    assert_eq!(view.reconcile(), NOTHING, "no heartbeat is answered");
+    assert_eq!(view.reconcile(), NOTHING, "no heartbeat gets a response");
     view.probe_fails(2);
-    assert_eq!(
-        view.catch_up(2),
-        NOTHING,
-        "it did not answer when it was looked for"
-    );
+    assert_eq!(view.catch_up(2), NOTHING, "it did not respond to the probe");
     assert_eq!(view.probe_finds(2, joining("new")), ["2 new Voter Vote"]);
 }
 

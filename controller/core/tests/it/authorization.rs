@@ -239,7 +239,7 @@ fn only_the_authorized_part_of_a_request_is_applied() {
     let Ok(Reply::TopicsCreated(topics)) =
         world.call_as(&user("alice"), create(&["mine", "other", "secret"]))
     else {
-        panic!("topics are answered one by one");
+        panic!("each topic has its own result");
     };
 
     let created: Vec<bool> = topics.iter().map(|topic| topic.result.is_ok()).collect();
@@ -276,12 +276,12 @@ fn errors_do_not_reveal_topics_without_describe_permission() {
         &alice,
         delete(&[TopicRef::Id(id), TopicRef::Id(orders), named("secret")]),
     ) else {
-        panic!("topics are answered one by one");
+        panic!("each topic has its own result");
     };
     assert_eq!(
         deletions.len(),
         3,
-        "that id and name are of one topic is not said"
+        "the reply does not reveal that the ID and the name belong to one topic"
     );
     for deletion in &deletions {
         assert!(is_denied(deletion.refusal.as_ref().unwrap()));

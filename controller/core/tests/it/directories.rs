@@ -75,7 +75,11 @@ fn on_broker_1(name: &str, partitions: i32) -> NewTopic {
 fn load(image: &Image, id: i32) -> BTreeMap<DirectoryId, usize> {
     let mut load = BTreeMap::new();
     for partition in image.topics.values().flat_map(|topic| topic.partitions.values()) {
-        if let Some(index) = partition.replicas.iter().position(|it| *it == BrokerId(id)) {
+        if let Some(index) = partition
+            .replicas
+            .iter()
+            .position(|replica| *replica == BrokerId(id))
+        {
             *load.entry(partition.directories[index]).or_default() += 1;
         }
     }
@@ -94,7 +98,7 @@ fn partitions_in(image: &Image, requested: DirectoryId) -> BTreeSet<PartitionId>
         let index = partition
             .replicas
             .iter()
-            .position(|it| *it == BrokerId(1))
+            .position(|replica| *replica == BrokerId(1))
             .unwrap();
         partition.directories[index] == requested
     };
@@ -208,7 +212,7 @@ fn replacement_directory_gets_the_lost_replicas_outside_the_isr() {
         let index = partition
             .replicas
             .iter()
-            .position(|it| *it == BrokerId(1))
+            .position(|replica| *replica == BrokerId(1))
             .unwrap();
         // The new directory is empty and the others have four replicas each, so it gets all four.
         assert_eq!(change.directories.as_ref().unwrap()[index], new, "{id}");

@@ -154,7 +154,7 @@ fn a_closed_wal_stays_whole_until_the_new_leader_releases_it() {
     assert!(!request(&mut cluster, 1, resign));
     assert!(!request(&mut cluster, 1, WalRequest::Trim { wal, first_live: 9 }));
     let [early, current] = [before_closing, cluster.image().next_offset]
-        .map(|it| as_leader(&cluster, LeaderRequest::Release(it)));
+        .map(|offset| as_leader(&cluster, LeaderRequest::Release(offset)));
     assert!(!request(&mut cluster, 1, current));
     assert!(request(&mut cluster, 3, early));
     assert_eq!(cluster.image().wal.logs[&wal].first_live, 4);

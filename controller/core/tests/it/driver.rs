@@ -157,7 +157,7 @@ fn refusal_based_on_uncommitted_state_waits_for_the_commit() {
     fixture.commit();
     assert!(is_created(&fixture, first));
     let Ok(Reply::TopicsCreated(topics)) = &fixture.replies[&second] else {
-        panic!("it is answered");
+        panic!("the command gets a reply");
     };
     assert!(matches!(topics[0].result, Err(Refusal::TopicExists { .. })));
 }
@@ -204,11 +204,11 @@ fn rejected_proposal_is_never_proposed_again() {
     fixture.start(&[1]);
     fixture.commit_mode = CommitMode::Manual;
     fixture.send(create("orders"));
-    let (_, _, refused) = fixture.proposed[0].clone();
+    let (_, _, rejected) = fixture.proposed[0].clone();
     fixture.reject_proposal();
     fixture.advance(Duration::from_secs(1));
     assert!(
-        fixture.proposed.iter().all(|(_, _, bytes)| *bytes != refused),
+        fixture.proposed.iter().all(|(_, _, bytes)| *bytes != rejected),
         "a batch is never proposed twice"
     );
 }
@@ -316,7 +316,7 @@ fn a_record_of_a_newer_release_puts_the_node_into_quarantine_at_the_last_good_of
         fixture
             .other_effects
             .iter()
-            .any(|it| matches!(it, Effect::Quarantined(_)))
+            .any(|effect| matches!(effect, Effect::Quarantined(_)))
     );
     assert_eq!(*fixture.image(), before);
     let id = fixture.send(create("orders"));
@@ -399,7 +399,7 @@ fn controlled_shutdown_is_decided_again_after_a_rejected_proposal() {
     assert_eq!(
         fixture.proposed.len(),
         1,
-        "the moves are proposed again, decided anew"
+        "the changes are decided and proposed again"
     );
     fixture.commit_all();
     assert!(fixture.image().brokers[&leader.unwrap()].in_controlled_shutdown);

@@ -158,7 +158,10 @@ impl Fixture {
                     batch,
                 } => self.proposed.push_back((term, base_offset, batch)),
                 Effect::Reply { id, result, .. } => {
-                    assert!(self.replies.insert(id, result).is_none(), "one answer a command");
+                    assert!(
+                        self.replies.insert(id, result).is_none(),
+                        "each command has one reply"
+                    );
                 }
                 Effect::Publish(publication) => {
                     self.images.push(Arc::clone(&publication.image));
@@ -270,7 +273,7 @@ impl Fixture {
     /// Sends a command on behalf of a client, and expects an immediate reply.
     pub fn call_as(&mut self, requester: &Requester, command: Command) -> Result<Reply, Refusal> {
         let id = self.send_for(requester, "", command);
-        self.replies.get(&id).expect("the answer comes at once").clone()
+        self.replies.get(&id).expect("the reply is immediate").clone()
     }
 
     /// Sends a command with a request ID, as a broker forwards it.
@@ -306,7 +309,7 @@ impl Fixture {
     /// Sends a command and expects an immediate reply.
     pub fn call(&mut self, command: Command) -> Result<Reply, Refusal> {
         let id = self.send(command);
-        self.replies.get(&id).expect("the answer comes at once").clone()
+        self.replies.get(&id).expect("the reply is immediate").clone()
     }
 
     /// Returns a registration for a new incarnation, with test defaults.
@@ -342,9 +345,9 @@ impl Fixture {
     pub fn register(&mut self, command: RegisterBroker) -> Result<BrokerEpoch, Refusal> {
         let stream = StreamId(u64::try_from(self.fresh_id().0).unwrap());
         let id = self.send_on(Some(stream), Command::RegisterBroker(command.clone()));
-        let reply = self.replies.get(&id).expect("the answer comes at once").clone()?;
+        let reply = self.replies.get(&id).expect("the reply is immediate").clone()?;
         let Reply::Registered { epoch } = reply else {
-            panic!("a registration is answered with an epoch");
+            panic!("the reply to a registration has an epoch");
         };
         self.add_broker(&command, epoch, Some(stream));
         Ok(epoch)
@@ -418,7 +421,7 @@ impl Fixture {
 
     pub fn send_heartbeat(&mut self, heartbeat: Heartbeat) -> Result<Reply, Refusal> {
         let id = self.queue_heartbeat(heartbeat);
-        self.replies.get(&id).expect("the answer comes at once").clone()
+        self.replies.get(&id).expect("the reply is immediate").clone()
     }
 
     pub fn queue_heartbeat(&mut self, heartbeat: Heartbeat) -> CommandId {
@@ -436,7 +439,10 @@ impl Fixture {
     }
 
     pub fn close(&mut self, broker: BrokerId, end: StreamEnd) {
-        let stream = self.brokers.get_mut(&broker).and_then(|it| it.stream.take());
+        let stream = self
+            .brokers
+            .get_mut(&broker)
+            .and_then(|broker| broker.stream.take());
         let stream = stream.expect("the broker has a stream");
         self.step(Event::StreamClosed { stream, end });
     }

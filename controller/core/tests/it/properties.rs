@@ -43,7 +43,7 @@ fn command(fixture: &mut Fixture, choice: Choice) -> Option<Command> {
         0 | 1 => {
             let mut command = fixture.registration(id);
             if b.is_multiple_of(2) {
-                command.previous_epoch = fixture.brokers.get(&id).map(|it| it.epoch);
+                command.previous_epoch = fixture.brokers.get(&id).map(|broker| broker.epoch);
             }
             // Replace all disks or one disk, add one, or remove one.
             match b % 16 {
@@ -117,7 +117,7 @@ fn alter(fixture: &Fixture, a: u8, b: u8) -> Option<Command> {
     }
     let member = |broker| IsrMember {
         broker,
-        epoch: fixture.brokers.get(&broker).map(|it| it.epoch),
+        epoch: fixture.brokers.get(&broker).map(|broker| broker.epoch),
     };
     Some(Command::AlterPartition(AlterPartition {
         broker: leader,
@@ -150,7 +150,11 @@ fn inject_fault(fixture: &mut Fixture, choice: Choice) {
         }
         5 => {
             let id = broker(choice.a);
-            if fixture.brokers.get(&id).is_some_and(|it| it.stream.is_some()) {
+            if fixture
+                .brokers
+                .get(&id)
+                .is_some_and(|broker| broker.stream.is_some())
+            {
                 let end = if choice.b.is_multiple_of(2) {
                     StreamEnd::Broken
                 } else {
@@ -213,7 +217,10 @@ fn assert_invariants(image: &Image) {
             // A leader may still list a replica whose directory failed, if it does not know of the failure yet.
             let could_lead = |id: &BrokerId| !image.brokers[id].directories.is_empty();
             let is_stuck = partition.leader.is_none() && partition.isr.iter().any(could_lead);
-            assert!(!is_stuck, "what has somebody in sync has a leader: {partition:?}");
+            assert!(
+                !is_stuck,
+                "a partition with a usable ISR member has a leader: {partition:?}"
+            );
             let keeps = partition.last_known_leader.is_none() || partition.leader.is_none();
             assert!(keeps, "the last known leader is kept only while there is none");
         }
@@ -228,7 +235,7 @@ proptest! {
         let fixture = run(&choices, |_, _| {});
         fixture.images.iter().for_each(|image| assert_invariants(image));
         prop_assert!(fixture.driver.quarantine().is_none());
-        let failed = |it: &Effect| matches!(it, Effect::DecisionFailed { .. });
+        let failed = |effect: &Effect| matches!(effect, Effect::DecisionFailed { .. });
         prop_assert!(!fixture.other_effects.iter().any(failed));
     }
 
@@ -308,7 +315,7 @@ wall_time_ms: 0,
             let registered = &after.brokers[&command.broker].directories;
             for id in after.lookup().assigned_to(command.broker) {
                 let (was, is) = (fixture.image().partition(id).unwrap(), after.partition(id).unwrap());
-                let at = is.replicas.iter().position(|it| *it == command.broker).unwrap();
+                let at = is.replicas.iter().position(|replica| *replica == command.broker).unwrap();
                 let directory = is.directories[at];
                 assert!(directory.is_reserved() || registered.contains(&directory), "{is:?}");
                 if directory != was.directories[at] {
@@ -323,8 +330,8 @@ wall_time_ms: 0,
     fn every_command_gets_exactly_one_reply(choices in choices()) {
         let mut fixture = run(&choices, |_, _| {});
         fixture.lose_leadership();
-        let answered_ids: BTreeSet<u64> = fixture.replies.keys().map(|id| id.0).collect();
-        prop_assert_eq!(answered_ids.len(), usize::try_from(fixture.commands_sent()).unwrap());
+        let replied_ids: BTreeSet<u64> = fixture.replies.keys().map(|id| id.0).collect();
+        prop_assert_eq!(replied_ids.len(), usize::try_from(fixture.commands_sent()).unwrap());
     }
 
     #[test]

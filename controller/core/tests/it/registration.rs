@@ -10,7 +10,7 @@ use metadata::record::LevelRange;
 
 use crate::fixture::{Fixture, settings};
 
-fn refused(features: Vec<(String, LevelRange)>) -> Refusal {
+fn rejection(features: Vec<(String, LevelRange)>) -> Refusal {
     let mut fixture = Fixture::new(settings(&[]));
     let mut command = fixture.registration(BrokerId(1));
     command.features = features;
@@ -26,17 +26,17 @@ fn with(name: &str, min: i16, max: i16) -> Vec<(String, LevelRange)> {
 
 #[test]
 fn broker_that_does_not_support_a_finalised_level_is_rejected() {
-    let refusal = refused(with(METADATA_VERSION, 25, 32));
+    let refusal = rejection(with(METADATA_VERSION, 25, 32));
     assert!(
         matches!(refusal, Refusal::UnsupportedVersion { level: 33, .. }),
         "{refusal}"
     );
-    let refusal = refused(with(ELIGIBLE_LEADER_REPLICAS, 0, 0));
+    let refusal = rejection(with(ELIGIBLE_LEADER_REPLICAS, 0, 0));
     assert!(
         matches!(refusal, Refusal::UnsupportedVersion { level: 1, .. }),
         "{refusal}"
     );
-    let refusal = refused(with("future.version", 1, 1));
+    let refusal = rejection(with("future.version", 1, 1));
     assert!(
         matches!(refusal, Refusal::UnsupportedVersion { level: 0, .. }),
         "{refusal}"
@@ -47,10 +47,10 @@ fn broker_that_does_not_support_a_finalised_level_is_rejected() {
 fn broker_that_omits_a_required_feature_is_rejected() {
     let mut features = feature::supported_features();
     features.retain(|(name, _)| name != METADATA_VERSION);
-    assert!(matches!(refused(features), Refusal::InvalidRegistration { .. }));
+    assert!(matches!(rejection(features), Refusal::InvalidRegistration { .. }));
     let mut features = feature::supported_features();
     features.retain(|(name, _)| name != ELIGIBLE_LEADER_REPLICAS);
-    assert!(matches!(refused(features), Refusal::UnsupportedVersion { .. }));
+    assert!(matches!(rejection(features), Refusal::UnsupportedVersion { .. }));
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn a_fenced_live_process_keeps_its_id() {
 }
 
 #[test]
-fn only_a_heartbeat_that_asks_for_nothing_has_a_reply_without_the_driver() {
+fn only_a_heartbeat_that_requests_nothing_has_a_reply_without_the_driver() {
     let mut cluster = Fixture::new(settings(&[]));
     cluster.start(&[1]);
     let routine = cluster.heartbeat(BrokerId(1));
@@ -130,10 +130,10 @@ fn only_a_heartbeat_that_asks_for_nothing_has_a_reply_without_the_driver() {
     );
 
     let changes: [fn(&mut Heartbeat); 4] = [
-        |it| it.want_fence = true,
-        |it| it.want_shutdown = true,
-        |it| it.epoch.0 += 1,
-        |it| it.offline_directories.push(ids::DirectoryId::UNASSIGNED),
+        |heartbeat| heartbeat.want_fence = true,
+        |heartbeat| heartbeat.want_shutdown = true,
+        |heartbeat| heartbeat.epoch.0 += 1,
+        |heartbeat| heartbeat.offline_directories.push(ids::DirectoryId::UNASSIGNED),
     ];
     for change in changes {
         let mut heartbeat = routine.clone();

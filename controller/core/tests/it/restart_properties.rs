@@ -13,7 +13,7 @@ use proptest::prelude::*;
 use crate::fixture::{Fixture, settings};
 use crate::rollback::{create, first_partition, state};
 
-/// A set of the nodes 0 to 5, with one bit each. Node 0 asks for the lease.
+/// A set of the nodes 0 to 5, with one bit each. Node 0 requests the lease.
 type Nodes = u8;
 const ALL: Nodes = 0b11_1111;
 const REQUESTER: Nodes = 1;
@@ -58,7 +58,9 @@ fn check_partitions(partitions: &[[Nodes; 4]], doubtful: Nodes, min_isr: u32, ma
     );
     let mut image = cluster.image().clone();
     let (mut blocking, mut never_safe) = (BTreeSet::new(), BTreeSet::new());
-    for (index, &[isr, lagging, one, other]) in (1..).zip(partitions.iter().filter(|it| it[0] != 0)) {
+    for (index, &[isr, lagging, one, other]) in
+        (1..).zip(partitions.iter().filter(|partition| partition[0] != 0))
+    {
         let replicas = isr | lagging;
         let removing = replicas & one & other;
         let elr = if isr.count_ones() < min_isr {

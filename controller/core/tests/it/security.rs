@@ -103,9 +103,10 @@ fn each_command_needs_its_operation_on_the_cluster_and_no_other() {
                 ..topic_acl(CLUSTER_NAME, "User:alice", allowed)
             };
             image.replay(&Record::AclAdded(acl)).unwrap();
-            let expected = match allowed == needed {
-                true => None,
-                false => Some(Refusal::ClusterAuthorizationFailed(needed)),
+            let expected = if allowed == needed {
+                None
+            } else {
+                Some(Refusal::ClusterAuthorizationFailed(needed))
             };
             assert_eq!(decide_as_alice(&image, &command).err(), expected, "{command:?}");
         }
@@ -161,9 +162,9 @@ fn cidr_acls_require_the_metadata_version_that_supports_them() {
         Ok(Reply::AclsCreated(vec![None]))
     );
     let reply = fixture.call(create("10.0.0.0/16"));
-    let refused =
+    let rejected =
         matches!(&reply, Ok(Reply::AclsCreated(it)) if matches!(it[0], Some(Refusal::LevelTooLow { .. })));
-    assert!(refused, "{reply:?}");
+    assert!(rejected, "{reply:?}");
 }
 
 fn by_principal(principal: &str) -> Option<AclFilter> {
@@ -190,10 +191,10 @@ fn deleting_too_many_acls_deletes_none_and_smaller_requests_succeed() {
     let remove = |filters| Command::DeleteAcls(DeleteAcls { filters });
 
     for filters in [vec![Some(AclFilter::default())], parts.to_vec()] {
-        let refused = fixture.call(remove(filters)).unwrap_err();
+        let rejected = fixture.call(remove(filters)).unwrap_err();
         assert!(
-            matches!(&refused, Refusal::InvalidRequest(reason) if reason.contains("10000")),
-            "{refused}"
+            matches!(&rejected, Refusal::InvalidRequest(reason) if reason.contains("10000")),
+            "{rejected}"
         );
         assert_eq!(fixture.image().security.acls.len(), 10_500);
     }
@@ -226,8 +227,8 @@ fn delete_acls_limits_the_response_size() {
     };
     decide_as_alice(&image, &remove(2)).unwrap();
     for count in [1_000, 1_000_000] {
-        let refused = decide_as_alice(&image, &remove(count)).unwrap_err();
-        assert!(matches!(refused, Refusal::InvalidRequest(_)), "{refused}");
+        let rejected = decide_as_alice(&image, &remove(count)).unwrap_err();
+        assert!(matches!(rejected, Refusal::InvalidRequest(_)), "{rejected}");
     }
 }
 

@@ -171,7 +171,7 @@ fn manual_assignment_keeps_its_order_and_invalid_ones_are_rejected() {
     let replicas: Vec<Vec<i32>> = topic
         .partitions
         .values()
-        .map(|it| it.replicas.iter().map(|id| id.0).collect())
+        .map(|partition| partition.replicas.iter().map(|id| id.0).collect())
         .collect();
     assert_eq!(replicas, [[3, 1], [2, 1]]);
 }
@@ -234,7 +234,12 @@ fn duplicate_topic_name_gets_one_error_and_is_not_created() {
     let topics = vec![named("twice"), named("once"), named("twice"), named("twice")];
     let mut responses: Vec<(String, bool)> = create_all(&mut world, topics)
         .into_iter()
-        .map(|it| (it.name, matches!(it.result, Err(Refusal::InvalidRequest(_)))))
+        .map(|created| {
+            (
+                created.name,
+                matches!(created.result, Err(Refusal::InvalidRequest(_))),
+            )
+        })
         .collect();
     responses.sort();
     assert_eq!(
@@ -277,7 +282,7 @@ fn topic_ids_are_unique_and_contain_no_dash() {
     let topics: Vec<NewTopic> = (0..40).map(|at| named(&format!("topic{at}"))).collect();
     let mut ids: Vec<String> = create_all(&mut world, topics)
         .into_iter()
-        .map(|it| it.result.unwrap().topic.to_string())
+        .map(|created| created.result.unwrap().topic.to_string())
         .collect();
     assert!(ids.iter().all(|id| !id.contains('-')));
     ids.sort();
@@ -338,21 +343,27 @@ fn delete_rejects_duplicate_and_unknown_topics() {
             TopicRef::Id(nothing),
         ],
     );
-    let refused: Vec<(Option<&str>, Option<TopicId>, &Refusal)> = deletions
+    let rejected: Vec<(Option<&str>, Option<TopicId>, &Refusal)> = deletions
         .iter()
-        .map(|it| (it.name.as_deref(), it.topic, it.refusal.as_ref().unwrap()))
+        .map(|deleted| {
+            (
+                deleted.name.as_deref(),
+                deleted.topic,
+                deleted.refusal.as_ref().unwrap(),
+            )
+        })
         .collect();
-    assert_eq!(refused.len(), 4);
+    assert_eq!(rejected.len(), 4);
     assert!(matches!(
-        refused[0],
+        rejected[0],
         (Some("no"), None, Refusal::InvalidRequest(_))
     ));
-    assert!(matches!(refused[1], (Some("orders"), Some(found), Refusal::InvalidRequest(_)) if found == id));
+    assert!(matches!(rejected[1], (Some("orders"), Some(found), Refusal::InvalidRequest(_)) if found == id));
     assert!(matches!(
-        refused[2],
+        rejected[2],
         (Some("a b"), None, Refusal::UnknownTopic { .. })
     ));
-    assert!(matches!(refused[3], (None, Some(_), Refusal::UnknownTopicId(_))));
+    assert!(matches!(rejected[3], (None, Some(_), Refusal::UnknownTopicId(_))));
     assert!(world.image().topic_by_name("orders").is_some());
 }
 

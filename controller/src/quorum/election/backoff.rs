@@ -58,11 +58,12 @@ impl ElectionBackoff {
         }
     }
 
-    /// Records a message in which the leader asks for a lease extension, usually of zero. Returns the extension that this
+    /// Records a message in which the leader requests a lease extension, usually of zero. Returns the extension that this
     /// member promises.
     pub fn on_leader_message(&self, requested: Duration) -> Duration {
         let extension = requested.min(ALLOWANCE_MAX).max(self.pauses.allowance());
-        let (mut state, now) = (self.state.lock(), TypeConfig::now());
+        let mut state = self.state.lock();
+        let now = TypeConfig::now();
         state.last_leader_message = Some(now);
         if !extension.is_zero() {
             state.extended_until = state.extended_until.max(Some(now + self.lease + extension));

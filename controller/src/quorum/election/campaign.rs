@@ -92,10 +92,8 @@ impl RaftNode {
             last: reply.last.map(|last| LastLogId(last.term, last.index)),
             is_leader: reply.leads_live_quorum,
         });
-        let (own, theirs) = (
-            self.last_log_id().await.map(to_last_log_id),
-            peer_state.and_then(|peer_state| peer_state.last),
-        );
+        let own = self.last_log_id().await.map(to_last_log_id);
+        let theirs = peer_state.and_then(|peer_state| peer_state.last);
         let named = reply.into_iter().flat_map(|reply| &reply.voters);
         let others = named.filter_map(|voter| u64::try_from(voter.id).ok());
         let others: Vec<u64> = others.filter(|id| *id != self.peers.me()).collect();

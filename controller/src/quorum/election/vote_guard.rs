@@ -68,10 +68,8 @@ impl RaftStorage {
     pub fn sole_voter_directory(&self, me: ControllerId) -> Option<String> {
         let mut voters = self.members();
         voters.retain(|_, member| member.role == MemberRole::Voter);
-        voters
-            .remove(&me)
-            .filter(|_| voters.is_empty())
-            .map(|member| member.directory)
+        let member = voters.remove(&me)?;
+        voters.is_empty().then_some(member.directory)
     }
 
     /// Returns the members in the newest local membership.
@@ -106,13 +104,12 @@ impl VoteGuard {
     /// Creates the guard of a starting member.
     pub fn new(peers: &PeerRegistry, storage: &RaftStorage) -> VoteGuard {
         // A member that has acknowledged nothing cannot have been rolled back.
-        let rollback_check = match storage.is_uninitialized() {
-            true => RollbackCheck::passed(),
-            false => {
-                let voters = peers.address_book().voters().into_iter().map(raft_id);
-                RollbackCheck::with_peers(voters.filter(|id| *id != peers.me()))
-                    .with_discovery(peers.quorum_config().other_bootstrap_servers().next().is_some())
-            }
+        let rollback_check = if storage.is_uninitialized() {
+            RollbackCheck::passed()
+        } else {
+            let voters = peers.address_book().voters().into_iter().map(raft_id);
+            RollbackCheck::with_peers(voters.filter(|id| *id != peers.me()))
+                .with_discovery(peers.quorum_config().other_bootstrap_servers().next().is_some())
         };
         VoteGuard {
             rollback_check: watch::Sender::new(rollback_check),

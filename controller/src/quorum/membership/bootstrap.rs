@@ -97,7 +97,8 @@ impl RaftNode {
     /// Returns the initial members if all responded, all are uninitialized and this node is the first. The flag is true
     /// if all support founding IDs.
     async fn initial_members(&self) -> Option<(BTreeMap<u64, Peer>, bool)> {
-        let (mut members, mut supports_founding_id) = (BTreeMap::new(), true);
+        let mut members = BTreeMap::new();
+        let mut supports_founding_id = true;
         for ProbeResult { address, reply, .. } in self.probe_initial_voters().await? {
             if !reply.pristine {
                 return None;
@@ -112,7 +113,8 @@ impl RaftNode {
 
     /// Returns the probe replies of the configured controllers, if all respond and none has a log.
     async fn probe_initial_voters(&self) -> Option<Vec<ProbeResult>> {
-        let (peers, quorum_config) = (&self.peers, self.peers.quorum_config());
+        let peers = &self.peers;
+        let quorum_config = self.peers.quorum_config();
         let mut servers = probe_bootstrap_servers(peers).await;
         let others = peers.address_book().others();
         let mut others: BTreeMap<_, _> = locate_all(peers, others).collect().await;

@@ -62,7 +62,9 @@ impl LearnerCatchUp {
             } else if has_responded && round.end <= position(*matched) {
                 *round = begin(true);
             }
-            caught_up.extend(controller_id_of(*node).filter(|_| round.passed_previous));
+            if round.passed_previous {
+                caught_up.extend(controller_id_of(*node));
+            }
         }
         caught_up
     }

@@ -138,7 +138,7 @@ impl RaftNode {
         }
     }
 
-    /// Makes this leader step down as if it had heard from a leader of `term`. The next election is in a higher term.
+    /// Makes this leader step down as if it had a message from a leader of `term`. The next election is in a higher term.
     pub async fn raise_term(&self, term: Term) {
         if term <= self.status().term {
             return;
@@ -161,9 +161,10 @@ fn next_term(current: Term, replies: &ProbeReplies, wall_time_ms: i64) -> Term {
     let required = RequiredLevel::FOR_ROLLBACKS;
     let is_enough =
         |range: &v1::FeatureRange| range.name == required.feature && i32::from(required.level) <= range.max;
-    match replies.values().all(|reply| reply.features.iter().any(is_enough)) {
-        true => recovery_term(current, wall_time_ms),
-        false => Term(current.0 + TERMS_SKIPPED_FOR_EARLIER_RELEASES),
+    if replies.values().all(|reply| reply.features.iter().any(is_enough)) {
+        recovery_term(current, wall_time_ms)
+    } else {
+        Term(current.0 + TERMS_SKIPPED_FOR_EARLIER_RELEASES)
     }
 }
 

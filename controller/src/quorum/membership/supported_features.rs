@@ -23,8 +23,8 @@ impl RaftNode {
         let counted = self
             .member_statuses()
             .into_iter()
-            .filter(|it| it.id != me && (it.is_voter || it.is_desired_voter));
-        let others: BTreeSet<ControllerId> = counted.map(|it| it.id).collect();
+            .filter(|member| member.id != me && (member.is_voter || member.is_desired_voter));
+        let others: BTreeSet<ControllerId> = counted.map(|member| member.id).collect();
         locate_all(&self.peers, others.clone()).count().await;
         let others = others.into_iter().map(|id| (id, self.supported_features_of(id)));
         others

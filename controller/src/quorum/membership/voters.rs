@@ -104,10 +104,8 @@ impl RaftNode {
         if !is_free || membership_log_id != *current.committed_membership_config.log_id() {
             return None;
         }
-        let (members, quorum_config) = (
-            decode_members(current.membership_config.membership()),
-            self.peers.quorum_config(),
-        );
+        let members = decode_members(current.membership_config.membership());
+        let quorum_config = self.peers.quorum_config();
         let view = MembershipView {
             leader: self.peers.controller_id(),
             static_voters: quorum_config.static_voters.keys().copied().collect(),

@@ -160,7 +160,8 @@ fn reject_newer_format(bytes: &[u8; SLOT_BYTES]) -> io::Result<()> {
     if !has_valid_checksum(bytes) || bytes.starts_with(MAGIC) {
         return Ok(());
     }
-    let (found, known) = (bytes[..4].escape_ascii(), MAGIC.escape_ascii());
+    let found = bytes[..4].escape_ascii();
+    let known = MAGIC.escape_ascii();
     let reason = format!(
         "the floor file has format {found}, but this release reads only {known}; start the newer \
          release that wrote it"
@@ -173,7 +174,8 @@ fn decode_slot(bytes: &[u8; SLOT_BYTES]) -> Option<(u64, StoreFloor)> {
     if !has_valid_checksum(bytes) {
         return None;
     }
-    let (term, node) = (number(13)?, number(21)?);
+    let term = number(13)?;
+    let node = number(21)?;
     let vote = match bytes[12] {
         0 => None,
         1 => Some(Vote::new(term, node)),

@@ -147,7 +147,8 @@ pub trait LogBackend: Send + 'static {
 pub fn check_contiguous(entries: &[(u64, Bytes)]) -> io::Result<()> {
     for pair in entries.windows(2) {
         if pair[0].0.checked_add(1) != Some(pair[1].0) {
-            let (before, after) = (pair[0].0, pair[1].0);
+            let before = pair[0].0;
+            let after = pair[1].0;
             return Err(crate::quorum::types::corrupt_data(&format!(
                 "gap in the log: entry {before} is followed by entry {after}"
             )));

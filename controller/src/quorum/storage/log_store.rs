@@ -323,9 +323,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         // The term and the candidate must be durable, but the candidate's victory need not be: a member that forgets it
         // still votes for nobody else in that term. Waiting would keep a new leader from sending its first heartbeats.
         let is_victory = |cast: Vote| cast.leader_id == vote.leader_id && !cast.committed && vote.committed;
-        match self.vote().is_some_and(is_victory) {
-            true => self.writer.write_hint(StoreChange::Vote(*vote)),
-            false => self.write_and_wait(StoreChange::Vote(*vote)).await?,
+        if self.vote().is_some_and(is_victory) {
+            self.writer.write_hint(StoreChange::Vote(*vote))
+        } else {
+            self.write_and_wait(StoreChange::Vote(*vote)).await?
         }
         self.state.write().vote = Some(*vote);
         Ok(())

@@ -159,7 +159,7 @@ mod tests {
         })
         .await;
 
-        let refused = result.err().map(|reason| reason.to_string()).unwrap_or_default();
-        assert!(refused.contains("read and write permission"), "{refused}");
+        let error = result.err().map(|reason| reason.to_string()).unwrap_or_default();
+        assert!(error.contains("read and write permission"), "{error}");
     }
 }

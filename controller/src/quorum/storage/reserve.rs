@@ -113,9 +113,10 @@ mod tests {
         let mut tries = 0;
         let done = reserve.release_if_full(|| {
             tries += 1;
-            match reserve.exists() {
-                true => Err(io::ErrorKind::StorageFull.into()),
-                false => Ok(tries),
+            if reserve.exists() {
+                Err(io::ErrorKind::StorageFull.into())
+            } else {
+                Ok(tries)
             }
         });
 

@@ -111,7 +111,8 @@ impl SledBackend {
         }
         let mut next = SledBackend::open_without_rewrite(&self.disk, &dir, self.reserve.clone())?;
         let LoadedLog { entries, meta } = contents.to_loaded();
-        let (mut batch, mut size_bytes) = (WriteBatch::default(), 0);
+        let mut batch = WriteBatch::default();
+        let mut size_bytes = 0;
         for (index, entry) in entries {
             size_bytes += entry.len();
             batch.append.push((index, entry));

@@ -62,7 +62,7 @@ impl RaftNode {
                 self.raft.trigger().snapshot().await
             } else if let Some(upto) = snapshot
                 .and_then(|end| self.store.purgeable_index(end))
-                .max(purge_index.filter(|_| purged < purge_index))
+                .max(if purged < purge_index { purge_index } else { None })
             {
                 pending = Some(PendingAction::Purge(upto));
                 self.raft.trigger().purge_log(upto).await

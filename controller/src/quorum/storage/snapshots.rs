@@ -112,7 +112,8 @@ impl SnapshotStore {
         let work = Arc::new(work);
         let mut attempts = 0_u32;
         loop {
-            let (snapshots, attempt) = (self.clone(), work.clone());
+            let snapshots = self.clone();
+            let attempt = work.clone();
             let fault = match self.blocking(move || attempt(&snapshots)).await {
                 Err(fault) if fault.kind() != io::ErrorKind::InvalidData => fault,
                 done => return done,
@@ -128,7 +129,8 @@ impl SnapshotStore {
 
     /// Returns the size of the newest snapshot, or 0 if there is none.
     pub async fn latest_size_bytes(&self) -> u64 {
-        let (disk, dir) = (self.disk.clone(), self.dir.clone());
+        let disk = self.disk.clone();
+        let dir = self.dir.clone();
         let listed = self.blocking(move || disk.list(&dir)).await.unwrap_or_default();
         let newest = listed.iter().rfind(|entry| entry.name.ends_with(SUFFIX));
         newest.map_or(0, |entry| entry.size_bytes)
@@ -395,8 +397,8 @@ mod tests {
             )
             .unwrap();
 
-        let refused = snapshots(dir.path()).load_latest().unwrap_err();
+        let error = snapshots(dir.path()).load_latest().unwrap_err();
 
-        assert_eq!(refused.kind(), io::ErrorKind::InvalidData);
+        assert_eq!(error.kind(), io::ErrorKind::InvalidData);
     }
 }

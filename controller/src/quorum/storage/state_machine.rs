@@ -158,7 +158,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         meta: &SnapshotMeta,
         snapshot: SnapshotFile,
     ) -> Result<(), io::Error> {
-        let (incoming, named) = (snapshot.path.clone(), meta.clone());
+        let incoming = snapshot.path.clone();
+        let named = meta.clone();
         let reading = move |snapshots: &SnapshotStore| snapshots.read(&snapshot.path);
         let (_, contents) = self.snapshots.blocking_with_retry(reading).await?;
         let adopting = move |snapshots: &SnapshotStore| snapshots.finalize(&named, &incoming);

@@ -93,12 +93,12 @@ fn a_store_that_lost_its_tail_is_damaged() {
     };
     medium.open().apply(&lost).unwrap();
 
-    let refused = CrashTestStore::open_with_backend(medium.open(), &OsDisk, &floor)
+    let rejected = CrashTestStore::open_with_backend(medium.open(), &OsDisk, &floor)
         .err()
         .unwrap();
 
     assert!(
-        refused
+        rejected
             .to_string()
             .contains("ends at 3, but entries up to 4 were synced")
     );
@@ -112,9 +112,9 @@ fn store_that_lost_its_vote_or_all_data_is_damaged() {
     first.vote(3).wait().unwrap();
     drop(first);
 
-    let refused = CrashTestStore::open_with_backend(MemMedium::default().open(), &OsDisk, &floor);
+    let rejected = CrashTestStore::open_with_backend(MemMedium::default().open(), &OsDisk, &floor);
 
-    assert!(matches!(refused, Err(StoreOpenError::Corrupt(_))));
+    assert!(matches!(rejected, Err(StoreOpenError::Corrupt(_))));
 }
 
 #[test]
@@ -126,9 +126,9 @@ fn a_store_without_its_floor_is_damaged_unless_it_is_new() {
     first.append(payloads(1)).wait().unwrap();
     drop(first);
 
-    let refused = CrashTestStore::open_with_backend(medium.open(), &OsDisk, &dir.path().join("another"));
+    let rejected = CrashTestStore::open_with_backend(medium.open(), &OsDisk, &dir.path().join("another"));
 
-    assert!(matches!(refused, Err(StoreOpenError::Corrupt(_))));
+    assert!(matches!(rejected, Err(StoreOpenError::Corrupt(_))));
 }
 
 #[test]
@@ -141,10 +141,10 @@ fn gap_in_the_log_is_corruption() {
     };
     medium.open().apply(&holed).unwrap();
 
-    let refused = medium.open().load().unwrap_err();
+    let rejected = medium.open().load().unwrap_err();
 
     assert_eq!(
-        refused.to_string(),
+        rejected.to_string(),
         "gap in the log: entry 1 is followed by entry 3"
     );
 }
@@ -296,9 +296,10 @@ impl LogBackend for FailingBackend {
     }
 
     fn apply(&mut self, batch: &WriteBatch) -> io::Result<()> {
-        match self.failed {
-            true => Err(io::Error::other("it failed before")),
-            false => self.store.apply(batch),
+        if self.failed {
+            Err(io::Error::other("it failed before"))
+        } else {
+            self.store.apply(batch)
         }
     }
 
@@ -308,9 +309,10 @@ impl LogBackend for FailingBackend {
             .syncs_to_fail
             .fetch_update(Ordering::SeqCst, Ordering::SeqCst, fails);
         self.failed |= failing.is_ok();
-        match self.failed {
-            true => Err(io::Error::other("the sync failed")),
-            false => self.store.sync(),
+        if self.failed {
+            Err(io::Error::other("the sync failed"))
+        } else {
+            self.store.sync()
         }
     }
 

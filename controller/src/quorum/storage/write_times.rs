@@ -54,7 +54,8 @@ impl WriteTimes {
         let started = TypeConfig::now();
         self.0.lock().blocking = Some(BlockingWrite::InProgress);
         let result = write.await;
-        let (at, took) = (TypeConfig::now(), started.elapsed());
+        let at = TypeConfig::now();
+        let took = started.elapsed();
         self.0.lock().blocking = Some(BlockingWrite::Done { at, took });
         result
     }

@@ -56,7 +56,8 @@ impl PeerClient {
         rpc: &AppendRequest,
         timeout: Duration,
     ) -> Result<Option<AppendResponse>, RpcError> {
-        let (now, message) = (TypeConfig::now(), self.encode_append(rpc)?);
+        let now = TypeConfig::now();
+        let message = self.encode_append(rpc)?;
         let stream = self.stream()?;
         if stream
             .oldest_in_flight()
@@ -70,19 +71,18 @@ impl PeerClient {
         }
         while self.stream()?.oldest_in_flight().is_some() {
             // While the lease is extended, only the responses that have already arrived are read.
-            let next = match self.lease.covers(now) {
-                true => self.stream()?.receive().now_or_never(),
-                false => {
-                    tokio::time::timeout(timeout.saturating_sub(now.elapsed()), self.stream()?.receive())
-                        .await
-                        .ok()
-                }
+            let next = if self.lease.covers(now) {
+                self.stream()?.receive().now_or_never()
+            } else {
+                tokio::time::timeout(timeout.saturating_sub(now.elapsed()), self.stream()?.receive())
+                    .await
+                    .ok()
             };
             let Some(next) = next else { break };
-            let (sent_at, answer) = next.map_err(|status| self.call_failed(&status))?;
+            let (sent_at, response) = next.map_err(|status| self.call_failed(&status))?;
             let is_own = is_sent && self.stream()?.oldest_in_flight().is_none();
-            let extension_ms = answer.lease_extension_ms;
-            match self.decode_response(answer)? {
+            let extension_ms = response.lease_extension_ms;
+            match self.decode_response(response)? {
                 AppendEntriesResponse::Success => self.lease.record(sent_at, extension_ms),
                 // A late conflict refers to another log position than this heartbeat's.
                 AppendEntriesResponse::Conflict if !is_own => {}

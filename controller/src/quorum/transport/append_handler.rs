@@ -23,11 +23,11 @@ type AppendResult = Result<AppendEntriesResponse<TypeConfig>, RaftError<TypeConf
 impl RaftNode {
     /// Returns the lease extension that this member promises to the sender. A deposed leader gets none.
     pub(super) fn extend_lease(&self, envelope: &v1::Addressed, request: &AppendRequest) -> Duration {
-        match self.store.vote() <= Some(request.vote) {
-            true => self
-                .backoff
-                .on_leader_message(Duration::from_millis(envelope.lease_extension_ms.into())),
-            false => Duration::ZERO,
+        if self.store.vote() <= Some(request.vote) {
+            self.backoff
+                .on_leader_message(Duration::from_millis(envelope.lease_extension_ms.into()))
+        } else {
+            Duration::ZERO
         }
     }
 
@@ -36,9 +36,10 @@ impl RaftNode {
         let committed_end = position(request.leader_commit);
         let last_sent = request.entries.last().map(|entry| entry.log_id);
         let sent_end = position(last_sent.or(request.prev_log_id));
-        let response = match envelope.is_heartbeat && request.entries.is_empty() {
-            true => self.heartbeat(request).await?,
-            false => self.raft.append_entries(request).await?,
+        let response = if envelope.is_heartbeat && request.entries.is_empty() {
+            self.heartbeat(request).await?
+        } else {
+            self.raft.append_entries(request).await?
         };
         if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
             self.record_leader_contact();
@@ -58,8 +59,9 @@ impl RaftNode {
 
     /// A heartbeat refers only to an entry that this member has already acknowledged, so its response needs no sync.
     async fn heartbeat(&self, request: AppendRequest) -> AppendResult {
-        let (vote, acknowledged_end, arrived) =
-            (request.vote, position(request.prev_log_id), TypeConfig::now());
+        let vote = request.vote;
+        let acknowledged_end = position(request.prev_log_id);
+        let arrived = TypeConfig::now();
         let mut response = std::pin::pin!(self.raft.append_entries(request));
         if let Ok(response) = tokio::time::timeout(HEARTBEAT_SYNC_WAIT, &mut response).await {
             return response;
@@ -72,9 +74,10 @@ impl RaftNode {
         // A member whose disk hangs must not count toward the leader's majority.
         let is_writing = self.store.write_times().oldest_pending() < SYNCED_RESPONSE_TIMEOUT;
         let has_state = self.store.vote() == Some(vote) && acknowledged_end <= self.store.next_index();
-        match is_renewed && is_writing && has_state {
-            true => Ok(AppendEntriesResponse::Success),
-            false => Ok(response.await?),
+        if is_renewed && is_writing && has_state {
+            Ok(AppendEntriesResponse::Success)
+        } else {
+            Ok(response.await?)
         }
     }
 }

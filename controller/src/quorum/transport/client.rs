@@ -140,9 +140,10 @@ impl RaftNetwork {
     /// Returns a channel that connects lazily and after every disconnect, resolving the name each time.
     fn channel(&self, channel_kind: ChannelKind, address: &str) -> Channel {
         let mut channels = self.channels.lock();
-        let timeouts = match self.peers.pauses().allowance().is_zero() {
-            true => CHANNEL_TIMEOUTS,
-            false => STARVED_CHANNEL_TIMEOUTS,
+        let timeouts = if self.peers.pauses().allowance().is_zero() {
+            CHANNEL_TIMEOUTS
+        } else {
+            STARVED_CHANNEL_TIMEOUTS
         };
         let dialled = || self.peers.dialer()(address, timeouts);
         channels

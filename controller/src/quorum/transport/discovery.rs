@@ -1,4 +1,4 @@
-//! Peer discovery. A controller without a leader probes all peers, which also tells them its address. A stable quorum
+//! Peer discovery. A controller without a leader probes all peers, which also sends them its address. A stable quorum
 //! sends no probes.
 //!
 //! This module must not change the membership.
@@ -77,7 +77,8 @@ impl RaftNode {
 
     /// Learns the address of a controller that probes this one, and checks whether it duplicates a member's ID.
     pub(crate) fn record_prober(&self, request: &v1::ProbeRequest) {
-        let (id, mut address_book) = (ControllerId(request.sender), self.peers.address_book());
+        let id = ControllerId(request.sender);
+        let mut address_book = self.peers.address_book();
         address_book.learn(id, &request.address);
         let member = address_book.member(id).map(|member| member.directory.clone());
         let Some(directory) = member.filter(|own| !request.directory.is_empty() && *own != request.directory)
@@ -112,8 +113,10 @@ impl RaftNode {
                 .address_book()
                 .set_supported_features(ControllerId(request.sender), levels);
         }
-        let (uninitialized, votes) = (self.store.is_uninitialized(), self.is_voter());
-        let (me, quorum_config) = (self.peers.controller_id(), self.peers.quorum_config());
+        let uninitialized = self.store.is_uninitialized();
+        let votes = self.is_voter();
+        let me = self.peers.controller_id();
+        let quorum_config = self.peers.quorum_config();
         v1::ProbeReply {
             cluster_id: current,
             id: me.0,
@@ -121,7 +124,10 @@ impl RaftNode {
             pristine: uninitialized,
             leads_live_quorum: same_cluster && self.leads_live_quorum(Some(sender)),
             acknowledged: self.peers.acknowledged_by(sender, &request.directory),
-            last: self.log_position().await.filter(|_| votes),
+            last: match self.log_position().await {
+                Some(position) if votes => Some(position),
+                _ => None,
+            },
             is_learning: !uninitialized && !votes,
             founding: Some(self.peers.founding_id().unwrap_or_default()),
             address: quorum_config.advertised_address.clone(),

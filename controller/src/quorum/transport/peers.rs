@@ -279,7 +279,8 @@ impl PeerRegistry {
         let mut known = self.acknowledged.lock();
         let current = known.entry((target, directory.to_owned())).or_default();
         if current.term < given.term {
-            (current.term, current.log_end) = (given.term, 0);
+            current.term = given.term;
+            current.log_end = 0;
         }
         if current.term == given.term {
             current.log_end = current.log_end.max(given.log_end);
@@ -300,12 +301,13 @@ impl PeerRegistry {
     /// The reason for the rejection. It is logged here once, because the sender may be unable to log it.
     pub fn verify_sender(&self, caller: &CallerIdentity, sender: i32) -> Result<(), String> {
         let is_unknown = || self.address_book().address(ControllerId(sender)).is_none();
-        let expected = match caller.is_authenticated() && is_unknown() {
-            true => Err(format!(
+        let expected = if caller.is_authenticated() && is_unknown() {
+            Err(format!(
                 "the caller claims to be controller {sender}, but that ID is in neither \
                  controller.quorum.voters nor the metadata log"
-            )),
-            false => caller.verify_controller(sender),
+            ))
+        } else {
+            caller.verify_controller(sender)
         };
         if let Err(reason) = &expected
             && self.rejected_senders.lock().insert(sender)

@@ -154,10 +154,8 @@ async fn locate(peers: &PeerRegistry, id: ControllerId) -> Option<ProbeResult> {
             address_book.forget_address(id, address);
         }
     }
-    let (member, listed) = (
-        address_book.member(id).cloned(),
-        peers.quorum_config().static_voters.get(&id),
-    );
+    let member = address_book.member(id).cloned();
+    let listed = peers.quorum_config().static_voters.get(&id);
     let known = [listed, member.as_ref().map(|member| &member.address)];
     let at_known = responses
         .iter()
@@ -195,16 +193,21 @@ fn record_rivals(
     best: &ProbeResult,
     others: &[ProbeResult],
 ) {
-    let Some(member) = member.filter(|_| best.foreign_reason.is_none()) else {
+    let Some(member) = member else {
         return;
     };
-    let (id, mut conflicts) = (ControllerId(best.reply.id), peers.conflicts());
+    if best.foreign_reason.is_some() {
+        return;
+    }
+    let id = ControllerId(best.reply.id);
+    let mut conflicts = peers.conflicts();
     if best.reply.directory == member.directory || best.is_at_known_address {
         let is_rival = |other: &&ProbeResult| {
             other.foreign_reason.is_none() && other.reply.directory != best.reply.directory
         };
         for other in others.iter().filter(is_rival) {
-            let (member, other) = (best.claimant(), other.claimant());
+            let member = best.claimant();
+            let other = other.claimant();
             conflicts.record(Conflict::Duplicate { id, member, other });
         }
     } else if member.is_or_will_be_voter() && best.reply.pristine {

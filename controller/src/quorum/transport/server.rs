@@ -115,7 +115,7 @@ async fn handle_append(
 ) -> Result<v1::Answer, Status> {
     let request = match decode_request::<AppendEntriesRequest<TypeConfig>>(quorum, caller, message, 0) {
         Ok(request) => request,
-        Err(refused) => return Ok(refused),
+        Err(rejection) => return Ok(rejection),
     };
     let extension = quorum.extend_lease(message, &request);
     Ok(v1::Answer {
@@ -131,7 +131,7 @@ fn vote_withheld(
     kind: Option<&u8>,
 ) -> Option<&'static str> {
     if rpc.leadership_transfer {
-        // The target of a transfer has everything that the old leader had, and that leader gave up its lease.
+        // The target of a transfer has everything that the old leader had, and that leader released its lease.
         None
     } else if !quorum.may_vote_for(rpc.last_log_id) {
         Some(
@@ -156,21 +156,25 @@ impl QuorumRpc for QuorumService {
         &self,
         request: Request<Streaming<v1::Addressed>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
-        let (quorum, caller) = (self.quorum.clone(), CallerIdentity::from_request(&request));
+        let quorum = self.quorum.clone();
+        let caller = CallerIdentity::from_request(&request);
         let responses = request.into_inner().map(move |message| {
-            let (quorum, caller) = (quorum.clone(), caller.clone());
+            let quorum = quorum.clone();
+            let caller = caller.clone();
             async move { handle_append(&quorum, &caller, &message?).await }
         });
         Ok(Response::new(responses.buffered(IN_FLIGHT_MAX).boxed()))
     }
 
     async fn vote(&self, request: Request<v1::Addressed>) -> Result<Response<v1::Answer>, Status> {
-        let (caller, message) = (CallerIdentity::from_request(&request), request.into_inner());
+        let caller = CallerIdentity::from_request(&request);
+        let message = request.into_inner();
         let rpc = match decode_request::<VoteRequest<TypeConfig>>(&self.quorum, &caller, &message, 1) {
             Ok(rpc) => rpc,
-            Err(refused) => return Ok(Response::new(refused)),
+            Err(rejection) => return Ok(Response::new(rejection)),
         };
-        let (quorum, raft) = (&self.quorum, &self.quorum.raft);
+        let quorum = &self.quorum;
+        let raft = &self.quorum.raft;
         if let Some(reason) = vote_withheld(quorum, &rpc, message.payload.first()) {
             return Err(Status::unavailable(reason));
         }
@@ -183,12 +187,13 @@ impl QuorumRpc for QuorumService {
     }
 
     async fn transfer(&self, request: Request<v1::Addressed>) -> Result<Response<v1::Answer>, Status> {
-        let (caller, message) = (CallerIdentity::from_request(&request), request.into_inner());
+        let caller = CallerIdentity::from_request(&request);
+        let message = request.into_inner();
         let accepted =
             decode_request::<TransferLeaderRequest<TypeConfig>>(&self.quorum, &caller, &message, 0);
         let response = match accepted {
             Ok(rpc) => respond(&self.quorum, self.quorum.raft.handle_transfer_leader(rpc)).await?,
-            Err(refused) => refused,
+            Err(rejection) => rejection,
         };
         Ok(Response::new(response))
     }
@@ -197,13 +202,14 @@ impl QuorumRpc for QuorumService {
         &self,
         request: Request<Streaming<v1::SnapshotChunk>>,
     ) -> Result<Response<v1::Answer>, Status> {
-        let (caller, mut chunks) = (CallerIdentity::from_request(&request), request.into_inner());
+        let caller = CallerIdentity::from_request(&request);
+        let mut chunks = request.into_inner();
         let first = chunks.message().await?;
         let Some(description) = first.and_then(|chunk| chunk.description) else {
             return Err(Status::invalid_argument("the snapshot stream has no header"));
         };
-        if let Err(refused) = verify_envelope(&self.quorum, &caller, &description) {
-            return Ok(Response::new(refused));
+        if let Err(rejection) = verify_envelope(&self.quorum, &caller, &description) {
+            return Ok(Response::new(rejection));
         }
         let undecodable = |error: io::Error| Status::invalid_argument(error.to_string());
         if description.payload.len() < VOTE_BYTES {
@@ -231,7 +237,8 @@ impl QuorumRpc for QuorumService {
     }
 
     async fn probe(&self, request: Request<v1::ProbeRequest>) -> Result<Response<v1::ProbeReply>, Status> {
-        let (caller, requested) = (CallerIdentity::from_request(&request), request.into_inner());
+        let caller = CallerIdentity::from_request(&request);
+        let requested = request.into_inner();
         let peers = &self.quorum.peers;
         if caller.verify_controller(requested.sender).is_ok()
             && peers
@@ -240,8 +247,8 @@ impl QuorumRpc for QuorumService {
         {
             self.quorum.record_prober(&requested);
         }
-        let refused = peers.verify_sender(&caller, requested.sender);
-        refused.map_err(Status::permission_denied)?;
+        let rejection = peers.verify_sender(&caller, requested.sender);
+        rejection.map_err(Status::permission_denied)?;
         Ok(Response::new(self.quorum.handle_probe(&requested).await))
     }
 
@@ -282,7 +289,8 @@ impl QuorumService {
     ) -> Result<SnapshotFile, Status> {
         let failed = |error: io::Error| Status::unavailable(error.to_string());
         let snapshots = &self.quorum.snapshots;
-        let (disk, file_path) = (snapshots.disk().clone(), path.clone());
+        let disk = snapshots.disk().clone();
+        let file_path = path.clone();
         let opening = move || {
             let file = disk.open(&file_path, OpenMode::CreateOrWrite)?;
             file.set_len(0)?;
@@ -291,12 +299,16 @@ impl QuorumService {
         let file = snapshots.blocking(opening).await.map_err(failed)?;
         let mut at = 0;
         while let Some(chunk) = chunks.message().await? {
-            let (file, bytes, begin) = (file.clone(), chunk.bytes, at);
+            let file = file.clone();
+            let bytes = chunk.bytes;
+            let begin = at;
             at += bytes.len() as u64;
             let writing = move || file.write_at(&bytes, begin);
             snapshots.blocking(writing).await.map_err(failed)?;
         }
-        let (reader, received, announced) = (snapshots.clone(), path.clone(), meta.last_log_id);
+        let reader = snapshots.clone();
+        let received = path.clone();
+        let announced = meta.last_log_id;
         let checking = move || {
             file.sync_data()?;
             let (actual, _) = reader.read(&received)?;

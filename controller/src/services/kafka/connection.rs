@@ -98,7 +98,8 @@ impl Connection<'_> {
             let mut body = Reader::new(frame.map_err(|error| rejected("request", error.to_string()))?);
             let header = RequestHeader::decode(&mut body)
                 .map_err(|error| rejected("request", format!("invalid request header: {error}")))?;
-            let (is_handshake, now) = (header.api_key == ApiKey::SaslHandshake, self.services.clock.now());
+            let is_handshake = header.api_key == ApiKey::SaslHandshake;
+            let now = self.services.clock.now();
             match self
                 .session
                 .map(|session| session.check_request(is_handshake, now))
@@ -118,7 +119,8 @@ impl Connection<'_> {
             ));
         }
         let Some(response) = dispatch::start(self.context(header), body) else {
-            let (api, version) = (header.api_key, header.api_version);
+            let api = header.api_key;
+            let version = header.api_version;
             let detail = format!(
                 "controllers do not serve {api} version {version}; connect to a broker, or use --bootstrap-controller"
             );
@@ -146,7 +148,8 @@ impl Connection<'_> {
         let handshakes = self.authenticator.pending_handshakes();
         match handshakes.run(exchange.run(self, first)).await?? {
             Ok(Authenticated { principal, session }) => {
-                (self.principal, self.session) = (principal, Some(session));
+                self.principal = principal;
+                self.session = Some(session);
                 Ok(())
             }
             Err(AuthFailure {
@@ -177,9 +180,10 @@ impl Connection<'_> {
                 .take(length as u64)
                 .read_to_end(&mut frame)
                 .await?;
-            match frame.len() == length {
-                true => Ok(Ok(frame.into())),
-                false => Err(io::ErrorKind::UnexpectedEof.into()),
+            if frame.len() == length {
+                Ok(Ok(frame.into()))
+            } else {
+                Err(io::ErrorKind::UnexpectedEof.into())
             }
         };
         timeout(self.settings.idle_timeout, read).await?
@@ -227,11 +231,12 @@ impl SaslTransport for Connection<'_> {
     }
 
     fn admit(&self, principal: &Principal) -> Result<(), String> {
-        match self.authenticator.admits_kafka_client(principal) {
-            true => Ok(()),
-            false => Err(format!(
+        if self.authenticator.admits_kafka_client(principal) {
+            Ok(())
+        } else {
+            Err(format!(
                 "{principal} is not in super.users, and this controller has no authorizer.class.name to apply ACLs"
-            )),
+            ))
         }
     }
 }

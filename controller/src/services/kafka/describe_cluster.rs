@@ -37,9 +37,10 @@ pub fn handle(ctx: &RequestContext, request: &DescribeClusterRequest) -> Describ
         cluster_id: ctx.cluster_id.clone(),
         controller_id: ctx.services.active_address().map_or(-1, |active| active.id),
         brokers: controllers.collect(),
-        cluster_authorized_operations: match request.include_cluster_authorized_operations {
-            true => authorized_operations::for_cluster(ctx),
-            false => authorized_operations::OMITTED,
+        cluster_authorized_operations: if request.include_cluster_authorized_operations {
+            authorized_operations::for_cluster(ctx)
+        } else {
+            authorized_operations::OMITTED
         },
         ..Default::default()
     }

@@ -151,9 +151,10 @@ impl FileContents {
 
     /// Returns the error count that a newly opened handle treats as already seen.
     pub fn seen_errors(&self) -> u64 {
-        match self.errors.is_reported {
-            true => self.errors.count,
-            false => 0,
+        if self.errors.is_reported {
+            self.errors.count
+        } else {
+            0
         }
     }
 
@@ -186,7 +187,8 @@ impl FileContents {
             && random_below(2) == 0
         {
             let torn = random_below(bytes.len() as u64 + 1) as usize;
-            let (at, bytes) = (*at, bytes[..torn].to_vec());
+            let at = *at;
+            let bytes = bytes[..torn].to_vec();
             PendingWrite::Bytes { at, bytes }.apply(&mut self.durable);
         }
         self.live.clone_from(&self.durable);

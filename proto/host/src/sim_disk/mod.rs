@@ -183,9 +183,10 @@ impl SimDisk {
         let mut state = self.state();
         let contents = state.contents_of(path)?;
         let at = usize::try_from(at).map_err(io::Error::other)?;
-        match contents.flip_bit(at, bit) {
-            true => Ok(()),
-            false => Err(io::ErrorKind::UnexpectedEof.into()),
+        if contents.flip_bit(at, bit) {
+            Ok(())
+        } else {
+            Err(io::ErrorKind::UnexpectedEof.into())
         }
     }
 
@@ -214,10 +215,7 @@ impl SimDisk {
     /// Locks the state, or fails if the disk is broken.
     fn usable_state(&self) -> io::Result<MutexGuard<'_, State>> {
         let state = self.state();
-        match state.broken {
-            true => Err(io_error()),
-            false => Ok(state),
-        }
+        if state.broken { Err(io_error()) } else { Ok(state) }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -230,7 +228,8 @@ impl SimDisk {
 impl State {
     fn count_op(&mut self, change: DiskOp) -> io::Result<()> {
         if self.ops_left == Some(0) {
-            (self.broken, self.stopped_at) = (true, Some(change));
+            self.broken = true;
+            self.stopped_at = Some(change);
             return Err(io_error());
         }
         self.ops_left = self.ops_left.map(|left| left - 1);
@@ -265,9 +264,10 @@ impl State {
 
     /// Fails if no new directory entry can be created.
     fn check_free_inode(&self) -> io::Result<()> {
-        match self.inodes_exhausted {
-            true => Err(io::ErrorKind::StorageFull.into()),
-            false => Ok(()),
+        if self.inodes_exhausted {
+            Err(io::ErrorKind::StorageFull.into())
+        } else {
+            Ok(())
         }
     }
 

@@ -267,8 +267,9 @@ impl FieldReader {
     }
 
     fn partition_changed(self, it: messages::PartitionChanged) -> Result<PartitionChanged, DecodeError> {
-        let optional_broker = |field, it: Option<messages::OptionalBroker>| {
-            it.map(|it| it.id.map(|id| self.broker(field, id)).transpose())
+        let optional_broker = |field, optional: Option<messages::OptionalBroker>| {
+            optional
+                .map(|broker| broker.id.map(|id| self.broker(field, id)).transpose())
                 .transpose()
         };
         let leader = optional_broker("leader", it.leader)?;

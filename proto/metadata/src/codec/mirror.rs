@@ -318,7 +318,7 @@ pub(super) fn decode_settings(settings: Settings) -> MirrorSettings {
 }
 
 pub(super) fn encode_state(state: MirrorState) -> u32 {
-    let numbered = (0..).zip(STATES).find(|(_, it)| *it == state);
+    let numbered = (0..).zip(STATES).find(|(_, candidate)| *candidate == state);
     numbered.expect("every state must have a number").0
 }
 

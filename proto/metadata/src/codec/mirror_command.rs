@@ -216,8 +216,8 @@ impl MirrorCommand {
             Action::Delete(deletes_topics) => MirrorAction::Delete { deletes_topics },
             Action::Follow(changes) => MirrorAction::Follow(decode_changes(changes)?),
             Action::Stop(stops) => {
-                let decode = |it: &LeaderStop| {
-                    decode_stop(&it.stop).map(|(id, cause)| (id, LeaderEpoch(it.leader_epoch), cause))
+                let decode = |stop: &LeaderStop| {
+                    decode_stop(&stop.stop).map(|(id, cause)| (id, LeaderEpoch(stop.leader_epoch), cause))
                 };
                 MirrorAction::Stop(stops.partitions.iter().map(decode).collect::<Result<_, _>>()?)
             }
@@ -252,12 +252,12 @@ fn decode_promotion(details: PromotionDetails) -> Promotion {
 }
 
 fn encode_changes(changes: &SourceChanges) -> Changes {
-    let topic = |it: &SourceTopic| Topic {
-        name: it.name.clone(),
-        id: it.id.map(encode_topic_id),
-        partitions: it.partitions,
-        replication_factor: it.replication_factor,
-        configs: it
+    let topic = |topic: &SourceTopic| Topic {
+        name: topic.name.clone(),
+        id: topic.id.map(encode_topic_id),
+        partitions: topic.partitions,
+        replication_factor: topic.replication_factor,
+        configs: topic
             .configs
             .iter()
             .cloned()
@@ -272,13 +272,17 @@ fn encode_changes(changes: &SourceChanges) -> Changes {
 }
 
 fn decode_changes(changes: Changes) -> Result<SourceChanges, DecodeError> {
-    let topic = |it: Topic| {
+    let topic = |topic: Topic| {
         Ok(SourceTopic {
-            name: it.name,
-            id: it.id.map(|id| FIELDS.topic(&id)).transpose()?,
-            partitions: it.partitions,
-            replication_factor: it.replication_factor,
-            configs: it.configs.into_iter().map(|it| (it.key, it.value)).collect(),
+            name: topic.name,
+            id: topic.id.map(|id| FIELDS.topic(&id)).transpose()?,
+            partitions: topic.partitions,
+            replication_factor: topic.replication_factor,
+            configs: topic
+                .configs
+                .into_iter()
+                .map(|config| (config.key, config.value))
+                .collect(),
         })
     };
     let acls = |acls: Vec<messages::Acl>| {

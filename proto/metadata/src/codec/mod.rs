@@ -59,7 +59,8 @@ impl Record {
     /// # Errors
     /// The type or version is unknown, or a field is invalid.
     pub fn from_encoded(encoded: &EncodedRecord) -> Result<Self, DecodeError> {
-        let (record_type, version) = (encoded.record_type, encoded.version);
+        let record_type = encoded.record_type;
+        let version = encoded.version;
         let kind =
             RecordType::from_number(record_type).ok_or(DecodeError::UnknownType { record_type, version })?;
         if version != VERSION {

@@ -176,16 +176,16 @@ fn encode_log(partition: PartitionId, log: Option<RemoteLog>) -> PartitionPointe
             size_bytes: log.size_bytes,
             segments: log.segments,
             largest_timestamp: log.largest_timestamp,
-            manifest: log.manifest.map(|it| Object {
-                written_at: it.id.written_at.0,
-                random: it.id.random,
-                size_bytes: it.size_bytes,
+            manifest: log.manifest.map(|manifest| Object {
+                written_at: manifest.id.written_at.0,
+                random: manifest.id.random,
+                size_bytes: manifest.size_bytes,
             }),
-            packs: log.packs.map(|it| Packs {
-                written_at: it.manifest.pack.written_at.0,
-                random: it.manifest.pack.random,
-                position: it.manifest.position,
-                oldest: it.oldest.0,
+            packs: log.packs.map(|packs| Packs {
+                written_at: packs.manifest.pack.written_at.0,
+                random: packs.manifest.pack.random,
+                position: packs.manifest.position,
+                oldest: packs.oldest.0,
             }),
         }),
     }
@@ -205,22 +205,22 @@ fn decode_pointer(stored: Pointer) -> Result<RemoteLog, DecodeError> {
         size_bytes: stored.size_bytes,
         segments: stored.segments,
         largest_timestamp: stored.largest_timestamp,
-        manifest: stored.manifest.map(|it| ObjectRef {
+        manifest: stored.manifest.map(|manifest| ObjectRef {
             id: ObjectId {
-                written_at: MetadataOffset(it.written_at),
-                random: it.random,
+                written_at: MetadataOffset(manifest.written_at),
+                random: manifest.random,
             },
-            size_bytes: it.size_bytes,
+            size_bytes: manifest.size_bytes,
         }),
-        packs: stored.packs.map(|it| PackUsage {
+        packs: stored.packs.map(|packs| PackUsage {
             manifest: PackPosition {
                 pack: ObjectId {
-                    written_at: MetadataOffset(it.written_at),
-                    random: it.random,
+                    written_at: MetadataOffset(packs.written_at),
+                    random: packs.random,
                 },
-                position: it.position,
+                position: packs.position,
             },
-            oldest: MetadataOffset(it.oldest),
+            oldest: MetadataOffset(packs.oldest),
         }),
     })
 }

@@ -43,9 +43,10 @@ pub(super) fn encode_lease(node: ClusterNode, lease: Option<&RestartLease>) -> (
 
 pub(super) fn decode_lease(stored: RestartLeaseSet) -> Record {
     Record::RestartLeaseSet {
-        node: match stored.is_controller {
-            true => ClusterNode::Controller(ControllerId(stored.node)),
-            false => ClusterNode::Broker(BrokerId(stored.node)),
+        node: if stored.is_controller {
+            ClusterNode::Controller(ControllerId(stored.node))
+        } else {
+            ClusterNode::Broker(BrokerId(stored.node))
         },
         lease: stored.is_held.then_some(RestartLease {
             tool: stored.tool,

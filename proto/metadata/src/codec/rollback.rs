@@ -157,9 +157,10 @@ fn decode_counters(fields: FieldReader, it: &StoredCounters) -> Result<Counters,
         partition_epoch: PartitionEpoch(fields.non_negative_i32("partition_epoch", it.partition_epoch)?),
     };
     // Replay adds the remaining records of the batch to the offset.
-    match it.next_offset < i64::MAX / 4 * 3 {
-        true => Ok(counters),
-        false => Err(fields.invalid("next_offset")),
+    if it.next_offset < i64::MAX / 4 * 3 {
+        Ok(counters)
+    } else {
+        Err(fields.invalid("next_offset"))
     }
 }
 
@@ -178,13 +179,13 @@ pub(super) fn decode_epochs_raised(fields: FieldReader, it: EpochsRaised) -> Res
 }
 
 pub(super) fn encode_rollback(rollback: Option<&Rollback>) -> RollbackSet {
-    rollback.map_or_else(RollbackSet::default, |it| RollbackSet {
-        floor: Some(encode_counters(&it.floor)),
-        offset: it.offset.0,
-        is_accepted: it.is_accepted,
-        may_share_epochs: it.may_share_epochs,
-        min_isr_changed: it.min_isr_changed,
-        is_retention_paused: it.is_retention_paused,
+    rollback.map_or_else(RollbackSet::default, |rollback| RollbackSet {
+        floor: Some(encode_counters(&rollback.floor)),
+        offset: rollback.offset.0,
+        is_accepted: rollback.is_accepted,
+        may_share_epochs: rollback.may_share_epochs,
+        min_isr_changed: rollback.min_isr_changed,
+        is_retention_paused: rollback.is_retention_paused,
     })
 }
 

@@ -75,11 +75,11 @@ pub(super) fn encode_credential(
     messages::ScramCredentialSet {
         user: user.to_owned(),
         mechanism: encode_enum(mechanism.number()),
-        credential: credential.map(|it| messages::ScramCredential {
-            salt: it.salt.clone(),
-            stored_key: it.stored_key.clone(),
-            server_key: it.server_key.clone(),
-            iterations: it.iterations,
+        credential: credential.map(|credential| messages::ScramCredential {
+            salt: credential.salt.clone(),
+            stored_key: credential.stored_key.clone(),
+            server_key: credential.server_key.clone(),
+            iterations: credential.iterations,
         }),
     }
 }
@@ -94,11 +94,11 @@ pub(super) fn decode_credential(
     Ok(Record::ScramCredentialSet {
         user: it.user,
         mechanism: mechanism.ok_or(fields.invalid("mechanism"))?,
-        credential: it.credential.map(|it| ScramCredential {
-            salt: it.salt,
-            stored_key: it.stored_key,
-            server_key: it.server_key,
-            iterations: it.iterations,
+        credential: it.credential.map(|credential| ScramCredential {
+            salt: credential.salt,
+            stored_key: credential.stored_key,
+            server_key: credential.server_key,
+            iterations: credential.iterations,
         }),
     })
 }

@@ -93,10 +93,12 @@ pub(super) fn encode_change(change: &WalChange) -> WalChanged {
     let mut stored = WalChanged::default();
     match change {
         WalChange::Set(id, wal) => {
-            (stored.id, stored.state) = (Some(encode_id(*id)), wal.as_ref().map(encode_state))
+            stored.id = Some(encode_id(*id));
+            stored.state = wal.as_ref().map(encode_state);
         }
         WalChange::Reported(broker, report) => {
-            (stored.reporter, stored.report) = (Some(broker.0), report.map(encode_report))
+            stored.reporter = Some(broker.0);
+            stored.report = report.map(encode_report);
         }
         WalChange::PackFloor(floor) => stored.pack_floor = Some(floor.0),
         WalChange::Released(released) => {
@@ -110,9 +112,9 @@ pub(super) fn encode_change(change: &WalChange) -> WalChanged {
 }
 
 pub(super) fn decode_change(stored: &WalChanged) -> Result<WalChange, DecodeError> {
-    let released = |it: &Partition| {
-        let upto = it.released_below.ok_or(FIELDS.invalid("released_below"))?;
-        Ok((decode_partition(it)?, MetadataOffset(upto)))
+    let released = |partition: &Partition| {
+        let upto = partition.released_below.ok_or(FIELDS.invalid("released_below"))?;
+        Ok((decode_partition(partition)?, MetadataOffset(upto)))
     };
     Ok(match (stored.id, stored.reporter, stored.pack_floor) {
         (Some(id), ..) => WalChange::Set(
@@ -139,7 +141,8 @@ pub(super) fn encode_request(request: WalRequest) -> Request {
     match request {
         WalRequest::Open { writer } => stored.open = Some(writer),
         WalRequest::Trim { wal, first_live } => {
-            (stored.trim, stored.first_live) = (Some(encode_id(wal)), first_live)
+            stored.trim = Some(encode_id(wal));
+            stored.first_live = first_live;
         }
         WalRequest::Report(report) => stored.report = Some(encode_report(report)),
         WalRequest::RaisePackFloor(floor) => stored.pack_floor = Some(floor.0),
@@ -149,7 +152,8 @@ pub(super) fn encode_request(request: WalRequest) -> Request {
                 LeaderRequest::CheckEpoch | LeaderRequest::Resign => None,
             };
             stored.partition = Some(encode_partition(partition, upto));
-            (stored.leader_epoch, stored.resigns) = (epoch.0, request == LeaderRequest::Resign);
+            stored.leader_epoch = epoch.0;
+            stored.resigns = request == LeaderRequest::Resign;
         }
     }
     stored
@@ -237,7 +241,7 @@ fn encode_partition(id: PartitionId, released_below: Option<MetadataOffset>) -> 
     Partition {
         topic: Bytes::copy_from_slice(&id.topic.0.to_bytes()),
         index: id.index.0,
-        released_below: released_below.map(|it| it.0),
+        released_below: released_below.map(|offset| offset.0),
     }
 }
 

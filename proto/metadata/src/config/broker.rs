@@ -347,7 +347,8 @@ pub(super) fn check_less_than(
     max_key: &str,
     errors: &mut Vec<ConfigError>,
 ) {
-    let (small, large) = (config.integer(min_key), config.integer(max_key));
+    let small = config.integer(min_key);
+    let large = config.integer(max_key);
     if large <= small {
         let allowed = format!("must be less than {max_key}, which is {large}");
         errors.push(ConfigError::conflict(min_key, &small.to_string(), allowed));

@@ -126,12 +126,12 @@ impl Key {
             )
         };
         let Some(value) = self.value_type.parse(text) else {
-            return Err(
-                match self.value_type.bounds().filter(|_| typo_hints::is_integer(text)) {
-                    Some(bounds) => reject(ConfigErrorKind::OutOfRange, &self.validator.with_bounds(bounds)),
-                    None => reject(ConfigErrorKind::WrongType, &self.validator),
-                },
-            );
+            return Err(match self.value_type.bounds() {
+                Some(bounds) if typo_hints::is_integer(text) => {
+                    reject(ConfigErrorKind::OutOfRange, &self.validator.with_bounds(bounds))
+                }
+                _ => reject(ConfigErrorKind::WrongType, &self.validator),
+            });
         };
         // The default is always valid, even if the validator would reject it (`controller.quorum.voters`).
         if self.default.as_ref() == Some(&value) || self.validator.allows(&value) {

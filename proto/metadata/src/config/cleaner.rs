@@ -41,9 +41,10 @@ impl CleanerSettings {
                 .unwrap_or(0),
         };
         let integer_value = |name: &str| scaled(name, 0);
-        let threads = match node.boolean("log.cleaner.enable") {
-            true => integer_value("log.cleaner.threads").min(THREADS_MAX),
-            false => 0,
+        let threads = if node.boolean("log.cleaner.enable") {
+            integer_value("log.cleaner.threads").min(THREADS_MAX)
+        } else {
+            0
         };
         let buffer_bytes = integer_value("log.cleaner.io.buffer.size") / threads.max(1) / 2;
         let rate = integer_value("log.cleaner.io.max.bytes.per.second");

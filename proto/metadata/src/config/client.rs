@@ -90,9 +90,10 @@ impl ClientSettings {
             }
             SecurityProtocol::Plaintext | SecurityProtocol::Ssl => None,
         };
-        match errors.is_empty() {
-            true => Ok(ClientSettings { bootstrap, tls, sasl }),
-            false => Err(errors),
+        if errors.is_empty() {
+            Ok(ClientSettings { bootstrap, tls, sasl })
+        } else {
+            Err(errors)
         }
     }
 
@@ -102,10 +103,10 @@ impl ClientSettings {
             SaslCredentials::Token(endpoint) => Some(endpoint),
             SaslCredentials::Password { .. } => None,
         });
-        let all_tls = self.tls.iter().chain(token.and_then(|it| it.tls.as_ref()));
+        let all_tls = self.tls.iter().chain(token.and_then(|token| token.tls.as_ref()));
         let mut stores = all_tls.flat_map(|tls| tls.key_store.iter().chain(&tls.trust_store));
         stores.any(|store| matches!(store, Store::File { .. }))
-            || token.is_some_and(|it| !it.url.to_ascii_lowercase().starts_with("http"))
+            || token.is_some_and(|token| !token.url.to_ascii_lowercase().starts_with("http"))
     }
 }
 
@@ -135,9 +136,10 @@ fn check_unknown_security_key(key: &str) -> Option<ConfigError> {
     if !is_security_key || is_known {
         return None;
     }
-    let suggestion = match key.starts_with("security.") {
-        true => Some(PROTOCOL),
-        false => catalogue().nearest(Scope::Node, key),
+    let suggestion = if key.starts_with("security.") {
+        Some(PROTOCOL)
+    } else {
+        catalogue().nearest(Scope::Node, key)
     };
     let allowed = suggestion.map_or_else(
         || {

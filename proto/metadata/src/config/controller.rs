@@ -200,7 +200,8 @@ impl ElectionTimeout {
         // The leader sends 1.5 heartbeats per timeout. Below this limit, a busy machine would cause needless elections.
         const LOWER_LIMIT: Duration = Duration::from_millis(100);
         let provided = |key| config.raw_value(key).map(|_| config.millis(key));
-        let (default_min, default_max) = (config.millis(MIN_KEY), config.millis(MAX_KEY));
+        let default_min = config.millis(MIN_KEY);
+        let default_max = config.millis(MAX_KEY);
         let (shortest, longest) = match (provided(MIN_KEY), provided(MAX_KEY)) {
             (None, None) => (default_min, default_max),
             (Some(shortest), None) => (shortest, default_max.max(shortest * 2)),

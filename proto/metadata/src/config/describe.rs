@@ -357,10 +357,10 @@ pub(super) fn broker_synonyms(key: &Key, layers: &ConfigLayers<'_>) -> Vec<Synon
     synonyms.extend(chain.iter().filter_map(from_file));
     let by_default = |key: &&Key| {
         // A dynamic-only key cannot be in a file, so it has no static default.
-        let text = key
-            .default_value()
-            .text()
-            .filter(|_| key.update != UpdateMode::OnlyDynamic)?;
+        if key.update == UpdateMode::OnlyDynamic {
+            return None;
+        }
+        let text = key.default_value().text()?;
         Some(synonym(key, key.name, &text, ConfigSource::Default))
     };
     synonyms.extend(chain.iter().filter_map(by_default));
@@ -392,13 +392,11 @@ fn describe_key(
     raw_value: Option<&str>,
     synonyms: Vec<Synonym>,
 ) -> ConfigDescription {
-    let display_value = value.text().filter(|_| !key.sensitive);
+    let display_value = if key.sensitive { None } else { value.text() };
+    let raw_value = if key.sensitive { None } else { raw_value };
     ConfigDescription {
         name: key.name.to_owned(),
-        raw_value: raw_value
-            .filter(|_| !key.sensitive)
-            .map(str::to_owned)
-            .or_else(|| display_value.clone()),
+        raw_value: raw_value.map(str::to_owned).or_else(|| display_value.clone()),
         value: display_value,
         source: synonyms
             .first()

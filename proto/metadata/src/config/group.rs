@@ -53,10 +53,10 @@ pub fn validate_group(overrides: &dyn ConfigLayer, node: &NodeConfig) -> Result<
         };
         let too_low = bound("min")
             .filter(|(_, min)| number < *min)
-            .map(|it| ("least", it));
+            .map(|bound| ("least", bound));
         let too_high = bound("max")
             .filter(|(_, max)| *max < number)
-            .map(|it| ("most", it));
+            .map(|bound| ("most", bound));
         if let Some((side, (name, bound))) = too_low.or(too_high) {
             return Err(key.error(
                 text,

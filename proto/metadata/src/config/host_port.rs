@@ -3,9 +3,10 @@
 /// Formats an address. An IPv6 address gets brackets.
 #[must_use]
 pub fn format_host_port(host: &str, port: u16) -> String {
-    match host.contains(':') {
-        true => format!("[{host}]:{port}"),
-        false => format!("{host}:{port}"),
+    if host.contains(':') {
+        format!("[{host}]:{port}")
+    } else {
+        format!("{host}:{port}")
     }
 }
 

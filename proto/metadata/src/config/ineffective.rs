@@ -84,7 +84,7 @@ fn overridden_keys(node: &NodeConfig, image: &Image) -> BTreeSet<String> {
         let Some((winner, others)) = described.synonyms.split_first() else {
             continue;
         };
-        let in_file = others.iter().filter(|it| it.source == ConfigSource::Static);
+        let in_file = others.iter().filter(|other| other.source == ConfigSource::Static);
         warnings.extend(in_file.filter_map(|loser| override_warning(node, winner, loser)));
     }
     warnings
@@ -98,7 +98,8 @@ fn override_warning(node: &NodeConfig, winner: &Synonym, loser: &Synonym) -> Opt
     };
     let key = catalogue().find(Scope::Node, &loser.name)?;
     // A sensitive key has no value here, and is not reported.
-    let (dynamic, given) = (winner.value.as_deref()?, loser.value.as_deref()?);
+    let dynamic = winner.value.as_deref()?;
+    let given = loser.value.as_deref()?;
     let is_same = winner.name == loser.name && key.parse(dynamic).ok() == key.parse(given).ok();
     (is_used_by(key, node.role()) && !is_same).then(|| {
         format!(

@@ -22,10 +22,10 @@ fn sum_parts(text: &str, units: &[(char, u32)]) -> Option<Duration> {
     parts.try_fold(Duration::ZERO, |sum, part| {
         let (number, seconds) =
             units.find_map(|(unit, seconds)| Some((part.strip_suffix(*unit)?, *seconds)))?;
-        let (whole, fraction) = number
-            .split_once('.')
-            .filter(|_| seconds == 1)
-            .unwrap_or((number, ""));
+        let (whole, fraction) = match number.split_once('.') {
+            Some(parts) if seconds == 1 => parts,
+            _ => (number, ""),
+        };
         let digits = format!("{whole}{fraction}");
         if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
             return None;

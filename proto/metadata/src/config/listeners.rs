@@ -89,7 +89,7 @@ pub(super) fn broker_listeners(
         listener.tls = server_tls(config, name, &protocols, errors);
         listener.sasl = server_sasl(config, name, &protocols, errors);
         let uses_mutual_tls = *name == inter_broker && listener.sasl.is_none();
-        if let Some(tls) = listener.tls.as_mut().filter(|_| uses_mutual_tls) {
+        if uses_mutual_tls && let Some(tls) = &mut listener.tls {
             // Brokers authenticate with certificates, even if clients need not.
             tls.client_auth = tls.client_auth.max(ClientAuth::Requested);
         }
@@ -131,7 +131,9 @@ pub(super) fn controller_listeners(
     let listener = |bind: ListenerAddress| {
         let mut tls = server_tls(config, &bind.name, &protocols, errors);
         let sasl = server_sasl(config, &bind.name, &protocols, errors);
-        if let Some(tls) = tls.as_mut().filter(|_| sasl.is_none()) {
+        if sasl.is_none()
+            && let Some(tls) = &mut tls
+        {
             // Only nodes may connect, and every node has a certificate.
             tls.client_auth = ClientAuth::Required;
         }

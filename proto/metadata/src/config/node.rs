@@ -125,11 +125,13 @@ impl NodeConfig {
             KeyState::Supported if key.name == JAAS => self.warnings.push(ConfigWarning::ignored(name)),
             KeyState::Rejected | KeyState::Supported => {
                 // Only a warning: Java reads the value the same way, and a directory of that name may hold data.
-                let hint = typo_hints::quote_or_comment_hint(&text).filter(|_| !key.sensitive);
-                self.warnings.extend(hint.map(|_| ConfigWarning {
-                    key: name.to_owned(),
-                    hint,
-                }));
+                let hint = typo_hints::quote_or_comment_hint(&text);
+                if hint.is_some() && !key.sensitive {
+                    self.warnings.push(ConfigWarning {
+                        key: name.to_owned(),
+                        hint,
+                    });
+                }
             }
         }
         self.provided
@@ -347,13 +349,14 @@ impl NodeConfig {
     /// Returns the key prefix of a listener, or an empty string if the listener has no keys of its own.
     pub(super) fn listener_prefix(&self, listener: &str) -> String {
         let named = listener.to_ascii_lowercase();
-        match self
+        if self
             .listener_overrides
             .keys()
             .any(|(scoped, _, _)| *scoped == named)
         {
-            true => Self::scoped_prefix(listener, None),
-            false => String::new(),
+            Self::scoped_prefix(listener, None)
+        } else {
+            String::new()
         }
     }
 

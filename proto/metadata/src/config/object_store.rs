@@ -1,6 +1,6 @@
 //! The settings of a broker's object store.
 //!
-//! The source of credentials has no default, so a broker never contacts a cloud's metadata service unless it is told to.
+//! The source of credentials has no default, so a broker never contacts a cloud's metadata service unless configured to.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -91,7 +91,10 @@ impl ObjectStoreSettings {
     /// Every key that is missing, invalid or in conflict with another.
     pub fn from_config(config: &NodeConfig) -> Result<Self, Vec<ConfigError>> {
         let mut errors = Vec::new();
-        let location = location(config, &mut errors).filter(|_| errors.is_empty());
+        let location = location(config, &mut errors);
+        if !errors.is_empty() {
+            return Err(errors);
+        }
         Ok(Self {
             location: location.ok_or(errors)?,
             cache_bytes: config.integer("object.store.cache.bytes").unsigned_abs(),

@@ -53,8 +53,10 @@ impl Properties {
             errors.push(line_error(error.line, BAD_UNICODE_ESCAPE));
             Vec::new()
         });
-        let (mut properties, mut fragments) = (Self::default(), Vec::new());
-        let (mut may_follow_secret, mut follows_fragment) = (false, false);
+        let mut properties = Self::default();
+        let mut fragments = Vec::new();
+        let mut may_follow_secret = false;
+        let mut follows_fragment = false;
         for (line, key, value) in lines {
             // Text copied from web pages may be indented with non-breaking spaces.
             let key = key.trim();

@@ -122,7 +122,8 @@ impl<'a> Providers<'a> {
     /// Replaces the placeholders in the value of one key. The text that a provider returns is not searched again.
     pub fn substitute(&self, key: &str, text: &str) -> Result<String, ConfigError> {
         let is_secret = find_node_key(key).is_some_and(|key| key.sensitive);
-        let (mut result, mut rest) = (String::new(), text);
+        let mut result = String::new();
+        let mut rest = text;
         while let Some((before, inside, after)) = split_at_placeholder(rest) {
             let failed = |reason: String| ConfigError::new(key, None, ConfigErrorKind::Missing, reason);
             let declared = inside.split_once(':').filter(|(name, _)| self.is_declared(name));

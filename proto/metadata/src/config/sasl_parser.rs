@@ -122,10 +122,8 @@ fn max_receive_size(config: &NodeConfig, listener: &str, errors: &mut Vec<Config
 /// As in Kafka, the delay must be shorter than the idle timeout, so that the failure is sent before the connection
 /// closes.
 fn failure_delay(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Duration {
-    let (delay, idle) = (
-        config.integer(FAILURE_DELAY),
-        config.integer("connections.max.idle.ms"),
-    );
+    let delay = config.integer(FAILURE_DELAY);
+    let idle = config.integer("connections.max.idle.ms");
     if 0 <= idle && idle <= delay {
         let allowed = format!("must be less than connections.max.idle.ms, which is {idle}");
         push_once(
@@ -359,14 +357,15 @@ fn check_builtin_classes(scope: &SaslScope<'_>, errors: &mut Vec<ConfigError>) {
         if !is_custom_class(key, &class) {
             continue;
         }
-        let allowed = match class.contains("Unsecured") {
-            true => "unsigned tokens are not accepted, because anyone can forge them; remove the key, and \
+        let allowed = if class.contains("Unsecured") {
+            "unsigned tokens are not accepted, because anyone can forge them; remove the key, and \
                  set sasl.oauthbearer.jwks.endpoint.url to the issuer's JWKS"
-                .to_owned(),
-            false => format!(
+                .to_owned()
+        } else {
+            format!(
                 "custom Java classes are not supported; remove the key, or set it to {PACKAGE}{}",
                 names[0]
-            ),
+            )
         };
         push_once(errors, scope.error(key, ConfigErrorKind::Unsupported, allowed));
     }

@@ -1,4 +1,4 @@
-//! The parser for `coordinator.load.skip.offsets`, the damaged records that an operator has given up.
+//! The parser for `coordinator.load.skip.offsets`, the damaged records that an operator has discarded.
 
 use std::ops::RangeInclusive;
 

@@ -98,7 +98,8 @@ fn check_at_most(
             .integer()
             .expect("the key's value must be an integer")
     };
-    let (min_value, max_value) = (value(min_key), value(max_key));
+    let min_value = value(min_key);
+    let max_value = value(max_key);
     if min_value <= max_value {
         return Ok(());
     }

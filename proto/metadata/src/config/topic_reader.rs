@@ -35,7 +35,10 @@ impl TopicConfigReader<'_> {
     /// Reads a limit, where a negative value or `i64::MAX` means unlimited.
     pub(super) fn limit(&self, name: &str) -> Option<u64> {
         let number = self.integer(name);
-        u64::try_from(number).ok().filter(|_| number != i64::MAX)
+        if number == i64::MAX {
+            return None;
+        }
+        u64::try_from(number).ok()
     }
 
     pub(super) fn ppm(&self, name: &str) -> u32 {

@@ -13,14 +13,15 @@ const CLIENT_AUTH: &str = "ssl.client.auth";
 /// Reports each key that demands client certificates on a listener that does not exist. The listener that was meant
 /// would admit everyone.
 pub(super) fn check_client_auth_listeners(config: &NodeConfig, errors: &mut Vec<ConfigError>) {
-    let (used, declared) = (used_protocols(config), declared_protocols(config));
+    let used = used_protocols(config);
+    let declared = declared_protocols(config);
     for (listener, key, value) in config.listener_keys() {
         let name = listener.to_ascii_uppercase();
         let exists = used.contains_key(&name) || declared.contains_key(&name);
         let demanded = value
             .text()
             .filter(|text| key.ends_with(CLIENT_AUTH) && text != "none");
-        if let Some(text) = demanded.filter(|_| !exists) {
+        if !exists && let Some(text) = demanded {
             errors.push(ConfigError::conflict(
                 &key,
                 &text,
@@ -74,7 +75,7 @@ fn node_key_problem(config: &NodeConfig, key: &str) -> Option<String> {
         CLIENT_AUTH
             if is_broker
                 && config.text(key)? != "none"
-                && !any_listener(|it| it == SecurityProtocol::Ssl) =>
+                && !any_listener(|protocol| protocol == SecurityProtocol::Ssl) =>
         {
             "it applies only to SSL listeners; for a SASL_SSL listener, set listener.name.NAME.ssl.client.auth"
         }
@@ -95,7 +96,8 @@ fn scope_warning(config: &NodeConfig) -> Option<String> {
         let value = |key| config.scoped_value(&listener, Some(SaslMechanism::OauthBearer), key);
         let accepts_tokens = matches!(value(ENABLED_MECHANISMS), Some((_, Value::List(names)))
             if names.iter().any(|name| name == SaslMechanism::OauthBearer.name()));
-        value("sasl.oauthbearer.scope").filter(|_| accepts_tokens && value(REQUIRED_SCOPES).is_none())
+        let scope = value("sasl.oauthbearer.scope")?;
+        (accepts_tokens && value(REQUIRED_SCOPES).is_none()).then_some(scope)
     })?;
     Some(format!(
         "{key} applies only to the tokens that this node requests, and client tokens need no scope; set \

@@ -34,11 +34,9 @@ pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
             .assigned_to(id)
             .filter_map(|partition| image.partition(partition))
     };
-    let (count, isr_count, led) = (
-        replicas().count(),
-        lookup.with_isr_member(id).count(),
-        lookup.led_by(id).count(),
-    );
+    let count = replicas().count();
+    let isr_count = lookup.with_isr_member(id).count();
+    let led = lookup.led_by(id).count();
     let text = format!(
         "the broker hosts {}, is in the ISR of {isr_count} and leads {led}",
         pluralize(count, "replica")
@@ -59,13 +57,16 @@ pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
     };
     if let Some(origin) = events
         .last_origin(&Event::Registered(id))
-        .filter(|it| explanation.state.origin.as_ref() != Some(it))
+        .filter(|origin| explanation.state.origin.as_ref() != Some(origin))
     {
         explanation
             .causes
             .push(Finding::with_reason("the broker registered", Some(origin)));
     }
-    if let lost @ 1.. = replicas().filter(|it| !image.is_replica_online(it, id)).count() {
+    if let lost @ 1.. = replicas()
+        .filter(|partition| !image.is_replica_online(partition, id))
+        .count()
+    {
         let text = format!("a log directory with {} has failed", pluralize(lost, "replica"));
         let at_stake =
             replicas().filter(|state| !image.is_replica_online(state, id) && is_awaited(state, id));
@@ -98,7 +99,7 @@ fn failed_disk_hint(at_stake: usize) -> String {
 fn recovery_hint(image: &Image, events: &EventIndex, id: BrokerId) -> String {
     let has_just_registered = events
         .last_origin(&Event::Registered(id))
-        .is_some_and(|it| Some(it) == events.last_origin(&Event::BrokerState(id)));
+        .is_some_and(|origin| Some(origin) == events.last_origin(&Event::BrokerState(id)));
     match image.brokers.get(&id) {
         None => "start the broker; it registers automatically".to_owned(),
         Some(broker) if !broker.fenced => {
@@ -141,13 +142,15 @@ fn is_awaited(state: &Partition, id: BrokerId) -> bool {
 }
 
 fn cordon_finding(image: &Image, events: &EventIndex, id: BrokerId, broker: &Broker) -> Option<Finding> {
-    let text = match image.is_cordoned(id) {
-        true => format!("the broker is cordoned and gets no new replicas ({CORDONED_LOG_DIRS})"),
-        false if broker.cordoned.is_empty() => return None,
-        false => format!(
+    let text = if image.is_cordoned(id) {
+        format!("the broker is cordoned and gets no new replicas ({CORDONED_LOG_DIRS})")
+    } else if broker.cordoned.is_empty() {
+        return None;
+    } else {
+        format!(
             "log directories {} are cordoned and get no new replicas ({CORDONED_LOG_DIRS})",
             format_list(&broker.cordoned)
-        ),
+        )
     };
     let resource = ConfigResource::Broker(id);
     let event = match image.config(&resource, CORDONED_LOG_DIRS) {

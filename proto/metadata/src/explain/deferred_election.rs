@@ -20,7 +20,9 @@ pub(super) fn explain(image: &Image, name: &str, state: &Partition, reported: &R
     let silent: Vec<BrokerId> = (state.replicas.iter().copied())
         .filter(|id| !reported.contains_key(id))
         .collect();
-    let unreadable = reported.iter().find(|(_, it)| **it == LogReport::Unreadable);
+    let unreadable = reported
+        .iter()
+        .find(|(_, report)| **report == LogReport::Unreadable);
     let fallback =
         format!("`millrace partition recover {name} --preview` shows what an unclean election would lose");
     let start = match (silent.as_slice(), unreadable) {
@@ -31,9 +33,10 @@ pub(super) fn explain(image: &Image, name: &str, state: &Partition, reported: &R
         ([one], _) => format!("start broker {one} if it is down"),
         (several, _) => format!("start brokers {} if they are down", format_list(several)),
     };
-    let accept = match image.rollback.last.is_some_and(|last| last.is_accepted) {
-        true => "",
-        false => "; if the controllers reject a broker, run `millrace metadata restore`",
+    let accept = if image.rollback.last.is_some_and(|last| last.is_accepted) {
+        ""
+    } else {
+        "; if the controllers reject a broker, run `millrace metadata restore`"
     };
     explanation.next_step = Some(format!(
         "{start}{accept}; if the missing logs are permanently lost, {fallback}"

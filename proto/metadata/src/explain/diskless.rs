@@ -8,7 +8,7 @@ use crate::image::{Image, Partition};
 /// Returns true if the partition is diskless and its leader has reported a failing object store.
 pub(super) fn has_failing_store(image: &Image, topic: ids::TopicId, state: &Partition) -> bool {
     let report = state.leader.and_then(|leader| image.wal.reports.get(&leader));
-    report.is_some_and(|it| !it.is_working) && image.is_diskless(topic)
+    report.is_some_and(|report| !report.is_working) && image.is_diskless(topic)
 }
 
 /// Returns `None` unless the partition is diskless and has one of these problems.

@@ -91,7 +91,7 @@ impl EventIndex {
 
 fn broker_events(id: BrokerId, old: Option<&Broker>, new: Option<&Broker>, events: &mut Vec<Event>) {
     let differs = |part: fn(&Broker) -> (i64, bool, bool)| old.map(part) != new.map(part);
-    if differs(|it| (it.epoch.0, it.fenced, it.in_controlled_shutdown)) {
+    if differs(|broker| (broker.epoch.0, broker.fenced, broker.in_controlled_shutdown)) {
         events.push(Event::BrokerState(id));
     }
     let Some(new) = new else { return };
@@ -109,9 +109,10 @@ fn broker_events(id: BrokerId, old: Option<&Broker>, new: Option<&Broker>, event
 }
 
 fn partition_events(id: PartitionId, change: &PartitionDelta, events: &mut Vec<Event>) {
-    let (Some(old), new) = (&change.before, &change.after) else {
+    let Some(old) = &change.before else {
         return;
     };
+    let new = &change.after;
     let happened = [
         (old.leader != new.leader, Event::Leader(id)),
         (new.was_elected_uncleanly(old), Event::UncleanElection(id)),

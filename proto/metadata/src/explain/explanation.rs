@@ -37,7 +37,7 @@ impl Finding {
     /// Creates a finding, followed by the reason that the controller recorded with the change.
     pub(super) fn with_reason(text: impl Display, origin: Option<&Arc<Origin>>) -> Self {
         match origin
-            .map(|it| it.provenance.reason.as_str())
+            .map(|origin| origin.provenance.reason.as_str())
             .filter(|reason| !reason.is_empty())
         {
             Some(reason) => Self::new(format!("{text}: {reason}"), origin),
@@ -92,9 +92,10 @@ impl Display for Explanation {
 /// Formats a list as `1,2`, or `none` if it is empty.
 pub(super) fn format_list(items: &[impl Display]) -> String {
     let items: Vec<String> = items.iter().map(ToString::to_string).collect();
-    match items.is_empty() {
-        true => "none".to_owned(),
-        false => items.join(","),
+    if items.is_empty() {
+        "none".to_owned()
+    } else {
+        items.join(",")
     }
 }
 

@@ -14,14 +14,16 @@ pub fn feature(
     controllers: &ControllerFeatures,
     name: &str,
 ) -> Option<Explanation> {
-    let (levels, level) = (supported_range(name)?, image.feature_level(name));
-    let text = match level < levels.max {
-        true => format!(
+    let levels = supported_range(name)?;
+    let level = image.feature_level(name);
+    let text = if level < levels.max {
+        format!(
             "{name} is at {}, and this release supports up to {}",
             format_level(name, level),
             format_level(name, levels.max)
-        ),
-        false => format!("{name} is at {}, the newest level", format_level(name, level)),
+        )
+    } else {
+        format!("{name} is at {}, the newest level", format_level(name, level))
     };
     let state = Finding::new(text, events.last_origin(&Event::Feature(name.to_owned())));
     let mut explanation = Explanation::new(Health::Healthy, state);
@@ -34,9 +36,8 @@ pub fn feature(
             format_level(name, loss.requirement.level)
         ));
     }
-    if let Some(changed) = format_changes(levels.min, level)
-        .last()
-        .filter(|_| name == METADATA_VERSION)
+    if let Some(changed) = format_changes(levels.min, level).last()
+        && name == METADATA_VERSION
     {
         add_cause(format!(
             "a downgrade below {} is not possible, because the metadata format changed at that level",

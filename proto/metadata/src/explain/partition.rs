@@ -330,16 +330,18 @@ impl PartitionExplainer<'_> {
     }
 
     fn explain_out_of_isr(&self, id: BrokerId) -> Finding {
-        self.replica_unavailability(id)
-            .unwrap_or_else(|| match self.state.adding_replicas.contains(&id) {
-                true => Finding::new(
+        self.replica_unavailability(id).unwrap_or_else(|| {
+            if self.state.adding_replicas.contains(&id) {
+                Finding::new(
                     format!("broker {id} is a new replica and is still catching up"),
                     self.events.last_origin(&Event::Reassignment(self.id)),
-                ),
-                false => Finding::with_reason(
+                )
+            } else {
+                Finding::with_reason(
                     format!("broker {id} is up but has left the ISR"),
                     self.events.last_origin(&Event::LeftIsr(self.id, id)),
-                ),
-            })
+                )
+            }
+        })
     }
 }

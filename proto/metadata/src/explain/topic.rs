@@ -72,7 +72,8 @@ fn worst_partitions<'a>(
     events: &EventIndex,
     topics: impl Iterator<Item = &'a Topic>,
 ) -> (String, Vec<Explanation>) {
-    let (mut count, mut unhealthy) = (0, Vec::new());
+    let mut count = 0;
+    let mut unhealthy = Vec::new();
     for topic in topics {
         count += topic.partitions.len();
         let checked = topic
@@ -92,9 +93,10 @@ fn worst_partitions<'a>(
         let count = unhealthy.iter().filter(|one| label(one) == *what).count();
         (0 < count).then(|| format!("{count} {what}"))
     });
-    let how = match unhealthy.is_empty() {
-        true => "all in sync".to_owned(),
-        false => counts.collect::<Vec<_>>().join(", "),
+    let how = if unhealthy.is_empty() {
+        "all in sync".to_owned()
+    } else {
+        counts.collect::<Vec<_>>().join(", ")
     };
     let worst = unhealthy.iter().take(EXPLAINED_MAX);
     let worst = worst.filter_map(|(_, topic, index)| partition(image, events, topic, *index));

@@ -128,8 +128,10 @@ pub fn metadata_version_name(level: i16) -> Option<&'static str> {
 /// Formats a level as Kafka's tools do.
 #[must_use]
 pub fn format_level(name: &str, level: i16) -> String {
-    let release = metadata_version_name(level).filter(|_| name == METADATA_VERSION);
-    release.map_or_else(|| level.to_string(), str::to_owned)
+    match metadata_version_name(level) {
+        Some(release) if name == METADATA_VERSION => release.to_owned(),
+        _ => level.to_string(),
+    }
 }
 
 /// Parses a level of a supported feature. It is a number or, for `metadata.version`, a name such as `4.1-IV0`, or `4.1`

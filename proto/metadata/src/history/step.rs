@@ -34,7 +34,8 @@ impl Step {
     /// # Errors
     /// The batch contradicts the previous image.
     pub fn from_batch(before: &Image, batch: &MetadataBatch) -> Result<Self, ReplayError> {
-        let (mut after, mut touched) = (before.clone(), ChangedKeys::default());
+        let mut after = before.clone();
+        let mut touched = ChangedKeys::default();
         after.next_offset = batch.base_offset;
         after.apply_tracked(batch, batch.decided_in_term, &mut touched)?;
         let origin = Origin {

@@ -46,7 +46,8 @@ pub fn changes(before: &Image, after: &Image, delta: &Delta, prefix: &Path) -> V
     for (path, current) in new {
         let previous = old.remove(&path);
         if previous.as_ref() != Some(&current) {
-            let (before, after) = (previous.map(|previous| previous.display), Some(current.display));
+            let before = previous.map(|previous| previous.display);
+            let after = Some(current.display);
             changes.push(Change { path, before, after });
         }
     }
@@ -167,7 +168,8 @@ impl<'a> LeafCollector<'a> {
     }
 
     fn broker(&mut self, id: BrokerId) {
-        let (at, image) = (root_path("brokers").join(id), self.image);
+        let at = root_path("brokers").join(id);
+        let image = self.image;
         let Some(broker) = image.brokers.get(&id) else {
             return;
         };
@@ -181,7 +183,7 @@ impl<'a> LeafCollector<'a> {
         let endpoints = broker.endpoints.iter();
         self.put_list(
             at.join("endpoints"),
-            endpoints.map(|it| format!("{}://{}:{}", it.listener, it.host, it.port)),
+            endpoints.map(|endpoint| format!("{}://{}:{}", endpoint.listener, endpoint.host, endpoint.port)),
         );
         self.put_list(at.join("rack"), &broker.rack);
         self.put_list(at.join("object-store"), broker.has_object_store.then_some(true));
@@ -191,7 +193,7 @@ impl<'a> LeafCollector<'a> {
         let features = broker.features.iter();
         self.put_list(
             at.join("supports"),
-            features.map(|(name, it)| format!("{name}:{}-{}", it.min, it.max)),
+            features.map(|(name, range)| format!("{name}:{}-{}", range.min, range.max)),
         );
     }
 
@@ -249,19 +251,27 @@ impl<'a> LeafCollector<'a> {
             ConfigResource::ClientMetrics(name) => root_path("client-metrics").join(name),
         };
         let image = self.image;
-        for (key, value) in image.configs.get(resource).into_iter().flat_map(|it| it.iter()) {
+        for (key, value) in image
+            .configs
+            .get(resource)
+            .into_iter()
+            .flat_map(|values| values.iter())
+        {
             let path = at.join("config").join(key);
-            match is_secret(resource, key) {
-                true => self.put_secret(path, "(secret)", value.clone().into()),
-                false => self.put(path, value),
+            if is_secret(resource, key) {
+                self.put_secret(path, "(secret)", value.clone().into())
+            } else {
+                self.put(path, value)
             }
         }
     }
 
     fn mirrors(&mut self) {
-        let (image, root) = (self.image, root_path("mirrors"));
+        let image = self.image;
+        let root = root_path("mirrors");
         for (name, mirror) in &image.mirrors.by_name {
-            let (at, settings) = (root.join(name), &mirror.settings);
+            let at = root.join(name);
+            let settings = &mirror.settings;
             self.put(at.join("state"), mirror.state.name());
             self.put(at.join("source-cluster-id"), &mirror.source_cluster_id);
             self.put_list(at.join("topic-names"), &settings.topics);
@@ -275,10 +285,12 @@ impl<'a> LeafCollector<'a> {
                 self.put(at.join("topic-config").join(key), value);
             }
             for (key, value) in &settings.client {
-                let (path, value) = (at.join("client").join(key), value.reveal().to_owned());
-                match MirrorSettings::is_public_client_key(key) {
-                    true => self.put(path, value),
-                    false => self.put_secret(path, "(secret)", value.into()),
+                let path = at.join("client").join(key);
+                let value = value.reveal().to_owned();
+                if MirrorSettings::is_public_client_key(key) {
+                    self.put(path, value)
+                } else {
+                    self.put_secret(path, "(secret)", value.into())
                 }
             }
         }

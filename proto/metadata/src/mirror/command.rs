@@ -20,7 +20,7 @@ pub struct MirrorCommand {
     pub action: MirrorAction,
 }
 
-/// The change that a [`MirrorCommand`] asks for.
+/// The change that a [`MirrorCommand`] requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MirrorAction {
     Create(MirrorSettings),

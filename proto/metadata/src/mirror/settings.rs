@@ -120,7 +120,7 @@ impl Selection {
     /// Returns true if the group's offsets follow.
     #[must_use]
     pub fn has_group(&self, name: &str) -> bool {
-        self.groups.as_ref().is_none_or(|it| it.is_match(name))
+        self.groups.as_ref().is_none_or(|pattern| pattern.is_match(name))
     }
 }
 
@@ -167,7 +167,7 @@ mod tests {
             "_schemas",
         ];
         assert_eq!(
-            names.map(|it| selection.has_topic(it)),
+            names.map(|name| selection.has_topic(name)),
             [true, false, false, true, false, true]
         );
     }

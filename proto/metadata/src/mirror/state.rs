@@ -144,7 +144,7 @@ impl MirrorImage {
         let mirror = self
             .by_name
             .get(name)
-            .filter(|it| it.state != MirrorState::Promoted)?;
+            .filter(|mirror| mirror.state != MirrorState::Promoted)?;
         Some((name, mirror))
     }
 
@@ -158,7 +158,7 @@ impl MirrorImage {
     pub fn topics_of<'a>(&'a self, mirror: &'a str) -> impl Iterator<Item = TopicId> + 'a {
         self.topics
             .iter()
-            .filter(move |(_, it)| it.mirror == mirror)
+            .filter(move |(_, origin)| origin.mirror == mirror)
             .map(|(id, _)| *id)
     }
 
@@ -166,7 +166,7 @@ impl MirrorImage {
     pub fn acls_of<'a>(&'a self, mirror: &'a str) -> impl Iterator<Item = &'a Acl> {
         self.acls
             .iter()
-            .filter(move |(_, it)| *it == mirror)
+            .filter(move |(_, owner)| *owner == mirror)
             .map(|(acl, _)| acl)
     }
 

@@ -32,8 +32,10 @@ impl Image {
                 ..without_members(&before, distrusted)
             };
             if self.depends_only_on(&before, distrusted) {
-                (after.isr, after.elr) = (Vec::new(), Vec::new());
-                (after.leader, after.last_known_leader) = (None, None);
+                after.isr = Vec::new();
+                after.elr = Vec::new();
+                after.leader = None;
+                after.last_known_leader = None;
                 after.last_known_elr.clear();
                 after.recovery = LeaderRecovery::Recovered;
                 self.rollback.deferred.insert(id, ReportedLogs::new());
@@ -56,7 +58,7 @@ impl Image {
         let since = self.rollback.last.map(|last| last.offset).unwrap_or_default();
         self.brokers
             .iter()
-            .filter(move |(_, it)| it.fenced && it.registered_at < since)
+            .filter(move |(_, broker)| broker.fenced && broker.registered_at < since)
             .map(|(id, _)| *id)
     }
 

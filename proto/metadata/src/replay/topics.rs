@@ -187,9 +187,10 @@ fn merge_change(before: &Partition, it: &PartitionChanged) -> Partition {
         Some(LeaderChange::Nobody) => (None, before.leader_epoch.next()),
     };
     #[cfg(feature = "mutants")]
-    let leader_epoch = match crate::mutants::epoch_not_bumped() {
-        true => before.leader_epoch,
-        false => leader_epoch,
+    let leader_epoch = if crate::mutants::epoch_not_bumped() {
+        before.leader_epoch
+    } else {
+        leader_epoch
     };
     let epoch: PartitionEpoch = before.epoch.next();
     let mut after = Partition {

@@ -54,13 +54,14 @@ impl Image {
         let pending: OrdSet<PartitionId> = self
             .lookup
             .led_by(broker)
-            .filter(|it| self.is_diskless(it.topic))
+            .filter(|partition| self.is_diskless(partition.topic))
             .collect();
         if pending.is_empty() {
             self.wal.logs.remove(&id);
         } else {
             let wal = &mut self.wal.logs[&id];
-            (wal.closed_at, wal.pending) = (Some(self.next_offset), pending);
+            wal.closed_at = Some(self.next_offset);
+            wal.pending = pending;
         }
     }
 }

@@ -103,7 +103,7 @@ mod tests {
     const NOW_MS: i64 = CLOCK_ORIGIN_MS + 60_000_000_000;
 
     #[test]
-    fn raised_counters_are_above_the_seen_ones_whatever_the_clock_says() {
+    fn raised_counters_are_above_the_seen_ones_regardless_of_the_clock() {
         let seen = Counters::default().raised(NOW_MS).unwrap();
         for wall_time_ms in [i64::MIN, 0, NOW_MS, i64::MAX] {
             assert!(seen.is_below(&seen.raised(wall_time_ms).unwrap()));

@@ -78,7 +78,8 @@ impl Lineage {
     /// Returns the offset from which the two histories differ. It is too high if they no longer keep a common term.
     #[must_use]
     pub fn fork_offset(&self, other: &Lineage) -> MetadataOffset {
-        let (ours, theirs) = (self.terms.starts(), other.terms.starts());
+        let ours = self.terms.starts();
+        let theirs = other.terms.starts();
         let common = theirs.iter().rev().find(|start| ours.contains(start));
         let first_own = |starts: &[TermStart], after: Term| {
             let first = starts.iter().find(|start| after < start.term);

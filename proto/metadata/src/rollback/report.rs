@@ -43,9 +43,10 @@ impl StoredLogs {
     /// Returns the report on a partition whose log is not listed.
     #[must_use]
     pub fn report_for_unlisted(&self) -> LogReport {
-        match self.is_incomplete {
-            true => LogReport::Unreadable,
-            false => LogReport::Missing,
+        if self.is_incomplete {
+            LogReport::Unreadable
+        } else {
+            LogReport::Missing
         }
     }
 }

@@ -132,7 +132,8 @@ impl Authorizer {
                 && operation_matches(acl.operation, operation)
                 && host_matches(&acl.host, context.host)
         };
-        let (mut denied, mut allowed): (Vec<&Acl>, Vec<&Acl>) = (Vec::new(), Vec::new());
+        let mut denied: Vec<&Acl> = Vec::new();
+        let mut allowed: Vec<&Acl> = Vec::new();
         for acl in acls.for_resource_type(resource_type).filter(applies) {
             match acl.permission {
                 Permission::Deny => denied.push(acl),

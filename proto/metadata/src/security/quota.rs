@@ -185,9 +185,10 @@ impl Quotas {
             Some(rate) => Arc::make_mut(&mut limits).insert(key, rate),
             None => Arc::make_mut(&mut limits).remove(&key),
         };
-        match limits.is_empty() {
-            true => self.0.remove(&entity),
-            false => self.0.insert(entity, limits),
+        if limits.is_empty() {
+            self.0.remove(&entity)
+        } else {
+            self.0.insert(entity, limits)
         };
     }
 
@@ -220,7 +221,8 @@ impl Quotas {
         if self.is_empty() {
             return None;
         }
-        let (user, client) = (Named(user.to_owned()), Named(client_id.to_owned()));
+        let user = Named(user.to_owned());
+        let client = Named(client_id.to_owned());
         let candidates = [
             QuotaEntity::UserClient(user.clone(), client.clone()),
             QuotaEntity::UserClient(user.clone(), Default),

@@ -94,9 +94,10 @@ impl ScramCredentials {
             Some(credential) => Arc::make_mut(&mut credentials).insert(mechanism, credential),
             None => Arc::make_mut(&mut credentials).remove(&mechanism),
         };
-        match credentials.is_empty() {
-            true => self.0.remove(user),
-            false => self.0.insert(user.to_owned(), credentials),
+        if credentials.is_empty() {
+            self.0.remove(user)
+        } else {
+            self.0.insert(user.to_owned(), credentials)
         };
     }
 

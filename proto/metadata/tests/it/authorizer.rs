@@ -140,9 +140,10 @@ fn model(
                 && ([Operation::All, requested].contains(&acl.operation) || also.contains(&acl.operation))
         })
     };
-    match counts(Permission::Deny, &[]) {
-        true => false,
-        false => counts(Permission::Allow, implied) || (open && about.is_empty()),
+    if counts(Permission::Deny, &[]) {
+        false
+    } else {
+        counts(Permission::Allow, implied) || (open && about.is_empty())
     }
 }
 

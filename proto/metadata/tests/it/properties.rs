@@ -222,9 +222,10 @@ fn acl_changed(image: &Image, a: u8, b: u8, c: u8) -> Record {
         operation: pick(Operation::ALL, c % 4).unwrap(),
         permission: Permission::Allow,
     };
-    match image.security.acls.contains(&acl) {
-        true => Record::AclRemoved(acl),
-        false => Record::AclAdded(acl),
+    if image.security.acls.contains(&acl) {
+        Record::AclRemoved(acl)
+    } else {
+        Record::AclAdded(acl)
     }
 }
 
@@ -322,15 +323,15 @@ fn check_invariants(image: &Image) {
                 let lookup = image.lookup();
                 let holds = |list: &[BrokerId]| list.contains(&broker);
                 assert_eq!(
-                    lookup.with_isr_member(broker).any(|it| it == at),
+                    lookup.with_isr_member(broker).any(|listed| listed == at),
                     holds(&partition.isr)
                 );
                 assert_eq!(
-                    lookup.with_elr_member(broker).any(|it| it == at),
+                    lookup.with_elr_member(broker).any(|listed| listed == at),
                     holds(&partition.elr)
                 );
                 assert_eq!(
-                    lookup.assigned_to(broker).any(|it| it == at),
+                    lookup.assigned_to(broker).any(|listed| listed == at),
                     holds(&partition.replicas)
                 );
             }

@@ -133,7 +133,7 @@ fn authenticate(server: &Arc<SaslServer>, token: &str) -> Result<sasl::Authentic
                 other => panic!("{other:?}"),
             }
         }
-        SaslStep::Rejected(refusal) => panic!("refused at once: {refusal:?}"),
+        SaslStep::Rejected(refusal) => panic!("rejected immediately: {refusal:?}"),
     }
 }
 

@@ -96,10 +96,12 @@ pub fn api_versions_only_response() -> ApiVersionsResponse {
 
 /// Returns the versions of an API that this node supports.
 pub fn supported_versions(api: ApiKey, config: &NodeConfig) -> RangeInclusive<ApiVersion> {
-    let (stable, all) = (api.stable_versions(), api.versions());
-    match stable != all && config.boolean("unstable.api.versions.enable") {
-        true => all,
-        false => stable,
+    let stable = api.stable_versions();
+    let all = api.versions();
+    if stable != all && config.boolean("unstable.api.versions.enable") {
+        all
+    } else {
+        stable
     }
 }
 

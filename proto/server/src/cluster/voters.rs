@@ -54,7 +54,8 @@ impl_handler!(
 
 /// Handles AddRaftVoter.
 pub async fn add(ctx: impl AdminContext, request: AddRaftVoterRequest) -> AddRaftVoterResponse {
-    let (id, directory) = (request.voter_id, request.voter_directory_id);
+    let id = request.voter_id;
+    let directory = request.voter_directory_id;
     let outcome = async {
         validate_voter(&ctx, request.cluster_id.as_deref(), id, directory)?;
         let name = ctx.node().controller_listener;
@@ -75,7 +76,8 @@ pub async fn add(ctx: impl AdminContext, request: AddRaftVoterRequest) -> AddRaf
 
 /// Handles RemoveRaftVoter.
 pub async fn remove(ctx: impl AdminContext, request: RemoveRaftVoterRequest) -> RemoveRaftVoterResponse {
-    let (id, directory) = (request.voter_id, request.voter_directory_id);
+    let id = request.voter_id;
+    let directory = request.voter_directory_id;
     let outcome = async {
         validate_voter(&ctx, request.cluster_id.as_deref(), id, directory)?;
         change_voter(&ctx, VoterChange::Remove, (id, Some(directory)), TIMEOUT_MS).await

@@ -87,7 +87,8 @@ fn describe_resource(
     ctx: &impl AdminContext,
     resource: &DescribeConfigsResource,
 ) -> Result<Vec<ConfigDescription>, ResourceError> {
-    let (kind, name) = (resource.resource_type, resource.resource_name.as_str());
+    let kind = resource.resource_type;
+    let name = resource.resource_name.as_str();
     resources::authorize_resource(ctx, Operation::DescribeConfigs, kind, name)?;
     let overrides = |resource: &ConfigResource| ctx.image().configs.get(resource).map(AsRef::as_ref);
     let broker_config = overrides(&ConfigResource::Broker(ctx.node().id));

@@ -78,9 +78,10 @@ pub fn parse_by_key<'a, C, T>(
     let mut seen = BTreeSet::new();
     let keyed = configs.iter().map(|config| {
         let key = name(config);
-        match seen.insert(key) {
-            true => Ok((key.clone(), read(config)?)),
-            false => Err(ResourceError::invalid(format!("{key:?} is given more than once"))),
+        if seen.insert(key) {
+            Ok((key.clone(), read(config)?))
+        } else {
+            Err(ResourceError::invalid(format!("{key:?} is given more than once")))
         }
     });
     keyed.collect()
@@ -111,12 +112,13 @@ pub fn authorize_resource(
             ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
         ),
     };
-    match ctx.authorize(operation, resource_type, name) {
-        true => Ok(()),
-        false => Err(ResourceError::new(
+    if ctx.authorize(operation, resource_type, name) {
+        Ok(())
+    } else {
+        Err(ResourceError::new(
             code,
             format!("not authorized for operation {operation}"),
-        )),
+        ))
     }
 }
 
@@ -176,11 +178,12 @@ pub async fn alter(
     let mut forwarded = Vec::new();
     for (index, entry) in requested.into_iter().enumerate() {
         let is_repeated = counts[&(entry.kind, entry.name)] > 1;
-        let validated = match is_repeated {
-            true => Err(ResourceError::invalid(
+        let validated = if is_repeated {
+            Err(ResourceError::invalid(
                 "the request lists the resource more than once",
-            )),
-            false => validate_resource(ctx, entry, validate_only),
+            ))
+        } else {
+            validate_resource(ctx, entry, validate_only)
         };
         results.push(match validated {
             Ok(Some(alteration)) => {
@@ -302,7 +305,8 @@ fn validate_locally(
 
 /// Requires `name` to be this node's ID, because only a node knows its own static config and loggers.
 pub(super) fn require_local_node(ctx: &impl AdminContext, name: &str) -> Result<BrokerId, ResourceError> {
-    let (id, node) = (parse_node_id(name)?, ctx.node());
+    let id = parse_node_id(name)?;
+    let node = ctx.node();
     if id == node.id {
         return Ok(id);
     }

@@ -29,17 +29,22 @@ pub(super) fn validate_thread_count_change(
     let provided = |resource: &ConfigResource| ctx.image().config(resource, key).and_then(number);
     let broker_config = provided(&ConfigResource::Broker(ctx.node().id));
     let is_overridden = broker_config.is_some() && *resource == ConfigResource::ClusterDefault;
-    let Some(requested) = number(value).filter(|_| THREAD_COUNT_KEYS.contains(&key) && !is_overridden) else {
+    if !THREAD_COUNT_KEYS.contains(&key) || is_overridden {
+        return Ok(());
+    }
+    let Some(requested) = number(value) else {
         return Ok(());
     };
     let current = broker_config.or_else(|| provided(&ConfigResource::ClusterDefault));
     let current = current.unwrap_or_else(|| ctx.node().config.integer(key));
-    let (min, max) = ((current / 2).max(1), current * 2);
-    match (min..=max).contains(&requested) {
-        true => Ok(()),
-        false => Err(format!(
+    let min = (current / 2).max(1);
+    let max = current * 2;
+    if (min..=max).contains(&requested) {
+        Ok(())
+    } else {
+        Err(format!(
             "{key} is {current}, and one change must stay between {min} and {max}; change it to \
              {requested} in several steps"
-        )),
+        ))
     }
 }

@@ -14,7 +14,8 @@ pub(super) fn validate_change(
     resource: &ConfigResource,
     changed: &BTreeMap<String, String>,
 ) -> Result<(), ConfigError> {
-    let (configs, node) = (&ctx.image().configs, ctx.node());
+    let configs = &ctx.image().configs;
+    let node = ctx.node();
     let before = ConfigLayers {
         topic: &(),
         node_dynamic: &configs.get(&ConfigResource::Broker(node.id)),

@@ -203,7 +203,8 @@ impl<'a> SaslExchange<'a> {
     ) -> Result<(Encoded, Option<Authenticated>), AuthFailure> {
         let exchange = self.exchange.as_mut();
         let exchange = exchange.expect("the handshake must select a mechanism before a token is evaluated");
-        let (mechanism, clock) = (exchange.mechanism(), self.clock);
+        let mechanism = exchange.mechanism();
+        let clock = self.clock;
         match exchange.evaluate_response(token, clock.wall()) {
             sasl::SaslStep::Challenge(challenge) => {
                 Ok((authenticate_response(header, challenge, None)?, None))

@@ -44,10 +44,11 @@ pub async fn handle(
 
 /// Derives the keys. They are empty for an empty password or unknown mechanism, which the controller rejects.
 fn to_upsertion(provided: &ScramCredentialUpsertion) -> v1::ScramUpsertion {
-    let mechanism =
-        ScramMechanism::from_number(provided.mechanism).filter(|_| !provided.salted_password.is_empty());
-    let keys = mechanism.map(|mechanism| sasl::scram_keys(mechanism, &provided.salted_password));
-    let (stored_key, server_key) = keys.unwrap_or_default();
+    let password = &provided.salted_password;
+    let (stored_key, server_key) = match ScramMechanism::from_number(provided.mechanism) {
+        Some(mechanism) if !password.is_empty() => sasl::scram_keys(mechanism, password),
+        _ => Default::default(),
+    };
     v1::ScramUpsertion {
         user: provided.name.clone(),
         mechanism: provided.mechanism.into(),

@@ -20,9 +20,10 @@ where
     R::Response: Default,
 {
     // Kafka also denies tokens to anonymous clients.
-    let code = match *ctx.client().principal == Principal::anonymous() {
-        true => ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED,
-        false => ErrorCode::DELEGATION_TOKEN_AUTH_DISABLED,
+    let code = if *ctx.client().principal == Principal::anonymous() {
+        ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
+    } else {
+        ErrorCode::DELEGATION_TOKEN_AUTH_DISABLED
     };
     request.error_response(ctx, code).unwrap_or_default()
 }

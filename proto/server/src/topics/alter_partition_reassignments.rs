@@ -56,8 +56,10 @@ pub async fn handle(ctx: impl AdminContext, request: Request) -> Response {
 fn to_result(refusal: Option<v1::Refusal>) -> Outcome {
     let code = refusal.as_ref().map_or(ErrorCode::NONE, errors::code_for_refusal);
     // Kafka returns no message for these.
-    let is_plain = [ErrorCode::NO_REASSIGNMENT_IN_PROGRESS, errors::TIMED_OUT].contains(&code);
-    (code, refusal.filter(|_| !is_plain).map(|refusal| refusal.message))
+    if [ErrorCode::NO_REASSIGNMENT_IN_PROGRESS, errors::TIMED_OUT].contains(&code) {
+        return (code, None);
+    }
+    (code, refusal.map(|refusal| refusal.message))
 }
 
 /// Builds the response from outcomes in request order.

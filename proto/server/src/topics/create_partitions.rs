@@ -70,8 +70,11 @@ fn error_result(name: &str, code: ErrorCode, message: &str) -> CreatePartitionsT
         name: name.to_owned(),
         error_code: code,
         // Kafka also returns no message for an unknown topic.
-        error_message: errors::error_message(code, message)
-            .filter(|_| code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
+        error_message: if code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION {
+            None
+        } else {
+            errors::error_message(code, message)
+        },
     }
 }
 

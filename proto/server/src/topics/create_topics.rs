@@ -23,9 +23,10 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 /// Handles the request.
 pub async fn handle(ctx: impl AdminContext, request: CreateTopicsRequest) -> CreateTopicsResponse {
     let (rejected, forwarded) = validate_topics(&request.topics);
-    let mut response = match forwarded.is_empty() {
-        true => CreateTopicsResponse::default(),
-        false => forward(&ctx, &request, &forwarded).await,
+    let mut response = if forwarded.is_empty() {
+        CreateTopicsResponse::default()
+    } else {
+        forward(&ctx, &request, &forwarded).await
     };
     response.topics.splice(..0, rejected);
     response
@@ -37,7 +38,8 @@ fn validate_topics(topics: &[CreatableTopic]) -> (Vec<CreatableTopicResult>, Vec
     for topic in topics {
         by_name.entry(&topic.name).or_default().push(topic);
     }
-    let (mut rejected, mut forwarded) = (Vec::new(), Vec::new());
+    let mut rejected = Vec::new();
+    let mut forwarded = Vec::new();
     for (name, provided) in by_name {
         match provided.as_slice() {
             [_] if name == METADATA_TOPIC => {
@@ -178,10 +180,8 @@ fn configs(ctx: &impl AdminContext, topic: Option<&CreatableTopic>) -> Vec<Creat
             .or_insert_with(|| true.to_string());
     }
     let dynamic = |resource| ctx.image().configs.get(&resource).map(AsRef::as_ref);
-    let (node_dynamic, cluster) = (
-        dynamic(ConfigResource::Broker(ctx.node().id)),
-        dynamic(ConfigResource::ClusterDefault),
-    );
+    let node_dynamic = dynamic(ConfigResource::Broker(ctx.node().id));
+    let cluster = dynamic(ConfigResource::ClusterDefault);
     let layers = ConfigLayers {
         topic: &overrides as &dyn ConfigLayer,
         node_dynamic: &node_dynamic,

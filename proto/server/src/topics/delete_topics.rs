@@ -43,9 +43,10 @@ pub async fn handle(ctx: impl AdminContext, request: DeleteTopicsRequest) -> Del
         };
     }
     let (rejected, forwarded) = validate_topics(requested);
-    let mut response = match forwarded.is_empty() {
-        true => DeleteTopicsResponse::default(),
-        false => forward(&ctx, request.timeout_ms, &forwarded).await,
+    let mut response = if forwarded.is_empty() {
+        DeleteTopicsResponse::default()
+    } else {
+        forward(&ctx, request.timeout_ms, &forwarded).await
     };
     response.responses.splice(..0, rejected);
     response

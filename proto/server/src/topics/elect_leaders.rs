@@ -45,14 +45,14 @@ pub async fn handle(ctx: impl AdminContext, request: ElectLeadersRequest) -> Ele
         Err(error) => {
             let code = errors::code_for_forward_error(error);
             // Kafka returns no message for a timeout (R0.4).
-            let reason = Some(error.to_string()).filter(|_| code != errors::TIMED_OUT);
+            let reason = (code != errors::TIMED_OUT).then(|| error.to_string());
             return error_response(&request, code, reason.as_deref());
         }
     };
     if let Some(refusal) = &reply.refusal {
         let code = errors::code_for_refusal(refusal);
         // Kafka returns no message for a timeout (R0.4).
-        let reason = Some(refusal.message.as_str()).filter(|_| code != errors::TIMED_OUT);
+        let reason = (code != errors::TIMED_OUT).then_some(refusal.message.as_str());
         return error_response(&request, code, reason);
     }
     ctx.wait_until_visible(reply.visible_at, request.timeout_ms).await;
@@ -83,17 +83,21 @@ async fn forward_until_decided(
     ctx: &impl AdminContext,
     command: v1::ElectLeadersRequest,
 ) -> Result<v1::ElectLeadersReply, ForwardError> {
-    let (start, kind, timeout_ms) = (ctx.node().clock.now(), command.kind, command.timeout_ms);
+    let start = ctx.node().clock.now();
+    let kind = command.kind;
+    let timeout_ms = command.timeout_ms;
     let mut reply = ctx.forward(command, timeout_ms).await?;
-    while reply.elections.iter().any(|it| it.is_waiting) {
+    while reply.elections.iter().any(|election| election.is_waiting) {
         tokio::time::sleep(RETRY_BACKOFF).await;
         let elapsed_ms = i32::try_from(ctx.node().clock.now().since(start).as_millis()).unwrap_or(i32::MAX);
         let remaining_ms = timeout_ms.saturating_sub(elapsed_ms);
         if remaining_ms < RETRY_TIME_MIN_MS {
             break;
         }
-        let waiting = reply.elections.iter().filter(|it| it.is_waiting);
-        let partitions = waiting.filter_map(|it| it.partition.clone()).collect();
+        let waiting = reply.elections.iter().filter(|election| election.is_waiting);
+        let partitions = waiting
+            .filter_map(|election| election.partition.clone())
+            .collect();
         let retry = v1::ElectLeadersRequest {
             caller: Some(ctx.caller()),
             kind,
@@ -105,7 +109,7 @@ async fn forward_until_decided(
             break;
         }
         reply.visible_at = retried.visible_at;
-        let waiting = reply.elections.iter_mut().filter(|it| it.is_waiting);
+        let waiting = reply.elections.iter_mut().filter(|election| election.is_waiting);
         waiting.zip(retried.elections).for_each(|(old, new)| *old = new);
     }
     Ok(reply)

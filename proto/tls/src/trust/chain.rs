@@ -38,8 +38,9 @@ impl TrustRoots {
         }
         let presented = std::iter::once(end_entity).chain(intermediates.iter().take(INTERMEDIATES_MAX));
         let mut presented = presented.filter_map(|der| parse_certificate(der).ok());
-        let needs_any_usage = presented.any(|it| {
-            matches!(it.extended_key_usage(), Ok(Some(uses)) if uses.value.any && !names_purpose(uses.value, purpose))
+        let needs_any_usage = presented.any(|certificate| {
+            let usage = certificate.extended_key_usage();
+            matches!(usage, Ok(Some(uses)) if uses.value.any && !names_purpose(uses.value, purpose))
         });
         if parsed.version() == X509Version::V3 && !parsed.is_ca() && !needs_any_usage {
             return Ok(false);
@@ -113,11 +114,12 @@ impl TrustRoots {
             .mapping
             .iter()
             .filter(|(scheme, _)| *scheme == dss.scheme);
-        match candidates.any(|(_, algorithms)| {
+        if candidates.any(|(_, algorithms)| {
             verify_signature(parsed.public_key(), algorithms, message, dss.signature())
         }) {
-            true => Ok(HandshakeSignatureValid::assertion()),
-            false => Err(CertificateError::BadSignature.into()),
+            Ok(HandshakeSignatureValid::assertion())
+        } else {
+            Err(CertificateError::BadSignature.into())
         }
     }
 
@@ -207,13 +209,14 @@ fn check_certificate(
     let uses = parsed
         .extended_key_usage()
         .map_err(|_| CertificateError::BadEncoding)?;
-    match uses.is_none_or(|uses| uses.value.any || names_purpose(uses.value, purpose)) {
-        true => Ok(()),
-        false => Err(CertificateError::InvalidPurposeContext {
+    if uses.is_none_or(|uses| uses.value.any || names_purpose(uses.value, purpose)) {
+        Ok(())
+    } else {
+        Err(CertificateError::InvalidPurposeContext {
             required: purpose.clone(),
             presented: Vec::new(),
         }
-        .into()),
+        .into())
     }
 }
 
@@ -230,10 +233,8 @@ fn check_validity(parsed: &X509Certificate<'_>, now: UnixTime) -> Result<(), Err
         let seconds = u64::try_from(time.timestamp()).unwrap_or_default();
         UnixTime::since_unix_epoch(std::time::Duration::from_secs(seconds))
     };
-    let (not_before, not_after) = (
-        unix(parsed.validity().not_before),
-        unix(parsed.validity().not_after),
-    );
+    let not_before = unix(parsed.validity().not_before);
+    let not_after = unix(parsed.validity().not_after);
     if not_after < now {
         return Err(CertificateError::ExpiredContext { time: now, not_after }.into());
     }

@@ -33,7 +33,8 @@ impl ServerCertVerifier for ServerVerifier {
             .verify_java_compatible(end_entity, intermediates, now, &purpose)?
         {
             let certificate = ParsedCertificate::try_from(end_entity)?;
-            let (roots, algorithms) = (&self.trust.roots, self.trust.algorithms.all);
+            let roots = &self.trust.roots;
+            let algorithms = self.trust.algorithms.all;
             verify_server_cert_signed_by_trust_anchor(&certificate, roots, intermediates, now, algorithms)?;
         }
         if self.verify_hostname {

@@ -70,12 +70,12 @@ fn certificate_with_an_invalid_node_name_or_two_is_rejected() {
 /// `openssl req -x509` creates a CA certificate, and Java still accepts it as a leaf.
 #[test]
 fn a_certificate_in_the_trust_store_is_trusted_itself() {
-    for wanted in [cert_params("me", &["localhost"]), {
+    for params in [cert_params("me", &["localhost"]), {
         let mut params = ca_params("me");
         params.subject_alt_names = cert_params("me", &["localhost"]).subject_alt_names;
         params
     }] {
-        let me = self_signed(&wanted);
+        let me = self_signed(&params);
         let end = open_endpoint(&me, &me.certificate);
         assert!(handshake(&end, &end, "localhost").is_connected());
     }

@@ -81,7 +81,11 @@ impl<'a> LargeBlock<'a> {
             2 => (high.saturating_add(1), self.read_le(2)?),
             _ => (high.saturating_add(1), self.read_le(4)?),
         };
-        let from = self.recent.len().checked_sub(offset).filter(|_| 0 < offset);
+        let from = if 0 < offset {
+            self.recent.len().checked_sub(offset)
+        } else {
+            None
+        };
         let from =
             from.ok_or_else(|| Codec::Snappy.corrupt("a copy refers to data outside the available history"))?;
         // The source of a copy may overlap its destination.

@@ -36,11 +36,11 @@ fn any_negative_length_is_null_in_a_nullable_field() {
 
 #[test]
 fn array_count_above_the_remaining_bytes_is_rejected() {
-    let refused = DecodeReason::Truncated {
+    let error = DecodeReason::Truncated {
         needed: i32::MAX as usize,
         left: 2,
     };
-    assert_eq!(topics(1, "7fffffff 0000"), Err(refused));
+    assert_eq!(topics(1, "7fffffff 0000"), Err(error));
 }
 
 #[test]

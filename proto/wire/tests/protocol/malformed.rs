@@ -111,7 +111,7 @@ fn corrupt_messages_do_not_panic_and_use_bounded_memory() {
         "only {} of the damaged messages could still be read",
         counts.decoded
     );
-    assert!(counts.rejected > 10_000, "only {} were refused", counts.rejected);
+    assert!(counts.rejected > 10_000, "only {} were rejected", counts.rejected);
 }
 
 /// Decodes the API and version that the header names, as a broker would.

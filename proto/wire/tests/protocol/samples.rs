@@ -195,9 +195,10 @@ impl<'a> Sampler<'a> {
             Item::Uuid => self.out.extend([0; 16]),
             Item::String => {
                 let text = if random { self.rng.text() } else { String::new() };
-                match self.flex {
-                    true => self.length(Some(text.len())),
-                    false => self.out.extend((text.len() as i16).to_be_bytes()),
+                if self.flex {
+                    self.length(Some(text.len()))
+                } else {
+                    self.out.extend((text.len() as i16).to_be_bytes())
                 }
                 self.out.extend(text.as_bytes());
             }
@@ -219,11 +220,11 @@ impl<'a> Sampler<'a> {
     }
 
     fn length(&mut self, length: Option<usize>) {
-        match self.flex {
-            true => self.varint(length.map_or(0, |length| length as u64 + 1)),
-            false => self
-                .out
-                .extend(length.map_or(-1, |length| length as i32).to_be_bytes()),
+        if self.flex {
+            self.varint(length.map_or(0, |length| length as u64 + 1))
+        } else {
+            self.out
+                .extend(length.map_or(-1, |length| length as i32).to_be_bytes())
         }
     }
 

@@ -19,7 +19,7 @@ impl ScriptRunner {
             other => panic!("no such election: {other}"),
         };
         let named = line.words[1..].iter().map(|text| name(text));
-        let named: Vec<(String, i32)> = named.map(|it| (it.0, it.1)).collect();
+        let named: Vec<(String, i32)> = named.map(|entry| (entry.0, entry.1)).collect();
         self.call(Command::ElectLeaders(ElectLeaders {
             kind,
             partitions: (!named.is_empty()).then_some(named),
@@ -34,7 +34,7 @@ impl ScriptRunner {
     /// Runs `log BROKER PARTITION end=N [epoch=N] [committed=N] [since=N [previous=N]]`, which sets the log report in the
     /// broker's heartbeats. `since` is the offset at which the last epoch starts, and `previous` the epoch before it.
     pub(super) fn log(&mut self, line: &Line<'_>) -> Option<String> {
-        let number = |key: &str| line.pairs.get(key).map(|it| it.parse::<i32>().unwrap());
+        let number = |key: &str| line.pairs.get(key).map(|text| text.parse::<i32>().unwrap());
         let log_end = LogEndPosition {
             last_epoch: number("epoch").map(LeaderEpoch),
             end_offset: number("end").unwrap().into(),
@@ -68,8 +68,8 @@ impl ScriptRunner {
     /// Returns the replies that were waiting for log reports.
     pub(super) fn take_election_replies(&mut self) -> Option<String> {
         use controller_core::command::Reply::{ElectionPreviewed, LeadersElected};
-        let replies = self.fixture.replies.extract_if(.., |_, it| {
-            matches!(it, Ok(LeadersElected(_) | ElectionPreviewed(_)))
+        let replies = self.fixture.replies.extract_if(.., |_, reply| {
+            matches!(reply, Ok(LeadersElected(_) | ElectionPreviewed(_)))
         });
         let lines: Vec<String> = replies
             .filter_map(|(_, reply)| super::format_reply(&reply))

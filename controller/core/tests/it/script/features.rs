@@ -22,9 +22,10 @@ impl ScriptRunner {
             level: level.parse().unwrap(),
             kind,
         });
-        let other = match line.has_word("older-controller") {
-            true => Some(feature::first_release_features()),
-            false => Some(feature::supported_features()).filter(|_| !line.has_word("silent-controller")),
+        let other = if line.has_word("older-controller") {
+            Some(feature::first_release_features())
+        } else {
+            Some(feature::supported_features()).filter(|_| !line.has_word("silent-controller"))
         };
         let result = self.fixture.call(Command::UpdateFeatures(UpdateFeatures {
             updates: updates.collect(),

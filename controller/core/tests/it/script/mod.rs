@@ -456,9 +456,10 @@ impl ScriptRunner {
         let partition = self.fixture.image().partition(id).cloned();
         let by = line.pairs.get("by").map(|id| BrokerId(id.parse().unwrap()));
         let by = by
-            .or(partition.as_ref().and_then(|it| it.leader))
-            .expect("somebody asks");
-        let number = |key: &str, current: i32| line.pairs.get(key).map_or(current, |it| it.parse().unwrap());
+            .or(partition.as_ref().and_then(|partition| partition.leader))
+            .expect("the request has a sender");
+        let number =
+            |key: &str, current: i32| line.pairs.get(key).map_or(current, |text| text.parse().unwrap());
         let current = partition.as_deref();
         let isr = line.pairs["in-sync"].split(',').map(|member| {
             let (id, stale) = match member.strip_suffix("@stale") {
@@ -466,16 +467,19 @@ impl ScriptRunner {
                 None => (member, false),
             };
             let broker = BrokerId(id.parse().unwrap());
-            let epoch = self.fixture.brokers.get(&broker).map(|it| it.epoch);
+            let epoch = self.fixture.brokers.get(&broker).map(|broker| broker.epoch);
             IsrMember {
                 broker,
-                epoch: epoch.map(|it| if stale { BrokerEpoch(it.0 - 1) } else { it }),
+                epoch: epoch.map(|epoch| if stale { BrokerEpoch(epoch.0 - 1) } else { epoch }),
             }
         });
         let request = AlterPartitionEntry {
             partition: id,
-            leader_epoch: LeaderEpoch(number("leader-epoch", current.map_or(0, |it| it.leader_epoch.0))),
-            partition_epoch: PartitionEpoch(number("epoch", current.map_or(0, |it| it.epoch.0))),
+            leader_epoch: LeaderEpoch(number(
+                "leader-epoch",
+                current.map_or(0, |state| state.leader_epoch.0),
+            )),
+            partition_epoch: PartitionEpoch(number("epoch", current.map_or(0, |state| state.epoch.0))),
             isr: isr.collect(),
             recovery: if line.has_word("recovering") {
                 LeaderRecovery::Recovering
@@ -487,11 +491,11 @@ impl ScriptRunner {
             .fixture
             .brokers
             .get(&by)
-            .map_or(BrokerEpoch(0), |it| it.epoch);
+            .map_or(BrokerEpoch(0), |broker| broker.epoch);
         let epoch = line
             .pairs
             .get("sender-epoch")
-            .map(|it| BrokerEpoch(it.parse().unwrap()));
+            .map(|text| BrokerEpoch(text.parse().unwrap()));
         self.call(Command::AlterPartition(AlterPartition {
             broker: by,
             epoch: epoch.unwrap_or(held_epoch),
@@ -726,11 +730,11 @@ fn format_reply(result: &Result<Reply, Refusal>) -> Option<String> {
         }
         Reply::TopicsCreated(topics) => topics
             .iter()
-            .find_map(|it| it.result.as_ref().err().map(format_refusal))
+            .find_map(|result| result.result.as_ref().err().map(format_refusal))
             .or(Some("created".to_owned())),
         Reply::TopicsDeleted(topics) => topics
             .iter()
-            .find_map(|it| it.refusal.as_ref().map(format_refusal)),
+            .find_map(|result| result.refusal.as_ref().map(format_refusal)),
         Reply::PartitionsAltered(outcomes) => match &outcomes[0].result {
             Ok(status) => Some(format!(
                 "answer in-sync={} leader={} epochs={}/{}",
@@ -743,22 +747,26 @@ fn format_reply(result: &Result<Reply, Refusal>) -> Option<String> {
         },
         Reply::PartitionsCreated(topics) => topics
             .iter()
-            .find_map(|it| it.refusal.as_ref().map(format_refusal))
+            .find_map(|result| result.refusal.as_ref().map(format_refusal))
             .or(Some("grown".to_owned())),
         Reply::ConfigsAltered(refusals) => refusals
             .iter()
-            .find_map(|it| it.as_ref().map(format_refusal))
+            .find_map(|refusal| refusal.as_ref().map(format_refusal))
             .or(Some("configured".to_owned())),
         Reply::Reassigned(refusals) => refusals[0].as_ref().map(format_refusal),
         Reply::LeadersElected(outcomes) => {
-            let lines = outcomes.iter().map(|it| {
-                let result = it.refusal.as_ref().map_or("elected".to_owned(), format_refusal);
-                format!("{}-{} {result}", it.topic, it.partition)
+            let lines = outcomes.iter().map(|election| {
+                let result = election
+                    .refusal
+                    .as_ref()
+                    .map_or("elected".to_owned(), format_refusal);
+                format!("{}-{} {result}", election.topic, election.partition)
             });
             let lines: Vec<String> = lines.collect();
-            match lines.is_empty() {
-                true => Some("answer nothing".to_owned()),
-                false => Some(format!("answer {}", lines.join(", "))),
+            if lines.is_empty() {
+                Some("answer nothing".to_owned())
+            } else {
+                Some(format!("answer {}", lines.join(", ")))
             }
         }
         Reply::Rejoined { epoch, .. } => Some(format!("answer rejoined epoch={epoch}")),

@@ -35,9 +35,10 @@ fn parse_enum<T: Copy>(all: &[T], name: fn(T) -> &'static str, text: &str) -> Op
 fn add(line: &Line<'_>, permission: Permission) -> Command {
     let resource = parse_enum(ResourceType::ALL, ResourceType::name, line.words[2]);
     let operation = parse_enum(Operation::ALL, Operation::name, line.words[1]);
-    let pattern = match line.has_word("prefixed") {
-        true => PatternType::Prefixed,
-        false => PatternType::Literal,
+    let pattern = if line.has_word("prefixed") {
+        PatternType::Prefixed
+    } else {
+        PatternType::Literal
     };
     Command::CreateAcls(CreateAcls {
         acls: vec![RawAcl {
@@ -110,7 +111,9 @@ fn quota(line: &Line<'_>) -> Command {
 /// `alice:SCRAM-SHA-256` sets one, `-alice:SCRAM-SHA-256` removes one; `iterations=…`.
 fn credential(line: &Line<'_>) -> Command {
     let mechanism = |text: &str| {
-        let mechanism = ScramMechanism::ALL.into_iter().find(|it| it.name() == text);
+        let mechanism = ScramMechanism::ALL
+            .into_iter()
+            .find(|mechanism| mechanism.name() == text);
         mechanism.map_or(99, ScramMechanism::number)
     };
     let mut command = AlterUserScramCredentials {
@@ -131,7 +134,7 @@ fn credential(line: &Line<'_>) -> Command {
                     iterations: line
                         .pairs
                         .get("iterations")
-                        .map_or(4096, |it| it.parse().unwrap()),
+                        .map_or(4096, |text| text.parse().unwrap()),
                 },
             }),
         }
@@ -152,7 +155,7 @@ pub fn record(record: &Record) -> Option<String> {
             mechanism,
             credential,
         } => {
-            let iterations = credential.as_ref().map_or(0, |it| it.iterations);
+            let iterations = credential.as_ref().map_or(0, |credential| credential.iterations);
             format!(
                 "ScramCredentialSet {user} {} iterations={iterations}",
                 mechanism.name()
@@ -197,12 +200,12 @@ pub fn format_reply(reply: &Reply) -> Option<String> {
             };
             results.iter().map(lines).collect()
         }
-        Reply::QuotasAltered(outcomes) => outcomes.iter().map(|it| outcome(&it.refusal)).collect(),
+        Reply::QuotasAltered(outcomes) => outcomes.iter().map(|result| outcome(&result.refusal)).collect(),
         Reply::ScramCredentialsAltered(outcomes) => outcomes
             .iter()
-            .map(|it| format!("{} {}", it.user, outcome(&it.refusal)))
+            .map(|result| format!("{} {}", result.user, outcome(&result.refusal)))
             .collect(),
-        other => panic!("no answer about these: {other:?}"),
+        other => panic!("unexpected reply: {other:?}"),
     };
     Some(lines.join(", "))
 }

@@ -60,12 +60,12 @@ fn insert_variable(
         insert(JAAS_FILE, path);
     } else if let Some(store) = dotted
         .strip_suffix(".filename")
-        .filter(|it| it.starts_with("ssl."))
+        .filter(|stem| stem.starts_with("ssl."))
     {
         insert(&format!("{store}.location"), &format!("{SECRETS_DIR}/{value}"));
     } else if let Some(store) = dotted
         .strip_suffix(".credentials")
-        .filter(|it| it.starts_with("ssl."))
+        .filter(|stem| stem.starts_with("ssl."))
     {
         insert(
             &format!("{store}.password"),
@@ -127,7 +127,8 @@ pub(super) fn insert_bitnami_users(properties: &mut Properties, env: &[(String, 
             .list(key)
             .any(|listener| listener.eq_ignore_ascii_case(name))
     };
-    let (mut keys, mut scram_users) = (Vec::new(), BTreeMap::new());
+    let mut keys = Vec::new();
+    let mut scram_users = BTreeMap::new();
     for (prefix, mechanism) in missing_jaas_keys(properties) {
         let (own, users) = if is_named("controller.listener.names", &prefix) {
             (controllers.first(), controllers.clone())

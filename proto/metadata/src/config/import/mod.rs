@@ -36,7 +36,8 @@ pub fn import_kafka_config(
     env: &[(String, String)],
     jaas_file: Option<(&str, &str)>,
 ) -> Result<ImportedConfig, Vec<ConfigError>> {
-    let (mut errors, mut notes) = (Vec::new(), Vec::new());
+    let mut errors = Vec::new();
+    let mut notes = Vec::new();
     let mut properties = Properties::parse(server_properties, &mut errors);
     let mut keys = images::insert_variables(&mut properties, env);
     properties.reject_misplaced_secrets(&mut errors);
@@ -74,9 +75,10 @@ pub fn import_kafka_config(
 /// Copies the sections into `sasl.jaas.config` keys, or refers to the file if no listener is known to use it.
 fn insert_jaas_file(properties: &mut Properties, path: &str, text: &str) -> Result<(), ConfigError> {
     let keys = jaas_file_keys(text, properties)?;
-    match keys.is_empty() {
-        true => properties.insert(JAAS_FILE, path, ValueOrigin::File),
-        false => drop(properties.0.remove(JAAS_FILE)),
+    if keys.is_empty() {
+        properties.insert(JAAS_FILE, path, ValueOrigin::File)
+    } else {
+        drop(properties.0.remove(JAAS_FILE))
     }
     keys.into_iter()
         .for_each(|(key, value)| properties.insert(&key, value, ValueOrigin::File));
@@ -89,9 +91,12 @@ fn render(node: &Properties, keys: &[ImportedKey]) -> String {
             .to_owned();
     for (key, value) in node.iter() {
         let found = keys
-            .binary_search_by(|it| it.key.as_str().cmp(key))
+            .binary_search_by(|known| known.key.as_str().cmp(key))
             .map(|at| &keys[at]);
-        if let Some(unsupported) = found.ok().filter(|it| it.status == ImportStatus::Unsupported) {
+        if let Some(unsupported) = found
+            .ok()
+            .filter(|known| known.status == ImportStatus::Unsupported)
+        {
             text += &format!("# Unsupported: {}\n", unsupported.note);
         }
         text += &(render_property(key, value) + "\n");

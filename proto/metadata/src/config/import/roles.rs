@@ -25,7 +25,7 @@ pub(super) fn split(kafka: &Properties, notes: &mut Vec<String>) -> Vec<(Role, P
         .map_or(ID_OFFSET, |id: i32| id.saturating_add(ID_OFFSET))
         .to_string();
     kafka.0.remove("broker.id");
-    let has_role = |role: &str| kafka.list("process.roles").any(|it| it == role);
+    let has_role = |role: &str| kafka.list("process.roles").any(|candidate| candidate == role);
     let ids = match (has_role("controller"), has_role("broker")) {
         (true, false) => vec![(Role::Controller, id)],
         (false, true) => vec![(Role::Broker, id)],
@@ -90,12 +90,12 @@ fn for_role(kafka: &Properties, role: Role) -> Properties {
     let is_controller_listener = |name: &str| {
         kafka
             .list(CONTROLLER_NAMES)
-            .any(|it| it.eq_ignore_ascii_case(name))
+            .any(|controller| controller.eq_ignore_ascii_case(name))
     };
     let controller_uses = |part: &str| {
         kafka
             .list(CONTROLLER_NAMES)
-            .any(|it| kafka.listener_protocol(it).contains(part))
+            .any(|listener| kafka.listener_protocol(listener).contains(part))
     };
     let mut node = kafka.clone();
     node.0.retain(|name, _| {
@@ -114,13 +114,13 @@ fn for_role(kafka: &Properties, role: Role) -> Properties {
             name.is_none_or(|name| is_controller_listener(name) == (role == Role::Controller))
         };
         let own: Vec<&str> = kafka.list(key).filter(is_own).collect();
-        match own.is_empty() {
-            true => drop(node.0.remove(key)),
-            false => node
-                .0
+        if own.is_empty() {
+            drop(node.0.remove(key))
+        } else {
+            node.0
                 .get_mut(key)
                 .into_iter()
-                .for_each(|it| it.text = own.join(",")),
+                .for_each(|setting| setting.text = own.join(","))
         }
     }
     set(&mut node, "process.roles", role.name());
@@ -151,7 +151,7 @@ fn separate_directories(kafka: &Properties, node: &mut Properties, role: Role) {
     set(node, key, own.join(","));
 }
 
-/// A controller does not expose a listener without TLS unless it is told to.
+/// A controller does not expose a listener without TLS unless configured to.
 fn allow_plaintext_listener(node: &mut Properties, notes: &mut Vec<String>) {
     if node
         .list(CONTROLLER_NAMES)

@@ -141,7 +141,10 @@ pub(super) fn require_store_url(properties: &Properties, keys: &mut [ImportedKey
         .get(SYSTEM_ENABLE)
         .is_some_and(|text| text.trim().eq_ignore_ascii_case("true"));
     let key = keys.iter_mut().find(|key| key.key == SYSTEM_ENABLE);
-    if let Some(key) = key.filter(|_| is_enabled && properties.get(URL).is_none()) {
+    if let Some(key) = key
+        && is_enabled
+        && properties.get(URL).is_none()
+    {
         key.status = ImportStatus::Unsupported;
         key.note = format!(
             "storage plugins and their objects are not supported; set {URL} to an empty bucket or prefix"

@@ -49,7 +49,7 @@ fn stores_are_parsed_and_passwords_are_hidden() {
     assert_eq!(tls.key_password, Some(Secret::new("geheim")));
     assert_eq!(tls.versions, [TlsVersion::V1_3]);
     assert_eq!(tls.cipher_suites, ["TLS_AES_256_GCM_SHA384"]);
-    assert!(tls.verify_hostname, "unless it is told not to");
+    assert!(tls.verify_hostname, "hostname verification is on by default");
 }
 
 #[test]

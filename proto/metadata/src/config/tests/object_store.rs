@@ -222,7 +222,7 @@ fn a_controller_ignores_incomplete_store_settings() {
 }
 
 #[test]
-fn import_drops_plugin_keys_and_asks_for_a_store() {
+fn import_drops_plugin_keys_and_requires_a_store() {
     let imported = import_kafka_config(&format!("{ENABLED}rsm.config.key=hunter2"), &[], None).unwrap();
 
     let statuses: Vec<_> = imported.keys.iter().map(|key| key.status).collect();

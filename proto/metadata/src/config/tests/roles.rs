@@ -142,7 +142,7 @@ fn other_values(key: &Key) -> Vec<String> {
 /// Returns true if any candidate value changes the node's settings.
 fn changes<S: PartialEq>(key: &Key, read: impl Fn(Overrides<'_>) -> Option<S>) -> bool {
     let defaults = read(&[]);
-    assert!(defaults.is_some(), "a node that is told nothing else starts");
+    assert!(defaults.is_some(), "a node starts with the defaults");
     let values = other_values(key);
     let mut variants = values
         .iter()

@@ -266,15 +266,15 @@ fn topic_compaction_settings_override_the_brokers() {
         ("log.segment.delete.delay.ms", "8"),
     ])
     .unwrap();
-    let summarize = |it: TopicSettings| {
-        let lag_max = it.compaction_lag_max.unwrap();
+    let summarize = |settings: TopicSettings| {
+        let lag_max = settings.compaction_lag_max.unwrap();
         let times = [
-            it.compaction_lag_min,
+            settings.compaction_lag_min,
             lag_max,
-            it.tombstone_retention,
-            it.file_delete_delay,
+            settings.tombstone_retention,
+            settings.file_delete_delay,
         ];
-        (it.dirty_ppm_min, times.map(|time| time.as_millis()))
+        (settings.dirty_ppm_min, times.map(|time| time.as_millis()))
     };
     assert_eq!(summarize(settings(&[], &[], &node)), (100, [5, 6, 7, 8]));
     let overrides = [

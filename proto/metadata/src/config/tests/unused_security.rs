@@ -1,4 +1,4 @@
-//! Tests that a security setting is in force, or that the node says why not.
+//! Tests that a security setting is in force, or that the node reports why not.
 
 use super::load_broker;
 use crate::config::{BrokerSettings, ClientAuth, startup_warnings};

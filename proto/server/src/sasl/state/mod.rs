@@ -163,9 +163,9 @@ impl SaslServerState {
                     mechanism_changed, ..
                 },
                 FrameKind::Token,
-            ) => match self.previous_mechanism.filter(|_| mechanism_changed) {
-                Some(previous) => SaslAction::MechanismMismatch { previous },
-                None => SaslAction::EvaluateToken,
+            ) => match self.previous_mechanism {
+                Some(previous) if mechanism_changed => SaslAction::MechanismMismatch { previous },
+                _ => SaslAction::EvaluateToken,
             },
             (SaslStage::Handshake { .. }, FrameKind::Token | FrameKind::Other)
             | (
