@@ -43,6 +43,6 @@ async fn controller_survives_a_blocked_log_pipe() {
     reader.read_to_string(&mut output_text).unwrap();
     assert!(
         output_text.ends_with("stopped\n"),
-        "whoever wakes up later sees how it ended: {output_text}"
+        "a reader that resumes later sees the exit: {output_text}"
     );
 }

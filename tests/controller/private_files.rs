@@ -16,7 +16,7 @@ fn tree(path: &Path) -> Vec<PathBuf> {
 
 fn accessible_to_others(path: &Path) -> Vec<PathBuf> {
     let is_accessible =
-        |path: &PathBuf| fs::metadata(path).is_ok_and(|it| it.permissions().mode() & 0o077 != 0);
+        |path: &PathBuf| fs::metadata(path).is_ok_and(|metadata| metadata.permissions().mode() & 0o077 != 0);
     tree(path).into_iter().filter(is_accessible).collect()
 }
 

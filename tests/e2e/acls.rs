@@ -50,7 +50,7 @@ fn acls_are_enforced_from_the_start_after_a_full_restart() {
     cluster.kill_all(&all).unwrap();
     all.iter().for_each(|id| cluster.start(*id).unwrap());
 
-    let rejected = wait::until("clients are answered", TIMEOUT, || {
+    let rejected = wait::until("clients get responses", TIMEOUT, || {
         try_create_topic(&address, "intruder")
     });
     assert_eq!(rejected.unwrap(), TOPIC_AUTHORIZATION_FAILED);

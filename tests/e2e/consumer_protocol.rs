@@ -118,7 +118,7 @@ fn a_regex_matches_only_topics_that_the_member_may_describe() {
     let group = coordinator.stable_consumer_group(GROUP).unwrap();
     let target = group.members[0].target_assignment.topic_partitions.iter();
     assert_eq!(
-        target.map(|it| it.topic_name.as_str()).collect::<Vec<_>>(),
+        target.map(|topic| topic.topic_name.as_str()).collect::<Vec<_>>(),
         ["orders"]
     );
 }

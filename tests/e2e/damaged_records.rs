@@ -1,4 +1,4 @@
-//! Records in `__consumer_offsets` that a coordinator cannot load: who is affected, what `status` says, and the repair.
+//! Records in `__consumer_offsets` that a coordinator cannot load: who is affected, what `status` reports, and the repair.
 
 use std::fs;
 use std::time::Duration;
@@ -91,7 +91,7 @@ fn an_undecodable_record_stops_only_its_group() {
 }
 
 #[test]
-fn a_wrong_checksum_stops_the_partition_until_the_record_is_given_up() {
+fn a_wrong_checksum_stops_the_partition_until_the_record_is_discarded() {
     let mut cluster = start_with_damage(raise_value_version);
 
     wait_for(&cluster, "status --check", 1, &["__consumer_offsets-0:1"]);

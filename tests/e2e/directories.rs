@@ -47,7 +47,10 @@ fn log_dir_failure_affects_only_its_own_replicas() {
     let bootstrap = cluster.bootstrap();
     create_and_fill(&bootstrap);
     let directories = cluster.directories(broker(1)).unwrap();
-    let held: Vec<BTreeSet<i32>> = directories.iter().map(|it| partitions_in(it)).collect();
+    let held: Vec<BTreeSet<i32>> = directories
+        .iter()
+        .map(|directory| partitions_in(directory))
+        .collect();
     assert!(held.iter().all(|indexes| indexes.len() == 2), "{held:?}");
     cluster.expect_in_logs("the disk failed");
     cluster.expect_in_logs("a log directory is offline");
@@ -152,7 +155,9 @@ fn broker_with_a_replaced_log_dir_does_not_lead_its_lost_partitions() {
     let alone = cluster.address(broker(1)).unwrap();
     let leaders = |bootstrap: &str| -> anyhow::Result<BTreeSet<(i32, i32)>> {
         let partitions = queries::partitions(bootstrap, "orders")?.into_iter();
-        Ok(partitions.map(|it| (it.index, it.leader)).collect())
+        Ok(partitions
+            .map(|partition| (partition.index, partition.leader))
+            .collect())
     };
     let expected = (0..PARTITIONS).map(|index| (index, if lost.contains(&index) { -1 } else { 1 }));
     let expected: BTreeSet<(i32, i32)> = expected.collect();

@@ -152,7 +152,10 @@ fn explain_names_the_member_that_has_not_revoked_and_the_one_that_waits() {
             ensure!(response.error_code == ErrorCode::NONE, "{response:?}");
             last.member_epoch = response.member_epoch;
             last.assignment = response.assignment.or(last.assignment.take());
-            let topics = last.assignment.iter().flat_map(|it| &it.topic_partitions);
+            let topics = last
+                .assignment
+                .iter()
+                .flat_map(|assignment| &assignment.topic_partitions);
             Ok(topics.map(|topic| topic.partitions.len()).sum())
         })
         .unwrap();

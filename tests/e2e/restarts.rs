@@ -83,5 +83,8 @@ fn a_first_group_can_start_while_one_of_three_brokers_is_shut_down() {
     cluster.start_all().unwrap();
     queries::wait_for_full_isr(&bootstrap, "__consumer_offsets", TIMEOUT).unwrap();
     let partitions = queries::partitions(&bootstrap, "__consumer_offsets").unwrap();
-    assert!(partitions.iter().all(|it| it.isr.len() == 3), "{partitions:?}");
+    assert!(
+        partitions.iter().all(|partition| partition.isr.len() == 3),
+        "{partitions:?}"
+    );
 }

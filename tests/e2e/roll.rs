@@ -60,8 +60,8 @@ fn a_roll_of_up_starts_the_only_controller_that_a_killed_roll_left_stopped() -> 
     let up = LocalCluster::start("--controllers 1 --brokers 2 --secure")?;
     // This hook kills the controller and the roll.
     let is_controller = |process: &host::Process| {
-        process.launch_spec().is_some_and(|it| {
-            it.working_dir.starts_with(up.dir()) && it.program.ends_with("millrace-controller")
+        process.launch_spec().is_some_and(|spec| {
+            spec.working_dir.starts_with(up.dir()) && spec.program.ends_with("millrace-controller")
         })
     };
     let pid = host::Process::all()
@@ -132,7 +132,10 @@ fn maintenance_outlasts_a_restart_and_status_shows_it_with_the_lease() -> Result
     expect_output(&cluster, "status", 0, "in maintenance")?;
     expect_output(&cluster, "explain broker 3", 0, "in maintenance mode")?;
     let partitions = tests::queries::partitions(&cluster.address(broker(1))?, "rolled")?;
-    let index = partitions.iter().position(|it| it.replicas[0] == 3).unwrap();
+    let index = partitions
+        .iter()
+        .position(|partition| partition.replicas[0] == 3)
+        .unwrap();
     expect_output(
         &cluster,
         &format!("explain partition rolled-{index}"),

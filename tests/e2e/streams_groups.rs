@@ -29,7 +29,7 @@ fn expect_output(cluster: &Cluster, line: &str, parts: &[&str]) {
 }
 
 #[test]
-fn a_group_says_why_it_is_not_ready_and_then_shows_its_tasks() {
+fn a_group_reports_why_it_is_not_ready_and_then_shows_its_tasks() {
     let cluster = builder()
         .set("group.streams.num.standby.replicas", 1)
         .set("group.streams.max.size", 2)
@@ -189,7 +189,7 @@ fn a_member_needs_to_describe_every_topic_and_to_create_the_internal_ones() {
             group.error_code,
             group
                 .topology_description
-                .map(|it| it.subtopologies[0].nodes.len()),
+                .map(|description| description.subtopologies[0].nodes.len()),
         )
     };
     assert_eq!(describe(), (ErrorCode::NONE, Some(2)));

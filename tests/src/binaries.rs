@@ -58,7 +58,7 @@ fn build_mutants() -> Result<PathBuf> {
         .args(MUTANT_TARGETS)
         .args(["--features", features, "--message-format=json"]);
     let built = build.stderr(std::process::Stdio::inherit()).output()?;
-    ensure!(built.status.success(), "the build with planted faults failed");
+    ensure!(built.status.success(), "the build with mutants failed");
     for line in String::from_utf8(built.stdout)?.lines() {
         let message: serde_json::Value = serde_json::from_str(line)?;
         let Some(program) = message["executable"].as_str() else {

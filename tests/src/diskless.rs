@@ -22,8 +22,8 @@ pub fn diskless_topic(name: &str, partitions: i32) -> NewTopic {
 pub fn led_by(bootstrap: &str, topic: &str, id: NodeId) -> Result<BTreeSet<i32>> {
     let partitions = queries::partitions(bootstrap, topic)?.into_iter();
     Ok(partitions
-        .filter(|it| it.leader == id.0.cast_signed())
-        .map(|it| it.index)
+        .filter(|partition| partition.leader == id.0.cast_signed())
+        .map(|partition| partition.index)
         .collect())
 }
 

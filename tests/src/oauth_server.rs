@@ -118,7 +118,7 @@ impl OAuthServer {
         // Read the whole request, because a client that is reset while sending gets no response.
         let mut form = String::new();
         reader.take(length).read_to_string(&mut form)?;
-        let first = head.first().context("nothing is asked")?;
+        let first = head.first().context("the request is empty")?;
         if first.split(' ').nth(1) == Some("/keys") {
             return Ok(self.jwks());
         }
@@ -147,7 +147,7 @@ fn authenticate_client(head: &[String]) -> Result<String> {
         let value = value.trim().strip_prefix("Basic ")?;
         name.eq_ignore_ascii_case("authorization").then_some(value)
     });
-    let both = BASE64_STANDARD.decode(basic.context("whoever asks does not say who he is")?)?;
+    let both = BASE64_STANDARD.decode(basic.context("the client sent no credentials")?)?;
     let both = String::from_utf8(both)?;
     let (client, secret) = both.split_once(':').context("there is no secret")?;
     ensure!(client == secret, "the secret of {client} is wrong");

@@ -204,7 +204,7 @@ mod tests {
         assert!(own.threads >= 1);
     }
 
-    /// Regression: a broker answered one more fetch after SIGSTOP, and a test took the resulting acknowledgement for a
+    /// Regression: a broker served one more fetch after SIGSTOP, and a test took the resulting acknowledgement for a
     /// bug.
     #[test]
     fn pause_returns_only_after_every_thread_has_stopped() {

@@ -54,7 +54,7 @@ pub fn heartbeat(
     );
     Ok(response
         .assignment
-        .and_then(|it| Some(it.topic_partitions.first()?.topic_id)))
+        .and_then(|assignment| Some(assignment.topic_partitions.first()?.topic_id)))
 }
 
 /// Returns the acquired records of a response.
@@ -62,7 +62,12 @@ pub fn heartbeat(
 pub fn acquired(data: &PartitionData) -> Vec<Acquired> {
     data.acquired_records
         .iter()
-        .map(|it| (it.first_offset..it.last_offset + 1, it.delivery_count))
+        .map(|acquired| {
+            (
+                acquired.first_offset..acquired.last_offset + 1,
+                acquired.delivery_count,
+            )
+        })
         .collect()
 }
 
@@ -134,7 +139,7 @@ impl ShareMember {
     pub fn wait_for_records(&mut self) -> Result<Vec<Acquired>> {
         wait::until("records", TIMEOUT, || {
             Some(self.fetch(&[])?)
-                .filter(|it| !it.is_empty())
+                .filter(|records| !records.is_empty())
                 .context("none yet")
         })
     }

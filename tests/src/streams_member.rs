@@ -66,7 +66,7 @@ impl StreamsMember {
                 .active_tasks
                 .iter()
                 .flatten()
-                .map(|it| it.partitions.len());
+                .map(|task_ids| task_ids.partitions.len());
             ensure!(active.sum::<usize>() == count, "{response:?}");
             Ok(())
         })
@@ -78,7 +78,7 @@ impl StreamsMember {
             let response = self.heartbeat()?;
             let mut statuses = response.status.iter().flatten();
             ensure!(
-                statuses.any(|it| it.status_code == code && it.status_detail.contains(part)),
+                statuses.any(|status| status.status_code == code && status.status_detail.contains(part)),
                 "{response:?}"
             );
             Ok(())

@@ -1,4 +1,4 @@
-//! A client that pushes made-up metrics (KIP-714), and the search for pushed metrics in a scrape.
+//! A client that pushes fake metrics (KIP-714), and the search for pushed metrics in a scrape.
 
 use std::time::Duration;
 

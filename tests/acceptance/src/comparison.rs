@@ -9,7 +9,7 @@ use tests::cluster::{Cluster, ClusterBuilder, Role, broker};
 /// How long each system runs a workload before it is measured, so that the JVM has compiled its code.
 pub(super) const WARM_UP: Duration = Duration::from_secs(25);
 
-/// A goal for the ratio of Millrace's figure to Apache Kafka's.
+/// A goal for the ratio of Millrace's measurement to Apache Kafka's.
 #[derive(Clone, Copy)]
 pub(super) enum Goal {
     AtMost(f64),
@@ -41,7 +41,7 @@ pub(super) fn broker_cpu(cluster: &Cluster) -> Result<Duration> {
     Ok(cluster.process_stats(broker(1))?.cpu)
 }
 
-/// Formats Millrace's figure, Apache Kafka's, their ratio, and whether it meets the goal.
+/// Formats Millrace's measurement, Apache Kafka's, their ratio, and whether it meets the goal.
 pub(super) fn row(what: &str, [ours, theirs]: [f64; 2], goal: Goal) -> String {
     let ratio = ours / theirs;
     let goal = match goal {

@@ -155,7 +155,9 @@ impl IdlePartitions {
 
     fn fence(&mut self) -> Result<String> {
         self.cluster.kill(broker(3))?;
-        let seconds = timed(|| self.wait_for_all(|it| [1, 2].contains(&it.leader) && it.isr.len() == 2))?;
+        let seconds = timed(|| {
+            self.wait_for_all(|partition| [1, 2].contains(&partition.leader) && partition.isr.len() == 2)
+        })?;
         self.cluster.start_all()?;
         self.wait_for_all(|partition| partition.isr.len() == 3)?;
         Ok(format!(
@@ -198,7 +200,7 @@ impl IdlePartitions {
             wait::until(topic, TIMEOUT, || {
                 let behind = queries::partitions(&address, topic)?
                     .into_iter()
-                    .find(|it| !is_reached(it));
+                    .find(|partition| !is_reached(partition));
                 ensure!(behind.is_none(), "{behind:?}");
                 Ok(())
             })

@@ -30,10 +30,10 @@ fn compare(brokers: u32) -> Result<String> {
     let both =
         |cluster: &mut _, load: &_| Ok([roll(cluster, load, "")?, roll(cluster, load, "--max-batch 1")?]);
     let ([batched, single], verdict) = with_load(&mut start_cluster(brokers, PARTITIONS)?, PARTITIONS, both)?;
-    let describe = |it: &RollTiming| {
+    let describe = |timing: &RollTiming| {
         format!(
             "{} steps in {:.1?}, longest gap {:.2?}",
-            it.steps, it.total, it.longest_gap
+            timing.steps, timing.total, timing.longest_gap
         )
     };
     let text = format!(

@@ -43,7 +43,7 @@ pub(super) fn compare([ours, theirs]: &[Cluster; 2], tool: &str, commands: &[Too
 
 /// Returns the lines that `other` has less often, each on an indented line.
 fn lines_not_in(lines: &[String], other: &[String]) -> String {
-    let count = |lines: &[String], line: &String| lines.iter().filter(|it| *it == line).count();
+    let count = |lines: &[String], line: &String| lines.iter().filter(|other| *other == line).count();
     let surplus = lines
         .iter()
         .filter(|line| count(other, line) < count(lines, line));

@@ -1,4 +1,4 @@
-//! Commands that ask several brokers, while the broker with the lowest ID is unresponsive but not fenced.
+//! Commands that query several brokers, while the broker with the lowest ID is unresponsive but not fenced.
 
 use tests::cluster::broker;
 use tests::fixtures::session::{brokers, run, run_with_input};

@@ -15,7 +15,7 @@ fn groups_of_every_type_show_their_members_and_what_holds_them_up() {
     let mut slow = ConsumerMember::new("modern", "slow", &["orders"]);
     slow.wait_for_partitions(&mut coordinator, 2).unwrap();
     let mut waiting = ConsumerMember::new("modern", "waiting", &["orders"]);
-    wait::until("the first member is told to revoke", TIMEOUT, || {
+    wait::until("the first member must revoke", TIMEOUT, || {
         waiting.heartbeat(&mut coordinator)?;
         slow.heartbeat(&mut coordinator)?;
         anyhow::ensure!(slow.partition_count() == 1);

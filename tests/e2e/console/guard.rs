@@ -131,7 +131,7 @@ fn other_origins_other_hosts_and_forms_without_the_csrf_token_are_rejected() {
 }
 
 #[test]
-fn a_supplied_token_is_not_printed_and_unsafe_options_are_refused() {
+fn a_supplied_token_is_not_printed_and_unsafe_options_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("token").display().to_string();
     std::fs::write(&file, "\u{feff}0123456789abcdef\r\n").unwrap();

@@ -42,7 +42,7 @@ fn keys(cluster: &Cluster, partition: i32) -> String {
 }
 
 #[test]
-fn a_partition_that_has_missed_a_tombstone_says_so_and_is_copied_again_alone() {
+fn a_partition_that_has_missed_a_tombstone_reports_it_and_is_copied_again_alone() {
     let source = cleaning(1).start().unwrap();
     let mut standby = cleaning(2).start().unwrap();
     let topic = NewTopic::new("customers", 2, 1)

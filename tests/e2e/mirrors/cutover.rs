@@ -46,7 +46,8 @@ fn topics_partitions_configs_log_starts_and_offsets_follow() {
     }
     catch_up(&standby);
 
-    let count = |topic| queries::partitions(&standby.bootstrap(), topic).map_or(0, |it| it.len());
+    let count =
+        |topic| queries::partitions(&standby.bootstrap(), topic).map_or(0, |partitions| partitions.len());
     assert_eq!(["orders", "refunds", "tmp-1"].map(count), [3, 2, 0]);
     let mut local = queries::leader(&standby.bootstrap(), "orders", 0).unwrap();
     assert_eq!(

@@ -9,7 +9,7 @@ use tests::queries;
 use tests::raw::requests::NewTopic;
 
 #[test]
-fn a_forced_promotion_says_what_may_be_missing() {
+fn a_forced_promotion_reports_what_may_be_missing() {
     let (mut source, standby) = (start_source(builder(1)), builder(1).start().unwrap());
     commit(&source, "billing", 6);
     create_mirror(&source, &standby, "");

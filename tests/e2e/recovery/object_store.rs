@@ -74,7 +74,7 @@ fn an_operator_rebuilds_the_identity_and_the_manifests() {
 
 /// Consumers once waited before the gap, and `status` kept naming the segment.
 #[test]
-fn consumers_reach_the_end_offset_after_the_last_segments_are_given_up() {
+fn consumers_reach_the_end_offset_after_the_last_segments_are_discarded() {
     let mut lost = LostCluster::new().unwrap();
     let last_segment = find_key(&lost, &lost.archive_prefix, ".segment");
     lost.reset_bucket(&last_segment, Loss::Removed).unwrap();

@@ -1,4 +1,4 @@
-//! Retention after a restore, and the commands that say what they delete.
+//! Retention after a restore, and the commands that report what they delete.
 
 use tests::cluster::Cluster;
 use tests::fixtures::tiered::{ORDERS, TIMEOUT, on_directory, set_broker_key, wait_for_output, write};
@@ -57,7 +57,7 @@ fn a_restored_shorter_retention_deletes_nothing_until_it_is_confirmed() {
 }
 
 #[test]
-fn commands_say_how_much_they_delete() {
+fn commands_report_how_much_they_delete() {
     let tiered = start(NewTopic::new("orders", 1, 1).with("retention.bytes", "-1"));
     set_broker_key(&tiered, "log.retention.bytes", "0");
     write(&tiered, ORDERS, 0..20);

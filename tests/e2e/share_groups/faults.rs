@@ -38,7 +38,7 @@ fn confirmed_acknowledgements_survive_the_loss_of_the_leader_and_of_the_share_co
         cluster.wait_until_serving().unwrap();
         [STATE_TOPIC, "jobs"]
             .iter()
-            .for_each(|it| queries::wait_for_full_isr(&cluster.bootstrap(), it, TIMEOUT).unwrap());
+            .for_each(|topic| queries::wait_for_full_isr(&cluster.bootstrap(), topic, TIMEOUT).unwrap());
     }
 
     assert_eq!(

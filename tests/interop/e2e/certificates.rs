@@ -22,9 +22,10 @@ fn handshake(dir: &Path, server: &str, client: &str, host: &str) -> Result<Strin
         .arg(source);
     java.arg(dir.join(server)).arg(dir.join(client)).arg(host);
     let output = java.output().unwrap();
-    match output.status.success() {
-        true => Ok(String::from_utf8(output.stdout).unwrap()),
-        false => Err(String::from_utf8_lossy(&output.stderr).into_owned()),
+    if output.status.success() {
+        Ok(String::from_utf8(output.stdout).unwrap())
+    } else {
+        Err(String::from_utf8_lossy(&output.stderr).into_owned())
     }
 }
 

@@ -452,7 +452,10 @@ fn missing_defaults_are_added() {
 #[test]
 fn diskless_brokers_are_ephemeral_and_only_controllers_claim_volumes() {
     let all = objects(&render(&diskless()).unwrap()).unwrap();
-    let sets: Vec<_> = all.iter().filter(|it| it["kind"] == "StatefulSet").collect();
+    let sets: Vec<_> = all
+        .iter()
+        .filter(|object| object["kind"] == "StatefulSet")
+        .collect();
     let (broker, controller) = (&sets[0]["spec"], &sets[1]["spec"]);
     assert!(broker["volumeClaimTemplates"].is_null());
     assert!(controller["volumeClaimTemplates"].is_array());

@@ -40,7 +40,7 @@ fn api_versions_streams_groups_and_telemetry_match_apache_kafka() {
         let apis = connection.call(0, &ApiVersionsRequest::default())?.api_keys;
         Ok(apis
             .iter()
-            .map(|it| [it.api_key, it.min_version, it.max_version])
+            .map(|api| [api.api_key, api.min_version, api.max_version])
             .collect::<BTreeSet<_>>())
     };
     assert_eq!(advertised().unwrap(), advertised_by_kafka(&["broker"]));

@@ -61,7 +61,7 @@ fn clients_and_brokers_authenticate_and_replication_survives_session_expiry() {
 
     // Only brokers authenticate so far.
     let before = authentication_count(&cluster).unwrap();
-    wait::until("brokers have logged in anew", TIMEOUT, || {
+    wait::until("brokers have re-authenticated", TIMEOUT, || {
         let now = authentication_count(&cluster)?;
         ensure!(before + 3.0 <= now, "{before}, then {now}");
         Ok(())

@@ -18,7 +18,7 @@ pub const TOPIC: &str = "siege";
 /// The partition count of `TOPIC`.
 pub const PARTITIONS: i32 = 12;
 
-/// The time limit for the cluster to recover from any fault.
+/// The timeout for the cluster to recover from any fault.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A cluster under load.

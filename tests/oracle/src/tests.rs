@@ -124,7 +124,7 @@ fn a_skipped_record_before_a_later_one_is_a_gap() {
     history.sends.insert(1, sent("between", Outcome::Unknown));
     assert_eq!(check(&history).classes(), [AnomalyClass::Gap]);
     history.sends[1].outcome = Outcome::Refused;
-    assert!(check(&history).is_valid(), "a refused record is no gap");
+    assert!(check(&history).is_valid(), "a rejected record is no gap");
 }
 
 #[test]
@@ -194,7 +194,7 @@ fn a_record_missing_between_two_reads_is_skipped() {
 fn a_record_that_a_settled_reader_never_got_is_unseen() {
     let mut history = valid_history();
     history.reads.extend([read(EARLY, 0, "a"), read(EARLY, 1, "b")]);
-    assert!(check(&history).is_valid(), "it may be on its way");
+    assert!(check(&history).is_valid(), "it may be in flight");
     history.settled.insert(EARLY);
     assert_eq!(check(&history).classes(), [AnomalyClass::Unseen]);
 }

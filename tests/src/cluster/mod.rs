@@ -556,9 +556,12 @@ impl Cluster {
         let address = format!("127.0.0.1:{}", ports::free()?);
         let voters = self.voters().split(',');
         let voters: Vec<String> = voters
-            .map(|voter| match voter.starts_with(&format!("{id}@")) {
-                true => format!("{id}@{address}"),
-                false => voter.to_owned(),
+            .map(|voter| {
+                if voter.starts_with(&format!("{id}@")) {
+                    format!("{id}@{address}")
+                } else {
+                    voter.to_owned()
+                }
             })
             .collect();
         let listener = format!("CONTROLLER://{address}");

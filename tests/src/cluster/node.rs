@@ -93,7 +93,10 @@ impl Node {
     ) -> Result<Node> {
         let is_controller = id.0 > 100;
         let directories = directories(dir, id, if is_controller { 1 } else { defaults.directories })?;
-        let log_dirs: Vec<String> = directories.iter().map(|it| it.display().to_string()).collect();
+        let log_dirs: Vec<String> = directories
+            .iter()
+            .map(|directory| directory.display().to_string())
+            .collect();
         let (role, name) = if is_controller {
             ("controller", "CONTROLLER")
         } else {
@@ -117,9 +120,10 @@ impl Node {
         if defaults.tls {
             enable_tls(&mut pairs, is_controller);
         }
-        let ports = match is_controller {
-            true => Vec::new(),
-            false => add_listeners(&mut pairs, &defaults.listeners)?,
+        let ports = if is_controller {
+            Vec::new()
+        } else {
+            add_listeners(&mut pairs, &defaults.listeners)?
         };
         pairs.extend(defaults.settings.iter().cloned());
         let properties = dir.join(format!("node-{id}.properties"));

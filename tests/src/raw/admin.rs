@@ -70,7 +70,7 @@ impl Connection {
             reader.i8()?;
             reader.string()?;
             let configs = reader.list(read_config)?;
-            anyhow::ensure!(code == 0, "DescribeConfigs was answered with error {code}");
+            anyhow::ensure!(code == 0, "DescribeConfigs failed with error {code}");
             Ok(configs)
         })?;
         reader.end()?;

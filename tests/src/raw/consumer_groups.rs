@@ -81,7 +81,7 @@ impl ConsumerMember {
         self.owned.iter().map(|topic| topic.partitions.len()).sum()
     }
 
-    /// Returns true if the coordinator has not been told yet that the member has its latest assignment.
+    /// Returns true if the coordinator has not been notified yet that the member has its latest assignment.
     pub fn must_acknowledge(&self) -> bool {
         self.must_acknowledge
     }
@@ -196,7 +196,7 @@ impl Connection {
         ensure!(code == ErrorCode::NONE, "describe {group}: {code} {message:?}");
         // A large group would make the message unreadable.
         let members = described.members.iter().take(10);
-        let members = members.map(|it| (&it.client_id, it.member_epoch));
+        let members = members.map(|member| (&member.client_id, member.member_epoch));
         ensure!(
             described.group_state == "Stable",
             "{group} is {} in epoch {}, with the member epochs {:?}",

@@ -163,10 +163,7 @@ impl Connection {
         })?;
         if version >= 2 {
             let error = reader.i16()?;
-            ensure!(
-                error == 0,
-                "OffsetFetch v{version} was answered with error {error}"
-            );
+            ensure!(error == 0, "OffsetFetch v{version} failed with error {error}");
         }
         reader.end()?;
         Ok(topics.concat())

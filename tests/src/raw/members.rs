@@ -53,7 +53,7 @@ impl Connection {
     /// Reads the response to `send_join`.
     pub fn receive_join(&mut self, group: &str) -> Result<GroupMember> {
         let RawResponse::Frame(frame) = self.receive()? else {
-            bail!("a join of {group} is not answered");
+            bail!("a join of {group} got no response");
         };
         let mut reader = Reader::new(&frame);
         let (_correlation, error, generation) = (reader.i32()?, reader.i16()?, reader.i32()?);
@@ -91,7 +91,7 @@ impl Connection {
         body.i64(retention_ms).count(1).string(topic);
         body.count(1).i32(0).i64(offset).string("");
         let response = self.request(OFFSET_COMMIT, 2, body.bytes())?;
-        ensure!(response.ends_with(&[0, 0]), "a commit is refused: {response:?}");
+        ensure!(response.ends_with(&[0, 0]), "a commit is rejected: {response:?}");
         Ok(())
     }
 
@@ -109,7 +109,7 @@ impl Connection {
     /// Sends a version 0 request whose response starts with its error code, and requires success.
     fn request_ok(&mut self, api: i16, body: &Writer) -> Result<()> {
         let error = Reader::new(&self.request(api, 0, body.bytes())?).i16()?;
-        ensure!(error == 0, "API {api} was answered with error {error}");
+        ensure!(error == 0, "API {api} failed with error {error}");
         Ok(())
     }
 }

@@ -77,7 +77,7 @@ pub struct Metadata {
     /// Ids and addresses of the brokers that are not fenced, sorted.
     pub brokers: Vec<(i32, String)>,
     pub cluster_id: String,
-    /// The topics that were asked for.
+    /// The topics that were requested.
     pub topics: Vec<Topic>,
 }
 
@@ -286,7 +286,7 @@ impl Connection {
         let mut reader = Reader::new(&response);
         reader.i32()?;
         let error = reader.i16()?;
-        ensure!(error == 0, "Fetch was answered with error {error}");
+        ensure!(error == 0, "Fetch failed with error {error}");
         fetcher.session_id = reader.i32()?;
         fetcher.epoch += i32::from(fetcher.session_id != 0);
         let topics = reader.list(|reader| {
@@ -297,7 +297,7 @@ impl Connection {
         Ok(topics.into_iter().flatten().collect())
     }
 
-    /// ListOffsets v5 of one partition: error, timestamp, offset. −1 asks for the latest, −2 for the earliest.
+    /// ListOffsets v5 of one partition: error, timestamp, offset. −1 requests the latest, −2 the earliest.
     pub fn list_offset(&mut self, topic: &str, index: i32, time: i64) -> Result<(i16, i64, i64)> {
         let mut body = Writer::new();
         body.i32(-1)
@@ -328,7 +328,7 @@ impl Connection {
             .context("no partition in the answer")
     }
 
-    /// OffsetForLeaderEpoch v3 of one partition, as a consumer asks it: error, epoch, where that epoch ends.
+    /// OffsetForLeaderEpoch v3 of one partition, as a consumer sends it: error, epoch, where that epoch ends.
     pub fn offset_for_leader_epoch(
         &mut self,
         topic: &str,
@@ -414,7 +414,7 @@ impl Connection {
         let mut reader = Reader::new(&response);
         reader.i32()?;
         let error = reader.i16()?;
-        ensure!(error == 0, "InitProducerId was answered with error {error}");
+        ensure!(error == 0, "InitProducerId failed with error {error}");
         let given = (reader.i64()?, reader.i16()?);
         reader.end()?;
         Ok(given)

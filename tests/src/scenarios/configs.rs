@@ -12,7 +12,7 @@ use crate::raw::batch::Batch;
 use crate::raw::requests::{NewTopic, code};
 use crate::{queries, wait};
 
-/// The time limit for an acknowledged change to take effect on every broker.
+/// The timeout for an acknowledged change to take effect on every broker.
 pub const APPLY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A cluster-wide default applies to topics without an override, a per-broker value takes precedence on that broker,

@@ -16,7 +16,7 @@ const UNCLEAN: i8 = 1;
 const TIMEOUT: Duration = Duration::from_secs(30);
 const UNCLEAN_ENABLE: &str = "unclean.leader.election.enable";
 
-/// A preferred election moves leadership back to the preferred replica. The error code tells why an election did not
+/// A preferred election moves leadership back to the preferred replica. The error code reports why an election did not
 /// happen.
 pub fn preferred(cluster: &mut Cluster) -> Result<String> {
     let (topic, bootstrap) = ("preferred", cluster.bootstrap());

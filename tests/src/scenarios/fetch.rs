@@ -92,7 +92,7 @@ fn longest_wait(leader: &mut Connection, name: &str) -> Result<Duration> {
     let waited = started.elapsed();
     ensure!(
         waited >= Duration::from_millis(400),
-        "min_bytes over max_bytes was answered after {waited:?}"
+        "min_bytes over max_bytes got its response after {waited:?}"
     );
     Ok(waited)
 }

@@ -36,7 +36,7 @@ pub fn future_versions(cluster: &Cluster) -> Result<String> {
     let mut connection = Connection::open(&address)?;
     connection.send_bytes(&frame(18, 99, b"\0unknown"))?;
     let RawResponse::Frame(future) = connection.receive()? else {
-        bail!("ApiVersions v99 was not answered")
+        bail!("ApiVersions v99 got no response")
     };
     let (error, keys) = api_versions(&future[4..])?;
     expect("ApiVersions v99", error, &[code::UNSUPPORTED_VERSION])?;
@@ -47,7 +47,7 @@ pub fn future_versions(cluster: &Cluster) -> Result<String> {
     // Version 3 has tagged fields in the header, and its body starts with two compact strings, here empty.
     connection.send_bytes(&frame(18, 3, b"\0\x01\x01\0"))?;
     let RawResponse::Frame(unnamed) = connection.receive()? else {
-        bail!("an empty client name was not answered")
+        bail!("an empty client name got no response")
     };
     expect(
         "an empty client name",

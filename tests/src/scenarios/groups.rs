@@ -17,7 +17,7 @@ const TOPIC: &str = "bc-005";
 const WITH_MEMBER: &str = "bc-005-member";
 /// COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE and NOT_COORDINATOR.
 const RETRIABLE: [i16; 3] = [14, 15, 16];
-/// The time limit for a coordinator to serve again.
+/// The timeout for a coordinator to serve again.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Longer than the scenario, so that no session expires.
 const SESSION_TIMEOUT_MS: i32 = 120_000;

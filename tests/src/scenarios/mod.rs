@@ -43,7 +43,7 @@ pub fn expect_failure(outcome: Result<String>, message: &str) -> Result<()> {
     let output = format!("{outcome:?}");
     ensure!(
         outcome.is_err() && output.contains(message),
-        "not refused with {message:?}: {output}"
+        "not rejected with {message:?}: {output}"
     );
     Ok(())
 }

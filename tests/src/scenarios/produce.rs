@@ -253,7 +253,10 @@ pub fn acks_values(cluster: &Cluster) -> Result<String> {
     }
     leader.send_produce(name, 0, 0, &valid)?;
     leader.set_timeout(Duration::from_millis(500))?;
-    ensure!(leader.receive()? == RawResponse::TimedOut, "acks=0 was answered");
+    ensure!(
+        leader.receive()? == RawResponse::TimedOut,
+        "acks=0 got a response"
+    );
     wait::until_equal("the record sent with acks=0", Duration::from_secs(60), 1, || {
         end_offset(&mut leader, name)
     })?;

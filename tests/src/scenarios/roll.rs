@@ -44,7 +44,7 @@ pub fn start_cluster(brokers: u32, partitions: i32) -> Result<Cluster> {
     Ok(cluster)
 }
 
-/// A second operator restarts broker 2 while the roll has stopped broker 1. Returns what that operator is told.
+/// A second operator restarts broker 2 while the roll has stopped broker 1. Returns that operator's output.
 pub fn roll_with_second_operator(cluster: &mut Cluster) -> Result<String> {
     let (mut told, mut stopped) = (None, 0);
     let output = run_command_with_hook(cluster, "roll run --only brokers", |cluster, action, id| {

@@ -15,7 +15,7 @@ use crate::raw::batch::Batch;
 use crate::raw::requests::{NewTopic, code};
 use crate::{http_probe, queries, wait};
 
-/// The time limit for a broker to rejoin after a graceful shutdown.
+/// The timeout for a broker to rejoin after a graceful shutdown.
 pub const RESTART_TIMEOUT: Duration = Duration::from_secs(5);
 
 fn other_broker(cluster: &Cluster, than: NodeId) -> Result<String> {

@@ -52,7 +52,7 @@ fn named_keys(bucket: &Bucket, partition: PartitionId, log: &RemoteLog) -> Resul
     };
     let (key, range) = ObjectKind::Manifest.named(manifest.id).locate(
         partition,
-        log.packs.map(|it| it.manifest),
+        log.packs.map(|pack| pack.manifest),
         0..manifest.size_bytes.into(),
     );
     let object = bucket.read(&key)?;
@@ -70,10 +70,10 @@ fn named_keys(bucket: &Bucket, partition: PartitionId, log: &RemoteLog) -> Resul
         segments.extend_from_slice(Page::decode(&bucket.read(&page)?)?.live_segments(entry));
         named.push(page);
     }
-    named.extend(segments.iter().map(|it| {
+    named.extend(segments.iter().map(|segment| {
         ObjectKind::Segment
-            .named(it.id)
-            .locate(partition, it.packed, 0..0)
+            .named(segment.id)
+            .locate(partition, segment.packed, 0..0)
             .0
     }));
     Ok(named)

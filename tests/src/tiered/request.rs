@@ -39,13 +39,13 @@ impl StoreRequest {
             request
                 .headers
                 .iter()
-                .find(|it| it.name.eq_ignore_ascii_case(name))
+                .find(|header| header.name.eq_ignore_ascii_case(name))
         };
         ensure!(
             header("transfer-encoding").is_none(),
             "the proxy needs a Content-Length"
         );
-        let length = header("content-length").map_or(&b"0"[..], |it| it.value);
+        let length = header("content-length").map_or(&b"0"[..], |header| header.value);
         let target = request.path.context("the request has no target")?.to_owned();
         let operation = match request.method {
             Some("PUT") => Operation::Put,

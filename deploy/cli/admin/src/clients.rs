@@ -51,12 +51,13 @@ async fn execute(args: &ClientsArgs, style: Style) -> Result<(), CliError> {
                 .for_each(|line| print(line));
         }
     }
-    match failures.is_empty() {
-        true => Ok(()),
-        false => Err(CliError::Failed(format!(
+    if failures.is_empty() {
+        Ok(())
+    } else {
+        Err(CliError::Failed(format!(
             "the list is incomplete:\n{}",
             failures.join("\n")
-        ))),
+        )))
     }
 }
 

@@ -85,7 +85,8 @@ async fn execute(command: &ControllerCommand, style: Style) -> Result<(), CliErr
 }
 
 async fn retry_change(change: VoterChange, args: &VoterArgs) -> Result<(), CliError> {
-    let (id, conn_config) = (args.id, args.bootstrap.conn_config()?);
+    let id = args.id;
+    let conn_config = args.bootstrap.conn_config()?;
     let retry = || Retry::every(RETRY_BACKOFF).with_timeout(args.timeout);
     if args.controllers.is_empty() {
         let mut client = Client::connect(&conn_config).await?;
@@ -158,14 +159,15 @@ fn print_recovery(RecoverReply { survivor, lost }: &RecoverReply, executed: bool
         "Controllers that have lost their data: {}.",
         format_ids(lost)
     ));
-    print(&match executed {
-        true => format!(
+    print(&if executed {
+        format!(
             "The quorum is recovering from the log of controller {survivor}; run `millrace status` to \
              see when it becomes the leader. If it then rejects brokers, run `millrace metadata restore`."
-        ),
-        false => format!(
+        )
+    } else {
+        format!(
             "With --execute, the quorum recovers from the log of controller {survivor}, and any \
              metadata changes missing from that log are lost."
-        ),
+        )
     });
 }

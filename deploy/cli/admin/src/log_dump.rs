@@ -91,9 +91,10 @@ pub fn run(args: &DumpArgs, style: Style) -> Result<(), CliError> {
             ));
         }
     }
-    match corrupt.is_empty() {
-        true => Ok(()),
-        false => Err(CliError::Failed(corrupt.join("\n"))),
+    if corrupt.is_empty() {
+        Ok(())
+    } else {
+        Err(CliError::Failed(corrupt.join("\n")))
     }
 }
 

@@ -124,13 +124,15 @@ async fn execute(command: &QuotaCommand, style: Style) -> Result<(), CliError> {
     match command {
         QuotaCommand::List { .. } => print_all(quotas::describe(&mut connect().await?).await?.iter(), style),
         QuotaCommand::Set { entity, limits, .. } => {
-            let (entity, limits): (_, Limits) = (parse(entity)?, limits.iter().copied().collect());
+            let entity = parse(entity)?;
+            let limits: Limits = limits.iter().copied().collect();
             let changes: Vec<_> = limits.iter().map(|(key, rate)| (*key, Some(*rate))).collect();
             quotas::alter(&mut connect().await?, &entity, &changes).await?;
             print_change("set", &entity, &limits, style);
         }
         QuotaCommand::Delete { entity, keys, .. } => {
-            let (entity, mut client) = (parse(entity)?, connect().await?);
+            let entity = parse(entity)?;
+            let mut client = connect().await?;
             let mut limits = quotas::describe(&mut client)
                 .await?
                 .remove(&entity)

@@ -96,9 +96,10 @@ async fn set(args: &SetUserArgs, style: Style) -> Result<(), CliError> {
     let password = password.map_err(|reason| CliError::Usage(vec![reason]))?;
     let chosen = ScramMechanism::ALL
         .into_iter()
-        .filter(|it| args.mechanism.is_none_or(|only| only == *it));
+        .filter(|mechanism| args.mechanism.is_none_or(|only| only == *mechanism));
     let credentials: Credentials = chosen.map(|mechanism| (mechanism, args.iterations)).collect();
-    let (mut client, name) = (Client::connect(&args.at.conn_config()?).await?, &args.name);
+    let mut client = Client::connect(&args.at.conn_config()?).await?;
+    let name = &args.name;
     users::set(&mut client, name, &credentials, &password).await?;
     // The password is set, so a failed query is not an error.
     let stored = users::describe(&mut client)
@@ -108,7 +109,7 @@ async fn set(args: &SetUserArgs, style: Style) -> Result<(), CliError> {
     for other in stored
         .unwrap_or_default()
         .keys()
-        .filter(|it| !credentials.contains_key(it))
+        .filter(|mechanism| !credentials.contains_key(mechanism))
     {
         eprint(&format!(
             "warning: the earlier password of {name} still works with {}",
@@ -187,7 +188,7 @@ pub fn parse_name(text: &str) -> Result<String, String> {
 pub fn parse_mechanism(text: &str) -> Result<ScramMechanism, String> {
     let found = ScramMechanism::ALL
         .into_iter()
-        .find(|it| it.name().eq_ignore_ascii_case(text.trim()));
+        .find(|mechanism| mechanism.name().eq_ignore_ascii_case(text.trim()));
     found.ok_or_else(|| format!("unknown mechanism {text:?}; expected SCRAM-SHA-256 or SCRAM-SHA-512"))
 }
 
@@ -222,15 +223,17 @@ fn password_from_prompt() -> Result<Secret, String> {
         rpassword::prompt_password(prompt).map_err(|error| format!("cannot read the password: {error}"))
     };
     let password = ask("Password: ")?;
-    match password == ask("Repeat the password: ")? {
-        true => to_password(&password),
-        false => Err("the two passwords differ".to_owned()),
+    if password == ask("Repeat the password: ")? {
+        to_password(&password)
+    } else {
+        Err("the two passwords differ".to_owned())
     }
 }
 
 fn to_password(text: &str) -> Result<Secret, String> {
-    match text.is_empty() || text.contains(['\r', '\n']) {
-        true => Err("the password must be one line and must not be empty".to_owned()),
-        false => Ok(Secret::new(text)),
+    if text.is_empty() || text.contains(['\r', '\n']) {
+        Err("the password must be one line and must not be empty".to_owned())
+    } else {
+        Ok(Secret::new(text))
     }
 }

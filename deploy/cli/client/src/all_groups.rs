@@ -31,7 +31,8 @@ pub struct GroupSnapshot {
 /// Returns the groups of the brokers that respond, and a reason for each broker that does not. Omits groups that were
 /// deleted or moved meanwhile.
 pub async fn describe(brokers: &mut BrokerFanOut) -> (Vec<GroupSnapshot>, Vec<String>) {
-    let (mut groups, mut failures) = (Vec::new(), Vec::new());
+    let mut groups = Vec::new();
+    let mut failures = Vec::new();
     for result in brokers
         .call_each(brokers.broker_ids(), describe_on_broker)
         .await
@@ -42,8 +43,8 @@ pub async fn describe(brokers: &mut BrokerFanOut) -> (Vec<GroupSnapshot>, Vec<St
             Err(reason) => failures.push(reason),
         }
     }
-    let shared = groups.iter().filter(|it| !it.share_partitions.is_empty());
-    let shared: Vec<&str> = shared.map(|it| it.description.name()).collect();
+    let shared = groups.iter().filter(|group| !group.share_partitions.is_empty());
+    let shared: Vec<&str> = shared.map(|group| group.description.name()).collect();
     if !shared.is_empty() {
         let mut reports = InFlightReports::query(brokers, &shared).await;
         for group in &mut groups {
@@ -57,17 +58,23 @@ async fn describe_on_broker(coordinator: i32, client: &mut Client) -> Result<Vec
     let listed = groups::list_on_broker(coordinator, client).await?;
     let mut found = Vec::new();
     for kind in [CLASSIC, CONSUMER, SHARE, STREAMS] {
-        let of_kind = listed
-            .iter()
-            .filter(|it| it.kind.as_deref().unwrap_or(CLASSIC).eq_ignore_ascii_case(kind));
-        let names: Vec<&str> = of_kind.map(|it| it.group.as_str()).collect();
+        let of_kind = listed.iter().filter(|listing| {
+            listing
+                .kind
+                .as_deref()
+                .unwrap_or(CLASSIC)
+                .eq_ignore_ascii_case(kind)
+        });
+        let names: Vec<&str> = of_kind.map(|listing| listing.group.as_str()).collect();
         for names in names.chunks(GROUPS_PER_REQUEST) {
             let (mut offsets, mut shared) = match kind {
                 SHARE => (BTreeMap::new(), share_offsets(client, names).await?),
                 _ => (committed_offsets(client, names).await?, BTreeMap::new()),
             };
             let described = descriptions(client, kind, names).await?.into_iter();
-            let existing = described.filter(|it| it.check(it.name()).is_ok() && it.state() != DEAD);
+            let existing = described.filter(|description| {
+                description.check(description.name()).is_ok() && description.state() != DEAD
+            });
             found.extend(existing.map(|description| GroupSnapshot {
                 coordinator,
                 offsets: offsets.remove(description.name()).unwrap_or_default(),
@@ -156,6 +163,11 @@ async fn share_offsets(
     let (_, response) = client.call(1, &share_groups::describe_request(names)).await?;
     let groups = response.groups.into_iter();
     Ok(groups
-        .filter_map(|it| Some((it.group_id.clone(), share_groups::stored_partitions(it).ok()?)))
+        .filter_map(|group| {
+            Some((
+                group.group_id.clone(),
+                share_groups::stored_partitions(group).ok()?,
+            ))
+        })
         .collect())
 }

@@ -27,7 +27,7 @@ pub async fn fetch(client: &mut Client, scope: ReportScope) -> Option<BrokerRepo
     self::request(client, &request).await.ok()?
 }
 
-/// Sends a request that asks for the report.
+/// Sends a request for the report.
 ///
 /// # Errors
 /// The broker does not respond.
@@ -37,5 +37,5 @@ pub async fn request(
 ) -> Result<Option<BrokerReport>, ClientError> {
     let (_, response) = client.call(2, request).await?;
     let encoded = Some(response.broker_report).filter(|bytes| !bytes.is_empty());
-    Ok(encoded.and_then(|it| BrokerReport::decode(it).ok()))
+    Ok(encoded.and_then(|bytes| BrokerReport::decode(bytes).ok()))
 }

@@ -196,9 +196,10 @@ impl Client {
             self.request_timeout = timeout;
         }
         let is_due = |(clock, due): &(OsClock, Moment)| *due <= clock.now();
-        match self.reauth_at.as_ref().is_some_and(is_due) {
-            true => self.authenticate().await,
-            false => Ok(()),
+        if self.reauth_at.as_ref().is_some_and(is_due) {
+            self.authenticate().await
+        } else {
+            Ok(())
         }
     }
 
@@ -283,9 +284,10 @@ impl Client {
     fn negotiate_version<R: Request>(&self, max_version: i16) -> Result<ApiVersion, ClientError> {
         self.usable_version(R::KEY, max_version).ok_or_else(|| {
             let address = self.address.clone();
-            match self.is_controller() {
-                true => ClientError::NotABroker(address),
-                false => ClientError::UnsupportedApi { address, api: R::KEY },
+            if self.is_controller() {
+                ClientError::NotABroker(address)
+            } else {
+                ClientError::UnsupportedApi { address, api: R::KEY }
             }
         })
     }

@@ -16,7 +16,7 @@ use super::fan_out::BrokerFanOut;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What tells one client from another. Its connections to all brokers have the same values.
+/// The identity of a client. Its connections to all brokers have the same values.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct ClientIdentity {
     pub client_id: String,
@@ -72,7 +72,8 @@ impl ConnectedClient {
 /// No broker responds.
 pub async fn list(conn_config: &ConnectionConfig) -> Result<(Vec<ConnectedClient>, Vec<String>), CliError> {
     let mut brokers = BrokerFanOut::connect(conn_config, TIMEOUT).await?;
-    let (mut clients, mut failures) = (BTreeMap::new(), Vec::new());
+    let mut clients = BTreeMap::new();
+    let mut failures = Vec::new();
     for (broker, result) in brokers.call_each(brokers.broker_ids(), list_on_broker).await {
         for connection in result.map_err(|reason| failures.push(reason)).unwrap_or_default() {
             let identity = identity(&connection);

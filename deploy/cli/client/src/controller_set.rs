@@ -145,9 +145,10 @@ impl ForeignController {
     /// Returns a sentence that names the controller and its cluster.
     pub fn problem(&self) -> String {
         let Self { id, address, .. } = self;
-        let cluster = match self.same_cluster_id {
-            true => ", which was bootstrapped separately with the same cluster ID".to_owned(),
-            false => format!(", with the ID {}", self.cluster_id),
+        let cluster = if self.same_cluster_id {
+            ", which was bootstrapped separately with the same cluster ID".to_owned()
+        } else {
+            format!(", with the ID {}", self.cluster_id)
         };
         format!("controller {id} at {address} belongs to another cluster{cluster}")
     }
@@ -172,7 +173,7 @@ impl ControllerSet {
         source: AddressSource,
         expected: Option<&ClusterIdentity>,
     ) -> Self {
-        let is_excluded = |reply: &StatusReply| expected.is_some_and(|it| it.excludes(reply));
+        let is_excluded = |reply: &StatusReply| expected.is_some_and(|identity| identity.excludes(reply));
         let candidates: Vec<(&Address, &StatusReply)> = responses
             .iter()
             .filter_map(|(address, response)| Some((address, response.as_ref().ok()?)))
@@ -180,17 +181,20 @@ impl ControllerSet {
             .collect();
         let chosen = choose_cluster(&candidates, given).cloned();
         let is_ambiguous = chosen.is_none() && !candidates.is_empty();
-        let cluster_id = (expected.map(|it| &it.cluster_id)).or(chosen.as_ref().map(|it| &it.cluster_id));
+        let cluster_id = (expected.map(|identity| &identity.cluster_id))
+            .or(chosen.as_ref().map(|reply| &reply.cluster_id));
         let is_foreign = |reply: &StatusReply| match &chosen {
             Some(chosen) => is_excluded(reply) || is_other_cluster(chosen, reply),
             None => !reply.cluster_id.is_empty(),
         };
-        let (mut own, mut foreign) = (Vec::new(), Vec::new());
+        let mut own = Vec::new();
+        let mut foreign = Vec::new();
         for (address, response) in responses {
             match response {
                 Ok(reply) if is_foreign(&reply) => {
                     // The other members of a foreign cluster are of no interest.
-                    if given.contains(&address) || chosen.as_ref().is_some_and(|it| lists(it, &address)) {
+                    if given.contains(&address) || chosen.as_ref().is_some_and(|reply| lists(reply, &address))
+                    {
                         foreign.push(ForeignController {
                             id: reply.id,
                             address: address.to_string(),
@@ -254,10 +258,12 @@ fn choose_cluster<'a>(replies: &[(&Address, &'a StatusReply)], given: &[Address]
         let is_peer = |address: &Address| {
             (replies.iter()).any(|(at, other)| *at == address && !is_other_cluster(reply, other))
         };
-        let claimed = given.iter().filter(|it| is_peer(it) || lists(reply, it));
+        let claimed = given
+            .iter()
+            .filter(|address| is_peer(address) || lists(reply, address));
         // A quorum still lists the member that has left it, but that member's own cluster does not list the quorum.
         let displaced = replies.iter().any(|(at, _)| !is_peer(at) && lists(reply, at));
-        let responding = given.iter().filter(|it| is_peer(it));
+        let responding = given.iter().filter(|address| is_peer(address));
         // A controller without a voter set fits any cluster with its cluster ID, so it cannot represent one.
         (
             !reply.voters.is_empty(),

@@ -60,7 +60,8 @@ pub fn is_other_cluster(one: &StatusReply, other: &StatusReply) -> bool {
         let voters = reply.voters.iter().map(|voter| voter.directory.clone());
         voters.filter(|directory| !directory.is_empty()).collect()
     };
-    let (one, other) = (directories(one), directories(other));
+    let one = directories(one);
+    let other = directories(other);
     !one.is_empty() && !other.is_empty() && one.is_disjoint(&other)
 }
 
@@ -127,7 +128,8 @@ async fn connect_channel(
 ) -> Result<Channel, String> {
     let to = address.clone();
     let connector = service_fn(move |_: Uri| {
-        let (conn_config, to) = (conn_config.clone(), to.clone());
+        let conn_config = conn_config.clone();
+        let to = to.clone();
         async move {
             dial_controller(&to, &conn_config, dial_timeout)
                 .map_ok(TokioIo::new)

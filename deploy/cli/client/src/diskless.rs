@@ -57,10 +57,10 @@ async fn with_enabled_key(
         ..Default::default()
     };
     for result in client.call(4, &request).await?.1.results {
-        let config = result.configs.into_iter().find(|it| it.name == key);
+        let config = result.configs.into_iter().find(|config| config.name == key);
         if config
-            .and_then(|it| it.value)
-            .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+            .and_then(|config| config.value)
+            .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
         {
             found.insert(result.resource_name);
         }

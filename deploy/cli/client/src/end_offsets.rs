@@ -45,7 +45,7 @@ pub async fn high_watermarks(
         for (leader, partition) in topic
             .partitions
             .iter()
-            .filter_map(|it| Some((it.leader?, it.partition)))
+            .filter_map(|partition| Some((partition.leader?, partition.partition)))
         {
             by_leader
                 .entry(leader)

@@ -17,9 +17,10 @@ pub fn check_error(code: ErrorCode, message: Option<&str>, what: &str) -> Result
         .into_iter()
         .filter(|text| !text.is_empty())
         .collect();
-    let parts = match parts.is_empty() {
-        true => String::new(),
-        false => format!(": {}", parts.join("; ")),
+    let parts = if parts.is_empty() {
+        String::new()
+    } else {
+        format!(": {}", parts.join("; "))
     };
     Err(CliError::Failed(format!("{what}: {code}{parts}")))
 }
@@ -49,9 +50,10 @@ pub fn collect_errors(results: impl IntoIterator<Item = Result<(), CliError>>) -
         .into_iter()
         .filter_map(|result| Some(result.err()?.to_string()))
         .collect();
-    match lines.is_empty() {
-        true => Ok(()),
-        false => Err(CliError::Failed(lines.join("\n"))),
+    if lines.is_empty() {
+        Ok(())
+    } else {
+        Err(CliError::Failed(lines.join("\n")))
     }
 }
 

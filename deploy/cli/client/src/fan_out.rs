@@ -53,8 +53,10 @@ impl BrokerFanOut {
         brokers: impl IntoIterator<Item = i32>,
         send: impl AsyncFn(i32, &mut Client) -> Result<T, CliError>,
     ) -> BTreeMap<i32, Result<T, String>> {
-        let (mut results, mut tasks) = (BTreeMap::new(), Vec::new());
-        let (send, timeout) = (&send, self.timeout);
+        let mut results = BTreeMap::new();
+        let mut tasks = Vec::new();
+        let send = &send;
+        let timeout = self.timeout;
         for broker in brokers {
             if let Some(reason) = self.unreachable.get(&broker) {
                 results.insert(broker, Err(reason.clone()));

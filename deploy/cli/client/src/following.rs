@@ -64,14 +64,17 @@ async fn probe(
             .collect();
         let problems = report.tiering_problems.into_iter();
         broker.tiering_problems = problems
-            .map(|it| TieringProblem {
-                partition: it.partition,
-                cause: it.cause,
-                next: it.next_step,
+            .map(|problem| TieringProblem {
+                partition: problem.partition,
+                cause: problem.cause,
+                next: problem.next_step,
             })
             .collect();
     }
-    let committed_end = committed_end.filter(|_| broker.not_following.is_none())?;
+    if broker.not_following.is_some() {
+        return None;
+    }
+    let committed_end = committed_end?;
     let is_behind = |end: &Option<i64>| end.is_some_and(|end| end < committed_end);
     let retry = Retry::every(RETRY_BACKOFF).with_timeout(CATCH_UP_TIMEOUT);
     let end = retry

@@ -143,7 +143,8 @@ impl GroupDescription {
 
 /// Returns the groups of all brokers that respond, sorted by name, and a reason for each broker that does not.
 pub async fn list(brokers: &mut BrokerFanOut) -> (Vec<GroupListing>, Vec<String>) {
-    let (mut groups, mut failures) = (Vec::new(), Vec::new());
+    let mut groups = Vec::new();
+    let mut failures = Vec::new();
     let results = brokers.call_each(brokers.broker_ids(), list_on_broker).await;
     for result in results.into_values() {
         match result {
@@ -164,27 +165,31 @@ pub async fn describe(cluster: &mut Cluster, group: &str) -> Result<(GroupDescri
     if classic.error_code != ErrorCode::GROUP_ID_NOT_FOUND && classic.group_state != DEAD {
         return Ok((GroupDescription::Classic(classic), address));
     }
-    let may_have_migrated = match if_supported(describe_consumer(cluster, group).await, |it| it.error_code)? {
+    let may_have_migrated = match if_supported(describe_consumer(cluster, group).await, |described| {
+        described.error_code
+    })? {
         Some((consumer, address)) if consumer.error_code != ErrorCode::GROUP_ID_NOT_FOUND => {
             return Ok((GroupDescription::Consumer(consumer), address));
         }
         described => described.is_some(),
     };
-    if let Some((share, address)) = if_supported(describe_share(cluster, group).await, |it| it.error_code)?
-        && share.error_code != ErrorCode::GROUP_ID_NOT_FOUND
+    if let Some((share, address)) = if_supported(describe_share(cluster, group).await, |described| {
+        described.error_code
+    })? && share.error_code != ErrorCode::GROUP_ID_NOT_FOUND
     {
         return Ok((GroupDescription::Share(share), address));
     }
-    if let Some((streams, address)) =
-        if_supported(describe_streams(cluster, group).await, |it| it.error_code)?
-        && streams.error_code != ErrorCode::GROUP_ID_NOT_FOUND
+    if let Some((streams, address)) = if_supported(describe_streams(cluster, group).await, |described| {
+        described.error_code
+    })? && streams.error_code != ErrorCode::GROUP_ID_NOT_FOUND
     {
         return Ok((GroupDescription::Streams(Box::new(streams)), address));
     }
     // A consumer group may have become a classic group between the requests.
-    let (classic, address) = match may_have_migrated {
-        true => describe_classic(cluster, group).await?,
-        false => (classic, address),
+    let (classic, address) = if may_have_migrated {
+        describe_classic(cluster, group).await?
+    } else {
+        (classic, address)
     };
     Ok((GroupDescription::Classic(classic), address))
 }
@@ -204,9 +209,10 @@ fn if_supported<T>(
 pub fn partition_set(topics: &[TopicPartitions]) -> PartitionSet {
     let mut set = PartitionSet::new();
     for topic in topics.iter().filter(|topic| !topic.partitions.is_empty()) {
-        let name = match topic.topic_name.is_empty() {
-            true => topic.topic_id.to_string(),
-            false => topic.topic_name.clone(),
+        let name = if topic.topic_name.is_empty() {
+            topic.topic_id.to_string()
+        } else {
+            topic.topic_name.clone()
         };
         set.entry(name).or_default().extend(&topic.partitions);
     }

@@ -59,15 +59,15 @@ impl MetadataHistory {
     pub async fn open(quorum: &Quorum, depth: HistoryDepth) -> Result<MetadataHistory, CliError> {
         let end = quorum.members.iter().map(|(_, reply)| reply.committed_end).max();
         // A partitioned or quarantined controller would never reach the end offset.
-        let has_leader = |it: &&(Address, millrace_proto::v1::StatusReply)| {
-            it.1.quarantine.is_none() && it.1.leader.is_some() && quorum.active().is_some()
+        let has_leader = |member: &&(Address, millrace_proto::v1::StatusReply)| {
+            member.1.quarantine.is_none() && member.1.leader.is_some() && quorum.active().is_some()
         };
         let usable = quorum
             .members
             .iter()
-            .filter(|it| Some(it.1.committed_end) == end || has_leader(it))
+            .filter(|member| Some(member.1.committed_end) == end || has_leader(member))
             // A controller without a log sends nothing until it has joined a quorum.
-            .filter(|it| !controllers::is_uninitialized(&it.1));
+            .filter(|member| !controllers::is_uninitialized(&member.1));
         let candidates = usable.take(if depth == HistoryDepth::Full {
             usize::MAX
         } else {
@@ -79,7 +79,7 @@ impl MetadataHistory {
         .await;
         let best = opened
             .into_iter()
-            .min_by_key(|it| it.as_ref().map_or(i64::MAX, MetadataHistory::start_offset));
+            .min_by_key(|history| history.as_ref().map_or(i64::MAX, MetadataHistory::start_offset));
         let no_log = || {
             CliError::Failed(
                 "no controller that responds has a metadata log; run `millrace status` for the next step"

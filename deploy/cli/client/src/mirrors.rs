@@ -123,26 +123,24 @@ impl MirrorLag {
         let sum = |value: fn(&MirroredPartition) -> Option<u64>| {
             partitions
                 .iter()
-                .map(|it| value(it).map(u128::from))
+                .map(|partition| value(partition).map(u128::from))
                 .sum::<Option<u128>>()
         };
-        let (lag, total) = (
-            sum(|it| it.lag_records),
-            sum(|it| u64::try_from(it.source_end? - it.source_start?).ok()),
-        );
+        let lag = sum(|partition| partition.lag_records);
+        let total = sum(|partition| u64::try_from(partition.source_end? - partition.source_start?).ok());
         let percent = lag.zip(total).map(|(lag, total)| {
             (100 * total.saturating_sub(lag))
                 .checked_div(total)
                 .unwrap_or(100)
         });
         Self {
-            lag_records: lag.and_then(|it| it.try_into().ok()),
+            lag_records: lag.and_then(|records| records.try_into().ok()),
             lag_seconds: partitions
                 .iter()
-                .filter_map(|it| it.lag_ms)
+                .filter_map(|partition| partition.lag_ms)
                 .max()
-                .map(|it| it / 1000),
-            percent_copied: percent.and_then(|it| it.try_into().ok()),
+                .map(|millis| millis / 1000),
+            percent_copied: percent.and_then(|percent| percent.try_into().ok()),
         }
     }
 }
@@ -283,9 +281,10 @@ pub async fn describe(brokers: &mut BrokerFanOut, sync: Option<&str>) -> Result<
     };
     brokers.forget_unreachable();
     let live = brokers.cluster.metadata(&[]).await?.brokers;
-    let (mut by_name, mut failures) = (BTreeMap::<String, Vec<MirrorReport>>::new(), Vec::new());
+    let mut by_name = BTreeMap::<String, Vec<MirrorReport>>::new();
+    let mut failures = Vec::new();
     for result in brokers
-        .call_each(live.iter().map(|it| it.node_id), query)
+        .call_each(live.iter().map(|broker| broker.node_id), query)
         .await
         .into_values()
     {
@@ -293,7 +292,7 @@ pub async fn describe(brokers: &mut BrokerFanOut, sync: Option<&str>) -> Result<
             Ok(report) => report
                 .mirrors
                 .into_iter()
-                .for_each(|it| by_name.entry(it.name.clone()).or_default().push(it)),
+                .for_each(|mirror| by_name.entry(mirror.name.clone()).or_default().push(mirror)),
             Err(reason) => failures.push(reason),
         }
     }
@@ -322,7 +321,7 @@ pub async fn describe_one(
     let found = describe(brokers, syncs.then_some(name))
         .await?
         .into_iter()
-        .find(|it| it.name == name);
+        .find(|mirror| mirror.name == name);
     found.ok_or_else(|| {
         CliError::Failed(format!(
             "there is no mirror {name:?}; `millrace mirror status` lists the mirrors"
@@ -373,7 +372,7 @@ fn merge(
             report
                 .partitions
                 .into_iter()
-                .map(|it| ((it.topic.clone(), it.partition), Some(it))),
+                .map(|partition| ((partition.topic.clone(), partition.partition), Some(partition))),
         );
     }
     let is_promoted = view.mirror.state == MirrorState::Promoted;

@@ -231,7 +231,8 @@ pub async fn query_leader(
             ))
         };
         let lookup = |results: &OffsetResults<i64>| results.get(partition).cloned().unwrap_or_else(missing);
-        let (start, end) = (lookup(&starts)?, lookup(&ends)?);
+        let start = lookup(&starts)?;
+        let end = lookup(&ends)?;
         let readable_end = lookup(&readable_ends)?.min(end);
         let at = match spec {
             OffsetSpec::Earliest => start,

@@ -84,7 +84,8 @@ impl BootstrapArgs {
 
 /// Returns the address that is used if the user names no broker.
 pub fn default_bootstrap() -> Address {
-    let (host, port) = (DEFAULT_BOOTSTRAP.0.to_owned(), DEFAULT_BOOTSTRAP.1);
+    let host = DEFAULT_BOOTSTRAP.0.to_owned();
+    let port = DEFAULT_BOOTSTRAP.1;
     Address { host, port }
 }
 
@@ -164,9 +165,10 @@ pub fn with_lenient_options(command: clap::Command) -> clap::Command {
         let takes_values = option.get_action().takes_values();
         let option = option.allow_negative_numbers(takes_values);
         let is_empty = |name| std::env::var_os(name).is_some() && host::env_var(name).is_none();
-        match option.get_env().is_some_and(is_empty) {
-            true => option.env(None),
-            false => option,
+        if option.get_env().is_some_and(is_empty) {
+            option.env(None)
+        } else {
+            option
         }
     };
     command.mut_args(option).mut_subcommands(with_lenient_options)
@@ -209,9 +211,8 @@ pub fn load_client_config(
             .map_err(|error| CliError::Usage(vec![format!("{}: {error}", path.display())]))?;
     }
     for (name, value) in environment {
-        if let Some(key) = name
-            .strip_prefix(CLIENT_ENV_PREFIX)
-            .filter(|_| is_env_var_set(name, value))
+        if let Some(key) = name.strip_prefix(CLIENT_ENV_PREFIX)
+            && is_env_var_set(name, value)
         {
             let key = key.to_ascii_lowercase().replace('_', ".");
             text = format!("{text}\n\n{}", render_property(&key, value));
@@ -279,6 +280,6 @@ pub fn parse_config_entry(text: &str) -> Result<(String, String), String> {
     let is_size = [".bytes", ".buffer.size", ".throttled.rate"]
         .iter()
         .any(|part| key.contains(part));
-    let bytes = parse_size(&value).ok().filter(|_| is_size);
+    let bytes = if is_size { parse_size(&value).ok() } else { None };
     Ok((key, bytes.map_or(value, |bytes| bytes.to_string())))
 }

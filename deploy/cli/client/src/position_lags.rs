@@ -28,9 +28,12 @@ impl PositionLags {
             include_position_lags: true,
             ..Default::default()
         };
-        let ask = async |_, client: &mut Client| match has_telemetry(client) {
-            true => Ok(broker_report::request(client, &request).await?),
-            false => Ok(None),
+        let ask = async |_, client: &mut Client| {
+            if has_telemetry(client) {
+                Ok(broker_report::request(client, &request).await?)
+            } else {
+                Ok(None)
+            }
         };
         let reports = brokers
             .call_each(brokers.broker_ids(), ask)
@@ -49,10 +52,10 @@ impl PositionLags {
                 .get(&(client_id.to_owned(), host.to_owned(), topic, partition))
         };
         let reports = get(topic.to_owned()).or_else(|| get(topic.replace('.', "_")))?;
-        let latest = reports.iter().min_by_key(|it| it.age_ms)?;
+        let latest = reports.iter().min_by_key(|report| report.age_ms)?;
         reports
             .iter()
-            .all(|it| it.client_instance_id == latest.client_instance_id)
+            .all(|report| report.client_instance_id == latest.client_instance_id)
             .then_some(latest.lag)
     }
 }

@@ -46,13 +46,13 @@ impl Quorum {
             let conn_config = query.conn_config.clone();
             return Ok(Quorum { conn_config, members });
         }
-        let summary = match controllers.foreign.is_empty() {
-            true => {
-                "no controller responds. This command connects to the controllers directly: run it on a \
+        let summary = if controllers.foreign.is_empty() {
+            "no controller responds. This command connects to the controllers directly: run it on a \
                  host that can reach them and, with TLS, as a principal in super.users"
-            }
-            false if controllers.is_ambiguous => "the controllers belong to different clusters",
-            false => "no controller of the broker's cluster responds",
+        } else if controllers.is_ambiguous {
+            "the controllers belong to different clusters"
+        } else {
+            "no controller of the broker's cluster responds"
         };
         let next = quorum_status::summarize(controllers).next;
         let lines = std::iter::once(summary.to_owned())
@@ -79,14 +79,14 @@ impl Quorum {
     /// otherwise as it last reported them to the active controller.
     pub fn supported_features(&self) -> ControllerFeatures {
         let (_, best) = &self.members[0];
-        let levels = |it: &VoterStatus| match self.members.iter().find(|(_, reply)| reply.id == it.id) {
+        let levels = |voter: &VoterStatus| match self.members.iter().find(|(_, reply)| reply.id == voter.id) {
             Some((_, reply)) => Some(controller_features(&reply.features)),
-            None => (!it.features.is_empty()).then(|| controller_features(&it.features)),
+            None => (!voter.features.is_empty()).then(|| controller_features(&voter.features)),
         };
         best.voters
             .iter()
             .chain(&best.learners)
-            .map(|it| (ControllerId(it.id), levels(it)))
+            .map(|voter| (ControllerId(voter.id), levels(voter)))
             .collect()
     }
 }

@@ -32,7 +32,7 @@ pub async fn describe(client: &mut Client) -> Result<BTreeMap<QuotaEntity, Limit
         let limits = entry
             .values
             .iter()
-            .filter_map(|it| QuotaKey::from_name(&it.key).zip(Rate::new(it.value)));
+            .filter_map(|limit| QuotaKey::from_name(&limit.key).zip(Rate::new(limit.value)));
         Some((QuotaEntity::from_parts(user, client, ip)?, limits.collect()))
     });
     Ok(entries.collect())
@@ -65,11 +65,11 @@ pub async fn alter(
         validate_only: false,
     };
     let (_, response) = client.call(1, &request).await?;
-    let (results, what) = (
-        response.entries.iter(),
-        format!("quota of {}", entity_text(entity)),
-    );
-    collect_errors(results.map(|it| check_write_error(it.error_code, it.error_message.as_deref(), &what)))
+    let results = response.entries.iter();
+    let what = format!("quota of {}", entity_text(entity));
+    collect_errors(
+        results.map(|result| check_write_error(result.error_code, result.error_message.as_deref(), &what)),
+    )
 }
 
 /// Returns the parts of an entity. A part without a name is the default.

@@ -84,7 +84,7 @@ pub async fn offsets(cluster: &mut Cluster, group: &str) -> Result<Vec<SharePart
         response
             .groups
             .first()
-            .map_or(ErrorCode::NONE, |it| it.error_code)
+            .map_or(ErrorCode::NONE, |described| described.error_code)
     };
     let reply = coordinator::call(
         cluster,
@@ -158,7 +158,7 @@ impl InFlightReports {
             .flatten()
             .flatten()
             .flat_map(by_partition)
-            .filter(|(_, it)| it.in_flight != Default::default())
+            .filter(|(_, partition)| partition.in_flight != Default::default())
             .collect();
         // The newest leader wins over one that does not know of its successor yet.
         reports.sort_by_key(|(_, report)| report.leader_epoch);
@@ -189,16 +189,20 @@ pub async fn alter_offsets(
         group_id: group.to_owned(),
         topics,
     };
-    let response = coordinator::call(cluster, CoordinatorKey::Group(group), 0, &request, |_, it| {
-        it.error_code
-    })
+    let response = coordinator::call(
+        cluster,
+        CoordinatorKey::Group(group),
+        0,
+        &request,
+        |_, response| response.error_code,
+    )
     .await?
     .response;
     check_write_error(response.error_code, response.error_message.as_deref(), group)?;
     collect_errors(response.responses.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|it| {
-            let what = format!("{group} in {}-{}", topic.topic_name, it.partition_index);
-            check_write_error(it.error_code, it.error_message.as_deref(), &what)
+        topic.partitions.iter().map(|partition| {
+            let what = format!("{group} in {}-{}", topic.topic_name, partition.partition_index);
+            check_write_error(partition.error_code, partition.error_message.as_deref(), &what)
         })
     }))
 }
@@ -219,19 +223,23 @@ pub async fn delete_offsets(
         group_id: group.to_owned(),
         topics,
     };
-    let response = coordinator::call(cluster, CoordinatorKey::Group(group), 0, &request, |_, it| {
-        it.error_code
-    })
+    let response = coordinator::call(
+        cluster,
+        CoordinatorKey::Group(group),
+        0,
+        &request,
+        |_, response| response.error_code,
+    )
     .await?
     .response;
     check_write_error(response.error_code, response.error_message.as_deref(), group)?;
-    let results = response.responses.into_iter().map(|it| {
+    let results = response.responses.into_iter().map(|result| {
         check_write_error(
-            it.error_code,
-            it.error_message.as_deref(),
-            &format!("{group} in {}", it.topic_name),
+            result.error_code,
+            result.error_message.as_deref(),
+            &format!("{group} in {}", result.topic_name),
         )
-        .map(|()| it.topic_name)
+        .map(|()| result.topic_name)
     });
     Ok(results.collect())
 }
@@ -257,7 +265,12 @@ fn by_partition(
     described.topics.into_iter().flat_map(move |topic| {
         let group = described.group_id.clone();
         let partitions = topic.partitions.into_iter();
-        partitions.map(move |it| ((group.clone(), topic.topic_name.clone(), it.partition_index), it))
+        partitions.map(move |partition| {
+            (
+                (group.clone(), topic.topic_name.clone(), partition.partition_index),
+                partition,
+            )
+        })
     })
 }
 

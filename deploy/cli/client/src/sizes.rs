@@ -60,7 +60,7 @@ impl TopicSizes {
             .get(topic)
             .into_iter()
             .flat_map(BTreeMap::values)
-            .map(|it| it.remote_bytes)
+            .map(|sizes| sizes.remote_bytes)
             .sum()
     }
 
@@ -85,7 +85,11 @@ pub async fn query(
 ) -> TopicSizes {
     let named = topics.iter().map(|topic| DescribableLogDirTopic {
         topic: topic.name.clone(),
-        partitions: topic.partitions.iter().map(|it| it.partition).collect(),
+        partitions: topic
+            .partitions
+            .iter()
+            .map(|partition| partition.partition)
+            .collect(),
     });
     let mut request = DescribeLogDirsRequest {
         topics: Some(named.collect()),
@@ -97,7 +101,7 @@ pub async fn query(
     let replicas = topics
         .iter()
         .flat_map(|topic| &topic.partitions)
-        .flat_map(|it| &it.replicas);
+        .flat_map(|partition| &partition.replicas);
     let brokers: std::collections::BTreeSet<i32> = replicas
         .copied()
         .filter(|id| only_broker.is_none_or(|only_broker| only_broker == *id))
@@ -109,7 +113,7 @@ pub async fn query(
             topic
                 .partitions
                 .iter()
-                .map(|it| ((topic.name.as_str(), it.partition), it.leader))
+                .map(|partition| ((topic.name.as_str(), partition.partition), partition.leader))
         })
         .collect();
     let queries = brokers

@@ -18,10 +18,11 @@ pub fn describe_request(group_ids: Vec<String>) -> StreamsGroupDescribeRequest {
 
 /// Returns the names that Kafka Streams gives to tasks, such as `0_3`.
 pub fn task_names(tasks: &[TaskIds]) -> Vec<String> {
-    let names = tasks.iter().flat_map(|it| {
-        it.partitions
+    let names = tasks.iter().flat_map(|task_ids| {
+        task_ids
+            .partitions
             .iter()
-            .map(|partition| format!("{}_{partition}", it.subtopology_id))
+            .map(|partition| format!("{}_{partition}", task_ids.subtopology_id))
     });
     names.collect()
 }
@@ -31,7 +32,7 @@ pub fn task_lags(member: &Member) -> BTreeMap<String, i64> {
     let offsets = member
         .task_offsets
         .iter()
-        .map(|it| ((&it.subtopology_id, it.partition), it.offset));
+        .map(|task| ((&task.subtopology_id, task.partition), task.offset));
     let offsets: BTreeMap<_, _> = offsets.filter(|(_, offset)| *offset != i64::MAX).collect();
     let lags = member
         .task_end_offsets
@@ -52,52 +53,57 @@ pub fn subtopologies(group: &DescribedGroup) -> impl Iterator<Item = &Subtopolog
     group
         .topology
         .iter()
-        .flat_map(|it| it.subtopologies.iter().flatten())
+        .flat_map(|topology| topology.subtopologies.iter().flatten())
 }
 
 /// Returns every topic of the group's topology.
 pub fn topics(group: &DescribedGroup) -> impl Iterator<Item = &String> {
-    subtopologies(group).flat_map(|it| {
-        let internal = it
+    subtopologies(group).flat_map(|subtopology| {
+        let internal = subtopology
             .repartition_source_topics
             .iter()
-            .chain(&it.state_changelog_topics);
-        it.source_topics.iter().chain(internal.map(|topic| &topic.name))
+            .chain(&subtopology.state_changelog_topics);
+        subtopology
+            .source_topics
+            .iter()
+            .chain(internal.map(|topic| &topic.name))
     })
 }
 
 /// Describes the group as a consumer group whose members own the input partitions of their active tasks. Both types
 /// rebalance in the same steps, so their lag and the causes of a stuck rebalance are derived in the same way.
 pub fn as_consumer_group(group: &DescribedGroup) -> consumer::DescribedGroup {
-    let by_id: BTreeMap<_, _> = subtopologies(group).map(|it| (&it.subtopology_id, it)).collect();
+    let by_id: BTreeMap<_, _> = subtopologies(group)
+        .map(|subtopology| (&subtopology.subtopology_id, subtopology))
+        .collect();
     let partitions = |tasks: &[TaskIds]| -> Vec<_> {
         let known = tasks
             .iter()
-            .filter_map(|it| Some((*by_id.get(&it.subtopology_id)?, it)));
+            .filter_map(|task_ids| Some((*by_id.get(&task_ids.subtopology_id)?, task_ids)));
         known
             .flat_map(|(subtopology, tasks)| input_partitions(subtopology, tasks))
             .collect()
     };
-    let member = |it: &Member| consumer::Member {
-        member_id: it.member_id.clone(),
-        instance_id: it.instance_id.clone(),
-        member_epoch: it.member_epoch,
-        client_id: it.client_id.clone(),
-        client_host: it.client_host.clone(),
+    let member = |member: &Member| consumer::Member {
+        member_id: member.member_id.clone(),
+        instance_id: member.instance_id.clone(),
+        member_epoch: member.member_epoch,
+        client_id: member.client_id.clone(),
+        client_host: member.client_host.clone(),
         assignment: consumer::Assignment {
             topic_partitions: [
-                partitions(&it.assignment.active_tasks),
-                partitions(&it.pending_revocation),
+                partitions(&member.assignment.active_tasks),
+                partitions(&member.pending_revocation),
             ]
             .concat(),
         },
         target_assignment: consumer::Assignment {
-            topic_partitions: partitions(&it.target_assignment.active_tasks),
+            topic_partitions: partitions(&member.target_assignment.active_tasks),
         },
-        pending_revocation: partitions(&it.pending_revocation),
-        revoking_for_ms: it.revoking_for_ms,
-        rebalance_timeout_left_ms: it.rebalance_timeout_left_ms,
-        session_timeout_left_ms: it.session_timeout_left_ms,
+        pending_revocation: partitions(&member.pending_revocation),
+        revoking_for_ms: member.revoking_for_ms,
+        rebalance_timeout_left_ms: member.rebalance_timeout_left_ms,
+        session_timeout_left_ms: member.session_timeout_left_ms,
         ..Default::default()
     };
     consumer::DescribedGroup {
@@ -120,7 +126,7 @@ fn input_partitions(subtopology: &Subtopology, tasks: &TaskIds) -> Vec<consumer:
     let repartitioned = subtopology
         .repartition_source_topics
         .iter()
-        .map(|it| (&it.name, it.partitions));
+        .map(|topic| (&topic.name, topic.partitions));
     let topics = subtopology.source_topics.iter().zip(counts).chain(repartitioned);
     let topics = topics.map(|(name, count)| consumer::TopicPartitions {
         topic_name: name.clone(),

@@ -66,11 +66,12 @@ pub async fn create(
         is_fully_replicated(&mut cluster, &name, partitions).await
     };
     let retry = Retry::every(RETRY_BACKOFF).with_timeout(REPLICATION_TIMEOUT);
-    match retry.poll_while(poll, |is_replicated| !is_replicated).await {
-        true => Ok(name),
-        false => Err(CliError::Failed(format!(
+    if retry.poll_while(poll, |is_replicated| !is_replicated).await {
+        Ok(name)
+    } else {
+        Err(CliError::Failed(format!(
             "timed out waiting for all replicas of topic {name} to join the ISR"
-        ))),
+        )))
     }
 }
 

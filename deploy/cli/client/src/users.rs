@@ -26,7 +26,8 @@ pub async fn describe(client: &mut Client) -> Result<BTreeMap<String, Credential
     check_error(response.error_code, response.error_message.as_deref(), "users")?;
     let users = response.results.into_iter().map(|result| {
         let infos = result.credential_infos.iter();
-        let known = infos.filter_map(|it| Some((ScramMechanism::from_number(it.mechanism)?, it.iterations)));
+        let known =
+            infos.filter_map(|info| Some((ScramMechanism::from_number(info.mechanism)?, info.iterations)));
         (result.user, known.collect())
     });
     Ok(users.collect())
@@ -89,11 +90,11 @@ pub async fn delete(client: &mut Client, user: &str, mechanisms: &[ScramMechanis
 async fn alter(client: &mut Client, request: AlterUserScramCredentialsRequest) -> Result<(), CliError> {
     let (_, response) = client.call(0, &request).await?;
     let results = response.results.iter();
-    collect_errors(results.map(|it| {
+    collect_errors(results.map(|result| {
         check_write_error(
-            it.error_code,
-            it.error_message.as_deref(),
-            &format!("user {}", it.user),
+            result.error_code,
+            result.error_message.as_deref(),
+            &format!("user {}", result.user),
         )
     }))
 }

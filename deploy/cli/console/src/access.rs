@@ -1,6 +1,6 @@
 //! Decides what a user may see of the state that the console has observed with its own credentials.
 //!
-//! It runs the brokers' authorizer on the cluster's ACLs, and asks for the operation that Kafka's API for the same
+//! It runs the brokers' authorizer on the cluster's ACLs, and checks the operation that Kafka's API for the same
 //! information needs. Records and changes do not depend on it: those requests carry the user's own credentials.
 
 use std::net::IpAddr;
@@ -31,15 +31,16 @@ impl Access {
     pub fn new(state: &ClusterState, user: Option<&User>) -> Option<Self> {
         let Some(user) = user else { return Some(Self(None)) };
         let authorization = state.security.authorization.value.as_ref()?.as_ref();
-        let restricting = authorization.filter(|it| !it.authorizer.is_super_user(&user.principal));
-        Some(Self(restricting.map(|it| {
+        let restricting =
+            authorization.filter(|authorization| !authorization.authorizer.is_super_user(&user.principal));
+        Some(Self(restricting.map(|authorization| {
             Restriction {
-                authorizer: it.authorizer.clone(),
+                authorizer: authorization.authorizer.clone(),
                 // The metadata has an ACL no later than the topic that it hides.
                 acls: state
                     .metadata
                     .current()
-                    .map_or(&it.acls, |metadata| &metadata.image.security.acls)
+                    .map_or(&authorization.acls, |metadata| &metadata.image.security.acls)
                     .clone(),
                 principal: user.principal.clone(),
                 host: user.host,
@@ -49,13 +50,14 @@ impl Access {
 
     /// Returns true if the user may perform the operation.
     pub fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
-        self.0.as_ref().is_none_or(|it| {
+        self.0.as_ref().is_none_or(|restriction| {
             let context = AuthContext {
-                principal: &it.principal,
-                host: it.host,
+                principal: &restriction.principal,
+                host: restriction.host,
             };
-            it.authorizer
-                .authorize(&it.acls, context, operation, resource_type, name)
+            restriction
+                .authorizer
+                .authorize(&restriction.acls, context, operation, resource_type, name)
                 .is_allowed()
         })
     }

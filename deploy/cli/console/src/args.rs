@@ -148,18 +148,20 @@ fn read_token(path: &Path) -> Result<Secret, CliError> {
 fn open_keystore(path: &Path) -> Result<Arc<Tls>, CliError> {
     let defaults = ClientSettings::parse("security.protocol=SSL")
         .ok()
-        .and_then(|it| it.tls);
+        .and_then(|config| config.tls);
     let mut settings = defaults.expect("the SSL protocol has default TLS settings");
     let store = |path| Store::File {
         path,
         store_type: StoreType::Pem,
         password: None,
     };
-    let chain = match path.is_dir() {
-        true => path.join("tls.crt"),
-        false => path.to_owned(),
+    let chain = if path.is_dir() {
+        path.join("tls.crt")
+    } else {
+        path.to_owned()
     };
     // No client certificate is verified, but an image may lack the system's trust store, which is the default.
-    (settings.key_store, settings.trust_store) = (Some(store(path.to_owned())), Some(store(chain)));
+    settings.key_store = Some(store(path.to_owned()));
+    settings.trust_store = Some(store(chain));
     Tls::open(&settings).map_err(|error| CliError::Usage(vec![format!("--tls-keystore: {error}")]))
 }

@@ -40,7 +40,7 @@ impl CommandLine {
     pub fn new(subcommand: &'static str, operands: impl IntoIterator<Item = impl ToString>) -> Self {
         Self {
             subcommand,
-            operands: operands.into_iter().map(|it| it.to_string()).collect(),
+            operands: operands.into_iter().map(|operand| operand.to_string()).collect(),
             options: Vec::new(),
         }
     }
@@ -54,9 +54,10 @@ impl CommandLine {
     /// Adds an option once for each value.
     pub fn each<'a>(mut self, name: &str, values: impl IntoIterator<Item = &'a str>) -> Self {
         for value in values {
-            match value.starts_with('-') {
-                true => self.options.push(format!("--{name}={value}")),
-                false => self.options.extend([format!("--{name}"), value.to_owned()]),
+            if value.starts_with('-') {
+                self.options.push(format!("--{name}={value}"))
+            } else {
+                self.options.extend([format!("--{name}"), value.to_owned()])
             }
         }
         self
@@ -64,18 +65,17 @@ impl CommandLine {
 
     /// Adds an option unless its value is empty.
     pub fn option(self, name: &str, value: &str) -> Self {
-        self.each(name, Some(value).filter(|it| !it.is_empty()))
+        self.each(name, Some(value).filter(|value| !value.is_empty()))
     }
 
     fn words(&self) -> Vec<&str> {
-        let (operands, options) = (
-            self.operands.iter().map(String::as_str),
-            self.options.iter().map(String::as_str),
-        );
+        let operands = self.operands.iter().map(String::as_str);
+        let options = self.options.iter().map(String::as_str);
         let subcommand = self.subcommand.split(' ');
-        match self.operands.iter().any(|it| it.starts_with('-')) {
-            true => subcommand.chain(options).chain(["--"]).chain(operands).collect(),
-            false => subcommand.chain(operands).chain(options).collect(),
+        if self.operands.iter().any(|operand| operand.starts_with('-')) {
+            subcommand.chain(options).chain(["--"]).chain(operands).collect()
+        } else {
+            subcommand.chain(operands).chain(options).collect()
         }
     }
 
@@ -86,7 +86,7 @@ impl CommandLine {
     pub fn parse(&self) -> Result<FormCommand, PageError> {
         let matches = with_lenient_options(FormCommand::command()).try_get_matches_from(self.words());
         matches
-            .and_then(|it| FormCommand::from_arg_matches(&it))
+            .and_then(|matches| FormCommand::from_arg_matches(&matches))
             .map_err(|error| {
                 let message = error.to_string();
                 PageError::invalid(

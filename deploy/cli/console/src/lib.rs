@@ -41,7 +41,8 @@ pub fn run(args: &ConsoleArgs, style: Style) -> CommandFuture<'_> {
 }
 
 async fn execute(args: &ConsoleArgs, style: Style) -> Result<(), CliError> {
-    let (listen, mut interrupt) = (&args.listen, Interrupt::new()?);
+    let listen = &args.listen;
+    let mut interrupt = Interrupt::new()?;
     let sockets = net::bind(Some(&listen.host), listen.port)
         .and_then(BoundSockets::listen_early)
         .map_err(|error| {

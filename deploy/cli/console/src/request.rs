@@ -157,7 +157,7 @@ impl PageRequest {
         let brokers = self.conn_config().brokers;
         let bootstrap = brokers
             .first()
-            .filter(|it| **it != default_bootstrap())
+            .filter(|address| **address != default_bootstrap())
             .map(ToString::to_string);
         let config = match &self.session.user {
             Some(_) => Some("client.properties".to_owned()),

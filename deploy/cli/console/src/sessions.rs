@@ -97,7 +97,8 @@ pub struct Session {
 impl Session {
     /// Remembers a command that the user may confirm, and returns its ID.
     pub fn add_preview(&self, command: CommandLine) -> String {
-        let (mut previews, id) = (self.previews.lock(), random_token());
+        let mut previews = self.previews.lock();
+        let id = random_token();
         if previews.len() == PREVIEWS_MAX {
             previews.pop_front();
         }
@@ -113,7 +114,7 @@ impl Session {
     }
 
     fn principal(&self) -> Option<&Principal> {
-        self.user.as_ref().map(|it| &it.principal)
+        self.user.as_ref().map(|user| &user.principal)
     }
 }
 
@@ -138,13 +139,13 @@ impl Sessions {
             previews: Mutex::default(),
         });
         let mut by_id = self.by_id.lock();
-        by_id.retain(|_, it| now.since(it.opened_at) < SESSION_LIFETIME);
+        by_id.retain(|_, open| now.since(open.opened_at) < SESSION_LIFETIME);
         let mut own: Vec<_> = by_id
             .values()
-            .filter(|it| it.principal() == session.principal())
+            .filter(|open| open.principal() == session.principal())
             .cloned()
             .collect();
-        own.sort_by_key(|it| std::cmp::Reverse(it.opened_at));
+        own.sort_by_key(|open| std::cmp::Reverse(open.opened_at));
         for oldest in own.iter().skip(SESSIONS_PER_USER_MAX - 1) {
             by_id.remove(&oldest.id);
         }
@@ -165,7 +166,8 @@ impl Sessions {
 
     /// Returns true, once, if it is time to check the session's password again.
     pub fn take_verification(&self, session: &Session, security_version: u64) -> bool {
-        let (now, mut verified) = (self.clock.now(), session.verified.lock());
+        let now = self.clock.now();
+        let mut verified = session.verified.lock();
         let is_due = session.user.is_some()
             && (VERIFY_INTERVAL <= now.since(verified.0) || verified.1 != security_version);
         if is_due {

@@ -49,10 +49,10 @@ pub fn parse_number(text: &str, unit: Unit) -> Result<f64, String> {
         Unit::Millis => (&TIME_UNITS, "milliseconds, or a duration such as 30s, 12h or 7d"),
     };
     let plain = text.trim().replace('_', "");
-    let plain = plain
-        .strip_suffix("/s")
-        .filter(|_| unit == Unit::Bytes)
-        .unwrap_or(&plain);
+    let plain = match plain.strip_suffix("/s") {
+        Some(bytes) if unit == Unit::Bytes => bytes,
+        _ => &plain,
+    };
     let (digits, suffix) = plain.split_at(plain.trim_end_matches(char::is_alphabetic).len());
     // `1M` could be a month, and `1Mb` could be megabits.
     let is_ambiguous = suffix == "M" || matches!(suffix.as_bytes(), [b'K' | b'M' | b'G' | b'T', b'b']);
@@ -98,9 +98,10 @@ pub fn parse_integer(text: &str, unit: Unit) -> Result<i64, String> {
         ));
     }
     let number = parse_number(text, unit)?;
-    match (number - number.round()).abs() < 1e-3 && number.abs() <= EXACT_MAX {
-        true => Ok(number.round() as i64),
-        false => Err(format!("{text:?} is not a whole number, or is too large")),
+    if (number - number.round()).abs() < 1e-3 && number.abs() <= EXACT_MAX {
+        Ok(number.round() as i64)
+    } else {
+        Err(format!("{text:?} is not a whole number, or is too large"))
     }
 }
 
@@ -110,9 +111,10 @@ pub fn parse_integer(text: &str, unit: Unit) -> Result<i64, String> {
 /// Returns a message with the accepted forms.
 pub fn parse_size(text: &str) -> Result<i64, String> {
     let size = text.trim().strip_suffix("/s").unwrap_or(text.trim());
-    match size.ends_with(['k', 'K', 'M', 'G', 'T']) {
-        true => parse_integer(&format!("{size}B"), Unit::Bytes),
-        false => parse_integer(size, Unit::Bytes),
+    if size.ends_with(['k', 'K', 'M', 'G', 'T']) {
+        parse_integer(&format!("{size}B"), Unit::Bytes)
+    } else {
+        parse_integer(size, Unit::Bytes)
     }
 }
 

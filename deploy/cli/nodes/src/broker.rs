@@ -61,7 +61,8 @@ async fn execute(command: &BrokerCommand, style: Style) -> Result<(), CliError> 
 }
 
 async fn run_drain(args: &DrainArgs, style: Style) -> Result<(), CliError> {
-    let (conn_config, mut ids) = (args.bootstrap.conn_config()?, flatten_lists(&args.ids));
+    let conn_config = args.bootstrap.conn_config()?;
+    let mut ids = flatten_lists(&args.ids);
     ids.sort_unstable();
     ids.dedup();
     let mut client = Client::connect(&conn_config).await?;

@@ -448,16 +448,17 @@ fn partitions_page(second: bool) -> DescribeTopicPartitionsResponse {
 /// Names this broker as the coordinator if it serves groups. Otherwise there is no coordinator.
 fn find_coordinator(apis: &[ApiKey], port: u16) -> FindCoordinatorResponse {
     let keeps = [ApiKey::DescribeGroups, ApiKey::JoinGroup];
-    let found = match keeps.iter().any(|api| apis.contains(api)) {
-        true => Coordinator {
+    let found = if keeps.iter().any(|api| apis.contains(api)) {
+        Coordinator {
             host: "127.0.0.1".to_owned(),
             port: i32::from(port),
             ..Default::default()
-        },
-        false => Coordinator {
+        }
+    } else {
+        Coordinator {
             error_code: ErrorCode::COORDINATOR_NOT_AVAILABLE,
             ..Default::default()
-        },
+        }
     };
     FindCoordinatorResponse {
         coordinators: vec![found],
@@ -467,9 +468,10 @@ fn find_coordinator(apis: &[ApiKey], port: u16) -> FindCoordinatorResponse {
 
 /// Reports that the group does not exist, but only after the coordinator has loaded its log.
 fn group_not_found(is_ready: bool) -> DescribeGroupsResponse {
-    let error_code = match is_ready {
-        true => ErrorCode::GROUP_ID_NOT_FOUND,
-        false => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
+    let error_code = if is_ready {
+        ErrorCode::GROUP_ID_NOT_FOUND
+    } else {
+        ErrorCode::COORDINATOR_LOAD_IN_PROGRESS
     };
     DescribeGroupsResponse {
         groups: vec![DescribedGroup {

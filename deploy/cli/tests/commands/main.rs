@@ -597,7 +597,8 @@ async fn consume_timeout_covers_coordinator_and_leader_waits() {
         let broker = &broker;
         async move {
             let exited = timeout(Duration::from_secs(20), broker.command(&line)).await;
-            let output = exited.expect("it ends long before a coordinator or a leader is given up");
+            let output =
+                exited.expect("it exits long before the wait for a coordinator or a leader times out");
             (output.status.code(), err(&output))
         }
     };

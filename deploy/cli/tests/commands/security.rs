@@ -167,9 +167,10 @@ pub fn authorizer_configs() -> Vec<DescribeConfigsResourceResult> {
 pub fn sasl_handshake(request: &SaslHandshakeRequest) -> SaslHandshakeResponse {
     let is_known = request.mechanism == "PLAIN";
     SaslHandshakeResponse {
-        error_code: match is_known {
-            true => ErrorCode::NONE,
-            false => ErrorCode::UNSUPPORTED_SASL_MECHANISM,
+        error_code: if is_known {
+            ErrorCode::NONE
+        } else {
+            ErrorCode::UNSUPPORTED_SASL_MECHANISM
         },
         mechanisms: vec!["PLAIN".to_owned()],
     }

@@ -1,4 +1,4 @@
-//! Runs `.ci/run` on a clean clone within a time limit, and checks the bug cases that its tests cover.
+//! Runs `.ci/run` on a clean clone with a timeout, and checks the bug cases that its tests cover.
 //! `tests/README.md` describes each case.
 
 use anyhow::bail;

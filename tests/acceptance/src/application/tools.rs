@@ -66,13 +66,14 @@ fn run(cluster: &Cluster, tool: &str, arguments: &[&str]) -> Result<Vec<String>>
     let bootstrap = cluster.bootstrap();
     let all = [&["--bootstrap-server", bootstrap.as_str()][..], arguments].concat();
     let (succeeded, printed) = kafka::try_run(tool, &all)?;
-    let mut lines: Vec<String> = match succeeded {
-        true => printed
+    let mut lines: Vec<String> = if succeeded {
+        printed
             .lines()
             .map(normalize)
             .filter(|line| !line.is_empty())
-            .collect(),
-        false => Vec::new(),
+            .collect()
+    } else {
+        Vec::new()
     };
     lines.push(format!("{} {}: {succeeded}", tool, arguments.join(" ")));
     Ok(lines)

@@ -45,7 +45,7 @@ pub(super) fn checks(report: &mut Report) {
     let both = report.setup("files: both run", || {
         let mut both = [fast_cleaner().apache_kafka().start()?, fast_cleaner().start()?];
         // Some checks make a broker fail on purpose.
-        both.iter_mut().for_each(|it| it.expect_in_logs(""));
+        both.iter_mut().for_each(|cluster| cluster.expect_in_logs(""));
         Ok((both, "one broker each".to_owned()))
     });
     let Some([mut kafka, mut ours]) = both else { return };
@@ -89,7 +89,11 @@ fn prepare(from: &mut Cluster, to: &mut Cluster, topic: &str) -> Result<()> {
 
 /// Replaces a partition's files in `to`, keeping its topic ID. Returns the file counts by suffix.
 fn copy(from: &Cluster, to: &Cluster, topic: &str) -> Result<String> {
-    let [from, to] = [from, to].map(|it| it.data_dir(broker(1)).map(|data| data.join(format!("{topic}-0"))));
+    let [from, to] = [from, to].map(|cluster| {
+        cluster
+            .data_dir(broker(1))
+            .map(|data| data.join(format!("{topic}-0")))
+    });
     let (from, to) = (from?, to?);
     let files = |dir: &Path| -> Result<Vec<_>> {
         let names = fs::read_dir(dir)?.flatten().map(|file| file.file_name());
@@ -124,7 +128,7 @@ fn transfer_files(from: &mut Cluster, to: &mut Cluster, topic: &str, mode: StopM
 
     restart(to, false)?;
     restart(from, false)?;
-    let [own, other] = [&from, &to].map(|it| read(&it.bootstrap(), topic, 1));
+    let [own, other] = [&from, &to].map(|cluster| read(&cluster.bootstrap(), topic, 1));
     let (own, other) = (own?, other?);
     expect_same(&other, &own)?;
     expect_same(&latest_per_key(&other), &latest_per_key(&written))?;

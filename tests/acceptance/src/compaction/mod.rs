@@ -92,7 +92,10 @@ pub fn run_suite(report: &mut Report) {
     report.check("sim cleanings, with all faults", || {
         simulate_compaction(300, None, 1)
     });
-    for mutant in mutants::ALL.iter().filter(|it| MUTANTS.contains(&it.name)) {
+    for mutant in mutants::ALL
+        .iter()
+        .filter(|mutant| MUTANTS.contains(&mutant.name))
+    {
         mutants::checks(report, std::slice::from_ref(mutant));
     }
     speed::checks(report);
@@ -118,7 +121,10 @@ fn log_compaction_tester(codec: &str) -> Result<String> {
     ensure!(output.contains("Data verification is completed"), "{output}");
     let line = output.lines().find(|line| line.contains("reduction"));
     let line = line.with_context(|| output.clone())?;
-    let percent = line.split('%').next().and_then(|it| it.rsplit(['(', ' ']).next());
+    let percent = line
+        .split('%')
+        .next()
+        .and_then(|before| before.rsplit(['(', ' ']).next());
     let percent: f64 = percent.with_context(|| line.to_owned())?.parse()?;
     ensure!(30.0 <= percent, "{line}");
     Ok(format!("{line}, verified"))

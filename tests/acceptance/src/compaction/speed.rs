@@ -182,7 +182,7 @@ fn measure_latencies(bootstrap: &str, meanwhile: impl FnOnce() -> Result<()>) ->
         let producer = scope.spawn(|| {
             let (mut due, mut elapsed) = (Instant::now(), Vec::new());
             while !stop.load(Ordering::Relaxed) {
-                ensure!(leader.produce("watched", 0, -1, &batch)?.error == 0, "refused");
+                ensure!(leader.produce("watched", 0, -1, &batch)?.error == 0, "rejected");
                 elapsed.push(due.elapsed().as_secs_f64() * 1e3);
                 due += SEND_INTERVAL;
                 wait::sleep(due.saturating_duration_since(Instant::now()));

@@ -98,7 +98,10 @@ pub(super) fn run(cluster: &mut Cluster) -> Result<String> {
     ensure!(sent.errors.is_empty(), "the producer failed: {:?}", sent.errors);
     let summary = verify(&bootstrap, sent.sends.len()).map_err(|error| with_logs(&error, &copiers))?;
     let commits: usize = copiers.iter().map(Copier::commits).sum();
-    let restarts: usize = copiers.iter().map(|it| it.count_lines("restarts after")).sum();
+    let restarts: usize = copiers
+        .iter()
+        .map(|copier| copier.count_lines("restarts after"))
+        .sum();
     Ok(format!(
         "{summary}\n{commits} transactions; 2 kills of copiers and 2 of the coordinator; {restarts} restarts after client errors"
     ))
@@ -160,7 +163,7 @@ fn verify(bootstrap: &str, sent: usize) -> Result<String> {
         || {
             let (_, address) = queries::coordinator(bootstrap, GROUP)?;
             let committed = Connection::open(&address)?.committed(GROUP, INPUT, PARTITIONS)?;
-            Ok(committed.iter().map(|it| it.offset).sum())
+            Ok(committed.iter().map(|commit| commit.offset).sum())
         },
     )?;
     // The last markers may reach the output after they have reached the offsets topic.

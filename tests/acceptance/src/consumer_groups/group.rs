@@ -148,7 +148,7 @@ impl GroupUnderLoad {
         })?;
         self.wait_until("every record is committed", |group| {
             let committed = group.coordinator()?.committed(GROUP, TOPIC, PARTITIONS)?;
-            let sum: i64 = committed.iter().map(|it| it.offset).sum();
+            let sum: i64 = committed.iter().map(|commit| commit.offset).sum();
             ensure!(i64::try_from(total)? <= sum, "{sum} of {total}: {committed:?}");
             Ok(())
         })?;
@@ -226,11 +226,11 @@ impl GroupUnderLoad {
         }
         let mut reported: Vec<_> = self
             .active_members()
-            .map(|it| {
+            .map(|member| {
                 (
-                    it.name.clone(),
-                    it.protocol.member_type(),
-                    self.history.owned_by(&it.name),
+                    member.name.clone(),
+                    member.protocol.member_type(),
+                    self.history.owned_by(&member.name),
                 )
             })
             .collect();

@@ -24,7 +24,7 @@ pub(super) fn run(cluster: &mut Cluster) -> Result<String> {
     first.iter().try_for_each(|name| group.member(name)?.resume())?;
     group.settle("after the paused members resumed", Consumer)?;
 
-    // The new coordinator must expire members that it has never heard from.
+    // The new coordinator must expire members from which it has never received a heartbeat.
     second.iter().try_for_each(|name| group.kill(name))?;
     let coordinator = kill_coordinator(cluster, GROUP)?;
     group.settle("after three members and the coordinator were killed", Consumer)?;

@@ -54,7 +54,7 @@ fn decode(cluster: &Cluster) -> Result<usize> {
     for (record_type, group, part) in EXPECTED {
         let matching = records
             .iter()
-            .filter(|it| it.record_type == record_type && it.group == group);
+            .filter(|record| record.record_type == record_type && record.group == group);
         let values: Vec<&str> = matching.map(|record| record.value).collect();
         ensure!(
             values.iter().any(|value| value.contains(part)),

@@ -143,12 +143,10 @@ fn newest(dir: &Path) -> Result<PathBuf> {
     while let Some(dir) = dirs.pop() {
         for entry in std::fs::read_dir(dir)? {
             let entry = entry?;
-            match entry.file_type()?.is_dir() {
-                true => dirs.push(entry.path()),
-                false if entry.file_name() == "db" => {
-                    found.push((entry.metadata()?.modified()?, entry.path()))
-                }
-                false => {}
+            if entry.file_type()?.is_dir() {
+                dirs.push(entry.path());
+            } else if entry.file_name() == "db" {
+                found.push((entry.metadata()?.modified()?, entry.path()));
             }
         }
     }

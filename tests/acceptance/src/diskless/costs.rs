@@ -76,7 +76,7 @@ impl Usage {
     fn count(&self, operation: Operation) -> f64 {
         self.requests
             .iter()
-            .filter(|it| it.operation == operation)
+            .filter(|request| request.operation == operation)
             .count() as f64
     }
 }
@@ -97,7 +97,7 @@ pub fn network() -> Result<String> {
 pub fn per_gib(partitions: i32, period: Period, dollars_max: f64) -> Result<String> {
     let usage = Usage::measure(Cluster::builder(), Workload::bulk(partitions, 32.0), period)?;
     let [puts, lists, gets] = [Operation::Put, Operation::List, Operation::Get]
-        .map(|it| usage.count(it) * 1_024.0 / usage.produced_mib);
+        .map(|operation| usage.count(operation) * 1_024.0 / usage.produced_mib);
     let unit = format!("dollars per GiB, for {puts:.0} PUT, {lists:.0} LIST and {gets:.0} GET");
     goals(&[
         (

@@ -66,7 +66,7 @@ impl Workload {
     pub fn mib_within(self, acks: &[Ack], from: Instant, window: Duration) -> f64 {
         let acks = acks
             .iter()
-            .filter(|it| (from..from + window).contains(&it.acknowledged_at));
+            .filter(|ack| (from..from + window).contains(&ack.acknowledged_at));
         acks.count() as f64 * f64::from(self.batch_records) / 1_024.0
     }
 
@@ -130,7 +130,7 @@ impl Workload {
             }
             Ok(())
         })?;
-        for (index, base) in acks.iter().map(|it| it.position) {
+        for (index, base) in acks.iter().map(|ack| ack.position) {
             for offset in base..base + i64::from(self.batch_records) {
                 ensure!(
                     stored.remove(&(index, offset)),
@@ -159,7 +159,7 @@ pub fn wait_until_writable(addresses: &str, partitions: BTreeSet<i32>, spare: us
             .collect();
         if !batches.is_empty() {
             let results = Connection::open(address)?.produce_many(-1, &batches)?;
-            for result in results.iter().filter(|it| it.error == code::NONE) {
+            for result in results.iter().filter(|result| result.error == code::NONE) {
                 pending.lock().remove(&result.index);
             }
         }
@@ -187,6 +187,6 @@ fn leaders(bootstrap: &str) -> Result<BTreeMap<i32, String>> {
     let addresses: BTreeMap<_, _> = response.brokers.into_iter().collect();
     let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
     Ok(partitions
-        .filter_map(|it| Some((it.index, addresses.get(&it.leader)?.clone())))
+        .filter_map(|partition| Some((partition.index, addresses.get(&partition.leader)?.clone())))
         .collect())
 }

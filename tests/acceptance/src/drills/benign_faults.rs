@@ -131,7 +131,7 @@ impl FaultInjector {
             .cluster
             .controllers()
             .into_iter()
-            .map(|it| self.cluster.log(it))
+            .map(|id| self.cluster.log(id))
             .collect();
         let matches =
             |line: &&str| line.contains("broker given up") && line.contains(&format!(" broker={id} "));

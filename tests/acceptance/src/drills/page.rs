@@ -49,7 +49,10 @@ pub fn plots_match_report() -> Result<String> {
         measured(&report).context("a report with all its figures")?,
     );
     let counts = |plots: &Plots| -> Vec<Vec<usize>> {
-        plots.iter().map(|it| it.iter().map(Vec::len).collect()).collect()
+        plots
+            .iter()
+            .map(|plot| plot.iter().map(Vec::len).collect())
+            .collect()
     };
     ensure!(
         counts(&drawn) == counts(&measured),
@@ -59,8 +62,8 @@ pub fn plots_match_report() -> Result<String> {
     );
     for (drawn, measured) in drawn
         .iter()
-        .map(|it| it.concat())
-        .zip(measured.iter().map(|it| it.concat()))
+        .map(|plot| plot.concat())
+        .zip(measured.iter().map(|plot| plot.concat()))
     {
         let highest = measured.iter().map(|(_, y)| *y).fold(0.0, f64::max);
         for (is, was) in drawn.iter().zip(&measured) {
@@ -88,7 +91,7 @@ fn measured(report: &Value) -> Option<Plots> {
     };
     let mut plots = vec![PHASES.iter().map(over_steps).collect::<Option<_>>()?];
     for step in steps {
-        let point = |it: &Value| Some((it["at_ms"].as_f64()? / 1000.0, it["records"].as_f64()?));
+        let point = |sample: &Value| Some((sample["at_ms"].as_f64()? / 1000.0, sample["records"].as_f64()?));
         plots.push(vec![
             step["timeline"]
                 .as_array()?

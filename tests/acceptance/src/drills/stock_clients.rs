@@ -59,8 +59,8 @@ fn gaps(inject: InjectFault, id: u32, librdkafka: &[(&str, &str)], java: &[(&str
     let since = Instant::now() + Duration::from_millis(500);
     wait::until("every partition is written again", TIMEOUT, || {
         wait::sleep(Duration::from_millis(200));
-        let written =
-            [load.acknowledgements(), java.report().acknowledgements].map(|it| it.partitions_since(since));
+        let written = [load.acknowledgements(), java.report().acknowledgements]
+            .map(|acks| acks.partitions_since(since));
         ensure!(written == [PARTITIONS as usize; 2], "{written:?}");
         Ok(())
     })?;
@@ -68,7 +68,7 @@ fn gaps(inject: InjectFault, id: u32, librdkafka: &[(&str, &str)], java: &[(&str
     let (record, java_report) = (load.finish()?, java.finish()?);
     ensure!(java_report.errors.is_empty(), "{:?}", java_report.errors.first());
     let [rd, java] = [&record.acknowledgements, &java_report.acknowledgements]
-        .map(|it| it.longest_gap(from, to).as_secs_f64());
+        .map(|acks| acks.longest_gap(from, to).as_secs_f64());
     let verdict = under_load::verify(
         &ConnectionConfig::from(cluster.address(broker(id % 3 + 1))?.as_str()),
         "librdkafka",

@@ -122,7 +122,7 @@ impl Application {
                 failures.extend(
                     task["trace"]
                         .as_str()
-                        .and_then(|it| it.lines().next())
+                        .and_then(|trace| trace.lines().next())
                         .map(str::to_owned),
                 );
                 worker.request(

@@ -83,7 +83,7 @@ fn copy(bootstrap: &str, stop: &AtomicBool) -> Result<()> {
                 .seek_partitions(starts, CALL_TIMEOUT)?
                 .elements()
                 .iter()
-                .try_for_each(|it| it.error())?;
+                .try_for_each(|element| element.error())?;
         } else {
             retry(|| producer.commit_transaction(CALL_TIMEOUT))?;
         }

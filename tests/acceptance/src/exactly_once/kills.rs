@@ -131,10 +131,10 @@ fn run(kinds: &[AppKind]) -> Result<((KillRun, u64), String)> {
             let failures = kill_run
                 .apps
                 .drain(..)
-                .map(|it| format!("{:?} began anew after {:?}", it.kind, it.application.finish()));
+                .map(|app| format!("{:?} began anew after {:?}", app.kind, app.application.finish()));
             let failures = failures.collect::<Vec<_>>().join("\n");
             let [killed, fed] = [killed, fed.map(|fed| format!("{fed} numbers fed"))]
-                .map(|it| it.unwrap_or_else(|error| format!("{error:#}")));
+                .map(|result| result.unwrap_or_else(|error| format!("{error:#}")));
             bail!("{killed}\n{fed}\n{failures}")
         }
     }
@@ -216,25 +216,25 @@ impl KillRun {
     }
 
     fn commits(&self) -> u64 {
-        self.apps.iter().map(|it| it.markers.commits).sum()
+        self.apps.iter().map(|app| app.markers.commits).sum()
     }
 
     fn count(&mut self) -> Result<()> {
         let bootstrap = self.cluster.bootstrap();
         self.apps
             .iter_mut()
-            .try_for_each(|it| it.markers.read_more(&bootstrap, it.kind.output()))
+            .try_for_each(|app| app.markers.read_more(&bootstrap, app.kind.output()))
     }
 
     /// Waits until each application has committed more, and all together at least `total`.
     pub(super) fn wait_for_commits(&mut self, total: u64) -> Result<()> {
         wait::until("the markers so far", TIMEOUT, || self.count())?;
-        let before: Vec<u64> = self.apps.iter().map(|it| it.markers.commits).collect();
+        let before: Vec<u64> = self.apps.iter().map(|app| app.markers.commits).collect();
         wait::until("the applications go on", TIMEOUT, || {
             wait::sleep(POLL_INTERVAL);
             self.apps
                 .iter_mut()
-                .try_for_each(|it| it.application.restart_failed_task())?;
+                .try_for_each(|app| app.application.restart_failed_task())?;
             self.count()?;
             for (it, before) in self.apps.iter().zip(&before) {
                 ensure!(
@@ -250,7 +250,7 @@ impl KillRun {
 
     fn wait_until_healthy(&mut self) -> Result<()> {
         self.cluster.wait_until_serving()?;
-        let topics = self.apps.iter().map(|it| it.kind.output());
+        let topics = self.apps.iter().map(|app| app.kind.output());
         let mut topics = topics.chain(["numbers", TXN_STATE_TOPIC, OFFSETS_TOPIC]);
         topics.try_for_each(|topic| queries::wait_for_full_isr(&self.cluster.bootstrap(), topic, TIMEOUT))
     }
@@ -293,7 +293,7 @@ pub(super) fn verify(mut app: MonitoredApp, bootstrap: &str, fed: u64) -> Result
         committed.len()
     );
     for failure in failures.iter().collect::<BTreeSet<_>>() {
-        let times = failures.iter().filter(|it| *it == failure).count();
+        let times = failures.iter().filter(|other| *other == failure).count();
         output += &format!("\nbegan anew {times} × after {failure}");
     }
     Ok(output)
@@ -329,13 +329,13 @@ fn expect_exactly_once(committed: &[KeyedRecord], expected: &[String]) -> Result
 /// Fails unless the records read during the kills are a prefix of each final partition and cover nearly all of it.
 fn verify_tail_reads(reads: &[Read], committed: &[KeyedRecord]) -> Result<u64> {
     for partition in 0..PARTITIONS {
-        let mut now = committed.iter().filter(|it| it.partition == partition);
+        let mut now = committed.iter().filter(|record| record.partition == partition);
         for then in reads
             .iter()
-            .filter(|it| it.partition.0 == partition.cast_unsigned())
+            .filter(|read| read.partition.0 == partition.cast_unsigned())
         {
             let (then, now) = ((then.offset, str::from_utf8(&then.payload).ok()), now.next());
-            let now = now.map(|it| (it.offset, it.pair.1.as_deref()));
+            let now = now.map(|record| (record.offset, record.pair.1.as_deref()));
             ensure!(
                 Some(then) == now,
                 "partition {partition}: {then:?} was read where {now:?} is committed"

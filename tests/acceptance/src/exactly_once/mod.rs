@@ -132,7 +132,10 @@ fn simulated(report: &mut Report) {
         test_output_line("--lib partially_visible_transaction_is_rejected", " 1 passed")
     });
     report.check("sim with all faults", seeds);
-    for mutant in mutants::ALL.iter().filter(|it| MUTANTS.contains(&it.name)) {
+    for mutant in mutants::ALL
+        .iter()
+        .filter(|mutant| MUTANTS.contains(&mutant.name))
+    {
         mutants::checks(report, std::slice::from_ref(mutant));
     }
 }

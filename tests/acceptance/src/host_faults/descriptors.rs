@@ -43,7 +43,7 @@ fn exhaust_descriptors(run: &mut FaultRun<'_>) -> Result<String> {
         let stats = run.cluster.process_stats(FAULTY_BROKER);
         max = max.max(
             stats
-                .context("the broker ended for want of descriptors")?
+                .context("the broker exited when out of file descriptors")?
                 .descriptors,
         );
         let before = held.len();

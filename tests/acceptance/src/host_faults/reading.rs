@@ -45,13 +45,16 @@ pub fn read(bootstrap: &str, topic: &str, partitions: i32) -> ReadResult {
 
 fn read_partition(leader: &mut Connection, topic: &str, index: i32, reads: &mut Vec<Read>) -> Result<()> {
     let (error, _, end) = leader.list_offset(topic, index, -1)?;
-    ensure!(error == code::NONE, "its end is answered with error {error}");
+    ensure!(
+        error == code::NONE,
+        "the query for its log end offset failed with error {error}"
+    );
     let mut next = 0;
     while next < end {
         let fetched = leader.fetch(topic, index, next, LIMITS)?;
         ensure!(
             fetched.error == code::NONE,
-            "offset {next} is answered with error {}",
+            "the fetch at offset {next} failed with error {}",
             fetched.error
         );
         let records = decode_records(&fetched.records)?;

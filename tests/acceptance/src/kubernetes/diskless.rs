@@ -94,7 +94,7 @@ fn scale(release: &Release, brokers: usize) -> Result<String> {
         );
         let share = leaders.iter().sum::<f64>() / brokers as f64;
         ensure!(
-            leaders.len() == brokers && leaders.iter().all(|it| (it - share).abs() < 1.0),
+            leaders.len() == brokers && leaders.iter().all(|count| (count - share).abs() < 1.0),
             "they lead {leaders:?}"
         );
         ensure!(!written.contains(&0.0), "they took {written:?} bytes");
@@ -103,7 +103,7 @@ fn scale(release: &Release, brokers: usize) -> Result<String> {
     for direction in ["in", "out"] {
         let replicated = broker_metric(release, &format!("{TRAFFIC}_replicationbytes{direction}_total"))?;
         ensure!(
-            replicated.iter().all(|it| *it == 0.0),
+            replicated.iter().all(|bytes| *bytes == 0.0),
             "they replicated {replicated:?} bytes"
         );
     }

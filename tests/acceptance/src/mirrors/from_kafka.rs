@@ -174,15 +174,16 @@ fn compare_compacted(clusters: [&str; 2]) -> Result<u64> {
     let [source, mirror] = clusters.map(|bootstrap| read_topic(bootstrap, COMPACTED, Uncommitted));
     let (source, mirror) = (source?, mirror?);
     let latest = |records: &[ConsumedRecord]| {
-        BTreeMap::from_iter(records.iter().map(|it| (it.key.clone(), it.clone())))
+        BTreeMap::from_iter(records.iter().map(|record| (record.key.clone(), record.clone())))
     };
     ensure!(
         latest(&source) == latest(&mirror),
         "the latest records of some keys differ"
     );
     for record in &source {
-        let found =
-            mirror.binary_search_by_key(&(record.partition, record.offset), |it| (it.partition, it.offset));
+        let found = mirror.binary_search_by_key(&(record.partition, record.offset), |other| {
+            (other.partition, other.offset)
+        });
         ensure!(
             found.is_err() || found.is_ok_and(|index| mirror[index] == *record),
             "{record:?} differs"

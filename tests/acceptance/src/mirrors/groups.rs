@@ -39,7 +39,7 @@ impl Groups {
             ensure!(
                 read.iter()
                     .copied()
-                    .eq(records.iter().map(|it| (it.partition, it.offset))),
+                    .eq(records.iter().map(|record| (record.partition, record.offset))),
                 "the group of {topic} has read {} records, which are not the source's {}",
                 read.len(),
                 records.len()
@@ -70,5 +70,8 @@ fn consume_with_librdkafka(bootstrap: &str, count: usize) -> Result<Vec<Position
     consumer.subscribe(&[TRANSACTIONAL])?;
     let records = mirror::poll_to_end(&consumer, PARTITIONS as usize, count)?;
     consumer.commit_consumer_state(CommitMode::Sync)?;
-    Ok(records.iter().map(|it| (it.partition, it.offset)).collect())
+    Ok(records
+        .iter()
+        .map(|record| (record.partition, record.offset))
+        .collect())
 }

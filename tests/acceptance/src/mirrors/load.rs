@@ -52,9 +52,12 @@ impl Load {
             .flat_map(|codec| [(codec, false), (codec, true)]);
         let threads = writers.map(|(codec, is_transactional)| {
             let (bootstrap, stop) = (bootstrap.to_owned(), Arc::clone(&stop));
-            std::thread::spawn(move || match is_transactional {
-                true => write_transactions(&bootstrap, codec, &stop),
-                false => write_records(&bootstrap, codec, &stop),
+            std::thread::spawn(move || {
+                if is_transactional {
+                    write_transactions(&bootstrap, codec, &stop)
+                } else {
+                    write_records(&bootstrap, codec, &stop)
+                }
             })
         });
         Ok(Load {

@@ -49,7 +49,7 @@ pub(super) fn force_promotion() -> Result<String> {
             .as_array()
             .into_iter()
             .flatten()
-            .filter(|it| it["topic"] == topic)
+            .filter(|partition| partition["topic"] == topic)
         {
             let (index, end) = (
                 &partition["partition"],
@@ -57,14 +57,14 @@ pub(super) fn force_promotion() -> Result<String> {
             );
             let expected = theirs
                 .iter()
-                .filter(|it| *index == it.partition && it.offset < end);
+                .filter(|record| *index == record.partition && record.offset < end);
             ensure!(
-                expected.eq(ours.iter().filter(|it| *index == it.partition)),
+                expected.eq(ours.iter().filter(|record| *index == record.partition)),
                 "{partition} is no prefix"
             );
             let warning = format!("{topic}-{index}: records from offset {end} on");
             ensure!(
-                missing.iter().any(|it| it.to_string().contains(&warning)),
+                missing.iter().any(|entry| entry.to_string().contains(&warning)),
                 "{warning} is not in {missing:?}"
             );
         }
@@ -87,7 +87,7 @@ fn ensure_only_committed_records(from: &str, to: &str) -> Result<()> {
         read_topic(from, TRANSACTIONAL, Committed)?,
         read_topic(to, TRANSACTIONAL, Committed)?,
     );
-    ours.retain(|it| theirs.binary_search(it).is_err());
+    ours.retain(|record| theirs.binary_search(record).is_err());
     ensure!(
         ours.len() == 1,
         "besides the source's committed records, the standby has {ours:?}"

@@ -74,7 +74,7 @@ pub(super) fn follow_page() -> Result<String> {
     for section in sections {
         commands += shell.run_section(section)?;
         if section.starts_with("1. ") {
-            shell.check_kafka_directory_is_refused()?;
+            shell.check_kafka_directory_is_rejected()?;
         } else if section.starts_with("4. ") {
             shell.run("seq 11 15 | millrace produce orders")?;
             shell.expect_next("", "5 6 7 8 9 10 11 12")?;
@@ -224,7 +224,7 @@ impl Shell {
     }
 
     /// The imported files name subdirectories of Kafka's log directory.
-    fn check_kafka_directory_is_refused(&self) -> Result<()> {
+    fn check_kafka_directory_is_rejected(&self) -> Result<()> {
         for role in ["controller", "broker"] {
             let listener = if role == "broker" {
                 "SASL_SSL"

@@ -72,7 +72,7 @@ pub(super) fn catch_up() -> Result<String> {
         rounds.push([RECORDS as f64 / time_catch_up(&source)?.as_secs_f64(), consumed]);
     }
     let mib = RECORD_BYTES as f64 / f64::from(1 << 20);
-    let [ours, theirs] = [0, 1].map(|index| median(rounds[1..].iter().map(|it| it[index] * mib)));
+    let [ours, theirs] = [0, 1].map(|index| median(rounds[1..].iter().map(|round| round[index] * mib)));
     Ok(format!(
         "{ours:.0} MiB/s, a Java consumer {theirs:.0} MiB/s: {:.2} × (goal at least 0.8: {})",
         ours / theirs,
@@ -148,7 +148,7 @@ pub(super) fn promotion() -> Result<String> {
     wait::until("a record in each partition", TIMEOUT, || {
         let results = Connection::open(&source.bootstrap())?.produce_many(-1, &parts)?;
         ensure!(
-            results.iter().all(|it| it.error == 0),
+            results.iter().all(|result| result.error == 0),
             "some partitions have no leader"
         );
         Ok(())
@@ -165,7 +165,7 @@ pub(super) fn promotion() -> Result<String> {
     let mut written = 0;
     for id in target.brokers() {
         let results = Connection::open(&target.address(id)?)?.produce_many(-1, &parts)?;
-        written += results.iter().filter(|it| it.error == 0).count();
+        written += results.iter().filter(|result| result.error == 0).count();
     }
     ensure!(written == parts.len(), "only {written} partitions are writable");
     Ok(format!(

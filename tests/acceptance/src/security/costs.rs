@@ -132,7 +132,7 @@ fn create(connection: &mut Connection, acls: &[Acl]) -> Result<()> {
     response.i32()?;
     let results = response.list(|result| Ok((result.i16()?, result.nullable_string()?)))?;
     let rejected = results.iter().find(|(code, _)| *code != 0);
-    ensure!(rejected.is_none(), "a rule was refused: {rejected:?}");
+    ensure!(rejected.is_none(), "an ACL was rejected: {rejected:?}");
     Ok(())
 }
 

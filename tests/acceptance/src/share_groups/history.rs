@@ -66,7 +66,9 @@ impl History {
                         .or_insert(at),
                 ),
                 _ => {
-                    let own = deliveries.iter_mut().filter(|it| it.worker == self.workers);
+                    let own = deliveries
+                        .iter_mut()
+                        .filter(|delivery| delivery.worker == self.workers);
                     own.for_each(|delivery| delivery.ended_at = delivery.ended_at.min(at));
                     self.accepted.extend((kind == "accept").then_some(id));
                 }
@@ -80,7 +82,7 @@ impl History {
         for (id, confirmed_at) in &self.confirmed_at {
             let late = self.deliveries[id]
                 .iter()
-                .find(|it| *confirmed_at < it.acquired_after);
+                .find(|delivery| *confirmed_at < delivery.acquired_after);
             ensure!(
                 late.is_none(),
                 "{id:?} was confirmed at {confirmed_at} and delivered again: {late:?}"
@@ -91,7 +93,7 @@ impl History {
 
     /// Checks that no two workers hold a record at once. A lock ends after `lock_ms`, or when a broker is killed.
     pub fn check_one_holder(&self, lock_ms: i64, broker_kills: &[i64]) -> Result<()> {
-        let held_until = |it: &Delivery| it.ended_at.min(it.acquired_after + lock_ms);
+        let held_until = |delivery: &Delivery| delivery.ended_at.min(delivery.acquired_after + lock_ms);
         for (id, deliveries) in &self.deliveries {
             let pairs = deliveries
                 .iter()

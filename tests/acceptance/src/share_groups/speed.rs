@@ -49,17 +49,17 @@ pub(super) fn compare<const WORKERS: usize>() -> Result<String> {
         format!("records of {RECORD_BYTES} bytes, {RECORDS_PER_FETCH} in each fetch, one broker"),
         row(
             "acknowledged records per second",
-            medians(|it| it.records_per_second),
+            medians(|round| round.records_per_second),
             Goal::AtLeast(2.0),
         ),
         row(
             "µs of broker CPU per 1,000 records",
-            medians(|it| it.cpu_micros_per_thousand),
+            medians(|round| round.cpu_micros_per_thousand),
             Goal::AtMost(0.5),
         ),
         row(
             "p99 of a request in µs",
-            medians(|it| it.p99_micros),
+            medians(|round| round.p99_micros),
             Goal::AtMost(0.5),
         ),
     ];

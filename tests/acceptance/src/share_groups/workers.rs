@@ -213,7 +213,7 @@ fn wait_for_progress(workers: &[Worker]) -> Result<()> {
         [0, 1].map(|library| {
             workers
                 .iter()
-                .filter(|it| it.number % 2 == library)
+                .filter(|worker| worker.number % 2 == library)
                 .map(Worker::confirmed)
                 .sum::<usize>()
         })

@@ -103,17 +103,26 @@ impl Application {
     /// Waits until the running instances share the tasks evenly, with a standby for each stateful task, and know each
     /// other's endpoints.
     pub fn wait_until_balanced(&mut self) -> Result<()> {
-        let count = |tasks: &[TaskIds]| tasks.iter().map(|it| it.partitions.len()).sum::<usize>();
+        let count = |tasks: &[TaskIds]| {
+            tasks
+                .iter()
+                .map(|task_ids| task_ids.partitions.len())
+                .sum::<usize>()
+        };
         let instances = self.instances.len();
         wait::until("a balanced group", TIMEOUT, || {
             wait::sleep(Duration::from_millis(200));
             let group = self.describe()?;
-            let assignments = || group.members.iter().map(|it| &it.assignment);
-            self.warmups_seen += usize::from(assignments().any(|it| !it.warmup_tasks.is_empty()));
-            let standbys: usize = assignments().map(|it| count(&it.standby_tasks)).sum();
+            let assignments = || group.members.iter().map(|member| &member.assignment);
+            self.warmups_seen +=
+                usize::from(assignments().any(|assignment| !assignment.warmup_tasks.is_empty()));
+            let standbys: usize = assignments()
+                .map(|assignment| count(&assignment.standby_tasks))
+                .sum();
             let is_balanced = (group.group_state == "Stable" && group.members.len() == instances)
-                && assignments().all(|it| {
-                    3 * PARTITIONS / instances <= count(&it.active_tasks) && it.warmup_tasks.is_empty()
+                && assignments().all(|assignment| {
+                    3 * PARTITIONS / instances <= count(&assignment.active_tasks)
+                        && assignment.warmup_tasks.is_empty()
                 })
                 && standbys == 2 * PARTITIONS * usize::from(1 < instances);
             ensure!(is_balanced, "{group:?}");
@@ -196,6 +205,6 @@ fn output(cluster: &Cluster) -> Result<Vec<String>> {
     let records = mirror::read_topic(&cluster.bootstrap(), "counts", IsolationLevel::Committed)?;
     records
         .into_iter()
-        .map(|it| Ok(String::from_utf8(it.value.unwrap_or_default())?))
+        .map(|record| Ok(String::from_utf8(record.value.unwrap_or_default())?))
         .collect()
 }

@@ -47,9 +47,10 @@ impl TxnLoad {
             let mut history = TxnHistory::default();
             for number in (0..).take_while(|_| stopped.recv_timeout(PAUSE) == Err(RecvTimeoutError::Timeout))
             {
-                match transact(&producer, number)? {
-                    true => history.committed.push(number),
-                    false => history.aborted += 1,
+                if transact(&producer, number)? {
+                    history.committed.push(number)
+                } else {
+                    history.aborted += 1;
                 }
             }
             Ok(history)

@@ -226,7 +226,7 @@ impl<'a> NetworkedCluster<'a> {
                 }
             }
             let known = librdkafka::brokers(&self.client_config)?;
-            ensure!(known == [1, 2, 3], "clients are told of brokers {known:?}");
+            ensure!(known == [1, 2, 3], "clients see brokers {known:?}");
             Ok(None)
         })?;
         ensure!(dead.is_none(), "{}", dead.unwrap_or_default());

@@ -154,7 +154,7 @@ fn expect_rejected(cluster: &NetworkedCluster<'_>, attempt: &Attempt) -> Result<
     let address = format!("{}:{}", lan::fqdn(&cluster::hostname(attempt.node)), attempt.port);
     let client_config = (attempt.client)(cluster)?.with_bootstrap(&address);
     // The short-lived certificate is accepted until it expires.
-    let (java, kcat) = wait::until("both clients are refused", EXPIRY_TIMEOUT, || {
+    let (java, kcat) = wait::until("both clients are rejected", EXPIRY_TIMEOUT, || {
         Ok((java(&client_config, attempt.node)?, kcat(&client_config)?))
     })?;
     let logged = wait::until("the reason in the log", LOG_TIMEOUT, || {

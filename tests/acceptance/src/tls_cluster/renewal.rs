@@ -64,7 +64,7 @@ fn rotate_ca(lan: &Lan) -> Result<String> {
     let known = librdkafka::brokers(by_new)?;
     ensure!(
         known == [1, 2, 3],
-        "who trusts the new authority alone is told of {known:?}"
+        "a client that trusts only the new CA sees {known:?}"
     );
     let old_alone = by_old.with_truststore(&cluster.write_file("old.pem", &old.certificate)?);
     ensure!(
@@ -121,8 +121,9 @@ fn handshake(id: NodeId, client_config: &ConnectionConfig) -> Result<Result<Stri
         let text = String::from_utf8_lossy(text);
         text.lines().last().unwrap_or_default().to_owned()
     };
-    Ok(match output.status.success() {
-        true => Ok(last(&output.stdout)),
-        false => Err(last(&output.stderr)),
+    Ok(if output.status.success() {
+        Ok(last(&output.stdout))
+    } else {
+        Err(last(&output.stderr))
     })
 }

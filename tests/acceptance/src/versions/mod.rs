@@ -56,7 +56,10 @@ pub fn run_suite(report: &mut Report) {
             20,
         )
     });
-    for mutant in mutants::ALL.iter().filter(|it| MUTANTS.contains(&it.name)) {
+    for mutant in mutants::ALL
+        .iter()
+        .filter(|mutant| MUTANTS.contains(&mutant.name))
+    {
         mutants::checks(report, std::slice::from_ref(mutant));
     }
 }

@@ -53,7 +53,11 @@ impl FakeBroker {
             .into_inner();
         let mut call = async |request| {
             outbound_tx.send(v1::BrokerSays { says: Some(request) }).await?;
-            inbound.message().await?.and_then(|it| it.says).context("the end")
+            inbound
+                .message()
+                .await?
+                .and_then(|message| message.says)
+                .context("the end")
         };
         let controller_says::Says::Registered(v1::Registered { epoch, .. }) =
             call(registration(broker)).await?
@@ -101,10 +105,10 @@ fn registration(broker: i32) -> broker_says::Says {
             security: 0,
         }],
         features: features
-            .map(|(name, it)| v1::FeatureRange {
+            .map(|(name, range)| v1::FeatureRange {
                 name,
-                min: it.min.into(),
-                max: it.max.into(),
+                min: range.min.into(),
+                max: range.max.into(),
             })
             .collect(),
         directories: vec![id(1_000 + broker)],
@@ -149,8 +153,9 @@ impl LargeCluster {
                 ..Default::default()
             };
             let reply = runtime.block_on(admin.create_topics(request))?.into_inner();
-            let is_created =
-                |it: &v1::NewTopicResult| matches!(it.result, Some(v1::new_topic_result::Result::Made(_)));
+            let is_created = |result: &v1::NewTopicResult| {
+                matches!(result.result, Some(v1::new_topic_result::Result::Made(_)))
+            };
             ensure!(reply.topics.iter().any(is_created), "{reply:?}");
         }
         let results = vec![format!("created in {:.1} s", started.elapsed().as_secs_f64())];
@@ -234,11 +239,15 @@ impl LargeCluster {
 
     /// Returns the measurements, or fails with them if one exceeds its goal.
     fn finish(mut self, goals: &[(&str, f64, f64)]) -> Result<String> {
-        let heartbeats: u64 = self.brokers.iter().map(|it| it.heartbeats.load(Relaxed)).sum();
+        let heartbeats: u64 = self
+            .brokers
+            .iter()
+            .map(|broker| broker.heartbeats.load(Relaxed))
+            .sum();
         let slowest = self
             .brokers
             .iter()
-            .map(|it| it.slowest_ms.load(Relaxed))
+            .map(|broker| broker.slowest_ms.load(Relaxed))
             .max()
             .unwrap_or(0);
         self.results.push(format!(

@@ -82,7 +82,7 @@ fn table(name: &str, settings: &[(&str, &str)], bootstrap: Bootstrap) -> Result<
         );
     }
     let output = lines.join("\n") + "\n";
-    if std::env::var("MILLRACE_TRANSCRIPTS").is_ok_and(|it| it == "write") {
+    if std::env::var("MILLRACE_TRANSCRIPTS").is_ok_and(|mode| mode == "write") {
         std::fs::write(file, &output)?;
         bail!("it was written: read it");
     }

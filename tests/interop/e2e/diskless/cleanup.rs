@@ -26,11 +26,11 @@ fn compaction_removes_old_values_and_tombstones_also_after_a_takeover() {
         .chain(keyed::round(5, 1))
         .chain([("key-9".to_owned(), None)]);
     let mut live = keyed::latest_per_key(&producer.write("table", pairs).unwrap());
-    live.retain(|it| it.pair.1.is_some());
+    live.retain(|record| record.pair.1.is_some());
     wait::until("the first compaction pass", TIMEOUT, || {
         let mut records = keyed::read(&bootstrap, "table", 1)?;
         // Only a later pass removes the tombstone.
-        records.retain(|it| it.pair.1.is_some());
+        records.retain(|record| record.pair.1.is_some());
         keyed::expect_same(&records, &live)
     })
     .unwrap();

@@ -21,7 +21,11 @@ fn write_to_all(tiered: &TieredCluster, offset: i64) {
         .unwrap()
         .produce_many(-1, &batches)
         .unwrap();
-    assert!(results.iter().all(|it| (it.error, it.base_offset) == (0, offset)));
+    assert!(
+        results
+            .iter()
+            .all(|result| (result.error, result.base_offset) == (0, offset))
+    );
     for index in 0..PARTITIONS {
         wait_for_offset(
             &tiered.bootstrap,

@@ -42,8 +42,8 @@ fn nothing_is_acknowledged_or_visible_in_an_outage_and_a_takeover_finishes_under
 #[test]
 fn a_store_that_ignores_conditional_writes_is_rejected() {
     let bucket = minio::bucket().unwrap();
-    bucket.proxy().inject(StoreFault::FakeSuccess, |it| {
-        it.operation == Operation::Put && it.target.ends_with("/probe")
+    bucket.proxy().inject(StoreFault::FakeSuccess, |request| {
+        request.operation == Operation::Put && request.target.ends_with("/probe")
     });
     let mut tiered = TieredCluster::start(brokers(1), bucket, &[]).unwrap();
     tiered.cluster.expect_in_logs("conditional writes");

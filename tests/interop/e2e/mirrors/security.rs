@@ -89,8 +89,13 @@ fn a_mirror_needs_only_read_and_describe_copies_acls_and_keeps_its_secrets() {
     assert!(
         outputs
             .iter()
-            .all(|it| it.contains("bootstrap") || it.contains("source")),
+            .all(|output| output.contains("bootstrap") || output.contains("source")),
         "{outputs:?}"
     );
-    assert!(outputs.iter().chain(&logs).all(|it| !it.contains(PASSWORD)));
+    assert!(
+        outputs
+            .iter()
+            .chain(&logs)
+            .all(|output| !output.contains(PASSWORD))
+    );
 }

@@ -46,8 +46,8 @@ fn a_new_leader_deletes_what_the_old_leader_uploaded_but_did_not_commit() {
     let mut tiered = on_minio(2);
     create(&tiered, "orders", 1, &[1, 2]);
     let proxy = tiered.bucket.proxy();
-    proxy.inject(StoreFault::Hold, |it| {
-        it.operation == Operation::Put && it.target.ends_with(".manifest")
+    proxy.inject(StoreFault::Hold, |request| {
+        request.operation == Operation::Put && request.target.ends_with(".manifest")
     });
     write(&tiered, ORDERS, 0..60);
     proxy.wait_for_held(1).unwrap();

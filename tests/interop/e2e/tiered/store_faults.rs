@@ -129,8 +129,8 @@ fn a_consumer_advances_when_every_get_takes_longer_than_a_fetch_waits() {
     write_remote(&tiered, ORDERS, 0..10);
     let proxy = tiered.bucket.proxy();
 
-    proxy.inject(StoreFault::Delay(Duration::from_secs(2)), |it| {
-        it.operation == Operation::Get
+    proxy.inject(StoreFault::Delay(Duration::from_secs(2)), |request| {
+        request.operation == Operation::Get
     });
 
     assert_reads(&tiered, "orders", 0..10);

@@ -173,7 +173,9 @@ impl ProducerReport {
         };
         match event["name"].as_str() {
             Some("producer_send_success") => {
-                let partition = event["partition"].as_i64().and_then(|it| i32::try_from(it).ok());
+                let partition = event["partition"]
+                    .as_i64()
+                    .and_then(|index| i32::try_from(index).ok());
                 let partition = partition.unwrap_or(-1);
                 self.acknowledgements.record(Instant::now(), partition);
                 let value = event["value"].as_str().and_then(|value| value.parse().ok());

@@ -54,7 +54,9 @@ pub fn round(keys: usize, round: usize) -> impl Iterator<Item = KeyValue> {
 pub fn latest_per_key(records: &[KeyedRecord]) -> Vec<KeyedRecord> {
     let mut sorted: Vec<&KeyedRecord> = records.iter().collect();
     sorted.sort();
-    let by_key = sorted.into_iter().map(|it| ((it.partition, &it.pair.0), it));
+    let by_key = sorted
+        .into_iter()
+        .map(|record| ((record.partition, &record.pair.0), record));
     let by_key: BTreeMap<_, _> = by_key.collect();
     let mut newest: Vec<KeyedRecord> = by_key.into_values().cloned().collect();
     newest.sort();
@@ -175,9 +177,10 @@ impl KeyedProducer {
     ) -> Result<Vec<KeyedRecord>> {
         self.0.begin_transaction()?;
         let written = self.write(topic, pairs)?;
-        match commits {
-            true => self.0.commit_transaction(TIMEOUT)?,
-            false => self.0.abort_transaction(TIMEOUT)?,
+        if commits {
+            self.0.commit_transaction(TIMEOUT)?
+        } else {
+            self.0.abort_transaction(TIMEOUT)?
         }
         Ok(written)
     }

@@ -43,7 +43,7 @@ pub fn commits_are_compacted() -> Result<String> {
     cluster.restart(broker(1))?;
     wait::until_equal("the commits", TIMEOUT, vec![COMMITS, 7], || {
         let committed = Connection::open(&bootstrap)?.committed("readers", "users", 2)?;
-        Ok(committed.iter().map(|it| it.offset).collect())
+        Ok(committed.iter().map(|commit| commit.offset).collect())
     })?;
     Ok(format!(
         "{COMMITS} commits in {size_bytes} bytes, the last ones there after a kill"

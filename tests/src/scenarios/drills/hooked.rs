@@ -64,7 +64,7 @@ pub fn signal_hook(cluster: &mut Cluster, action: &str, id: NodeId) -> Result<()
         "start" => cluster.start(id),
         "pause" => cluster.pause(id),
         "resume" => cluster.resume(id),
-        other => bail!("no hook is asked to {other}"),
+        other => bail!("unexpected hook action {other}"),
     }
 }
 

@@ -86,7 +86,7 @@ pub fn preconditions_and_limit() -> Result<String> {
         &["does not belong to a `millrace up`", "--hook"],
     )?;
     cli.run("topic create single --partitions 3 --replication-factor 1")?;
-    let untouched = |_: &mut Cluster, action: &str, _| anyhow::bail!("{action} was asked for");
+    let untouched = |_: &mut Cluster, action: &str, _| anyhow::bail!("{action} was requested");
     run_with_hook(&mut cluster, "broker-kill", untouched)?
         .expect_exit(1, "single would reject writes while a broker is down")?;
     cluster.terminate(broker(3))?;
@@ -150,7 +150,11 @@ pub fn detects_lost_records() -> Result<String> {
         if action != "start" {
             return signal_hook(cluster, action, id);
         }
-        let others: Vec<_> = cluster.brokers().into_iter().filter(|it| *it != id).collect();
+        let others: Vec<_> = cluster
+            .brokers()
+            .into_iter()
+            .filter(|other| *other != id)
+            .collect();
         for other in others {
             cluster.terminate(other)?;
         }
@@ -187,7 +191,7 @@ pub fn partial_partition() -> Result<String> {
     let log = cluster.log(active)?;
     ensure!(!log.contains("broker given up"), "{log}");
     cluster.partition(broker(1), broker(3));
-    wait::until_equal("it is given up with the last link", TIMEOUT, 1.0, || {
+    wait::until_equal("it is fenced when the last link fails", TIMEOUT, 1.0, || {
         fenced_count(&cluster, "silence")
     })?;
     Ok("kept with one link cut, given up with all".to_owned())

@@ -60,7 +60,7 @@ impl LocalCluster {
         let is_here = |process: &host::Process| {
             process
                 .launch_spec()
-                .is_some_and(|it| it.working_dir.starts_with(self.dir()))
+                .is_some_and(|spec| spec.working_dir.starts_with(self.dir()))
         };
         let left: Vec<_> = host::Process::all().into_iter().filter(is_here).collect();
         ensure!(

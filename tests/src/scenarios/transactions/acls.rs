@@ -207,7 +207,7 @@ pub fn each_request_needs_its_acl() -> Result<String> {
         &[TOPICS, GROUPS, CLUSTER, TRANSACTIONAL_IDS].map(|kind| (kind, ALL, ALLOW)),
     )?;
     let wait_for_denied = |connection: &mut Connection, expected: &str| {
-        wait::until_equal("what is refused", TIMEOUT, expected.to_owned(), || {
+        wait::until_equal("the rejected requests", TIMEOUT, expected.to_owned(), || {
             denied_requests(connection)
         })
     };

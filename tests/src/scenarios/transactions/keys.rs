@@ -61,7 +61,7 @@ pub fn state_log() -> Result<String> {
     queries::wait_for_full_isr(&bootstrap, TXN_STATE_TOPIC, TIMEOUT)?;
     let replicas: Vec<usize> = queries::partitions(&bootstrap, TXN_STATE_TOPIC)?
         .iter()
-        .map(|it| it.replicas.len())
+        .map(|partition| partition.replicas.len())
         .collect();
     ensure!(replicas == [2; 3], "replicas by partition: {replicas:?}");
     let (survivor, _) = coordinator(&bootstrap, &name)?;

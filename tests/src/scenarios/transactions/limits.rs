@@ -27,7 +27,7 @@ pub fn small_batches_abort_and_expire_every_transaction() -> Result<String> {
     restart_with(&mut cluster, &[(ABORT_INTERVAL, "50")])?;
     producers
         .iter()
-        .try_for_each(|it| it.wait_for_state("CompleteAbort"))?;
+        .try_for_each(|producer| producer.wait_for_state("CompleteAbort"))?;
     let expiry = [
         ("transactional.id.expiration.ms", "1"),
         ("transaction.remove.expired.transaction.cleanup.interval.ms", "50"),

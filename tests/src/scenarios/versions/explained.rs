@@ -39,7 +39,7 @@ pub fn situations() -> Result<String> {
     transcript.brokers_leave()?;
     transcript.brokers_return()?;
     let file = binaries::workspace().join("tests/src/scenarios/versions/explained.txt");
-    if std::env::var("MILLRACE_TRANSCRIPTS").is_ok_and(|it| it == "write") {
+    if std::env::var("MILLRACE_TRANSCRIPTS").is_ok_and(|mode| mode == "write") {
         std::fs::write(&file, &transcript.text)?;
     }
     let expected = std::fs::read_to_string(file)?;
@@ -183,12 +183,14 @@ fn normalize(line: &str) -> String {
     ];
     let line = verdicts
         .iter()
-        .fold(line.to_owned(), |line, it| line.replace(it, "…"));
+        .fold(line.to_owned(), |line, verdict| line.replace(verdict, "…"));
     let words: Vec<&str> = line.split(' ').collect();
     let masked = words.iter().enumerate().map(|(at, word)| {
         let before = at.checked_sub(1).map_or("", |at| words[at]);
-        let unit = words.get(at + 1).map(|it| it.trim_end_matches([',', ';', ':']));
-        let rest = word.trim_start_matches(|it: char| it.is_ascii_digit() || it == '.');
+        let unit = words
+            .get(at + 1)
+            .map(|next| next.trim_end_matches([',', ';', ':']));
+        let rest = word.trim_start_matches(|character: char| character.is_ascii_digit() || character == '.');
         if word.starts_with("127.0.0.1:") {
             format!("ADDRESSES{}", if word.ends_with('`') { "`" } else { "" })
         } else if word.starts_with("[20") {

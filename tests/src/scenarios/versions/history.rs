@@ -40,7 +40,7 @@ pub fn changes_are_attributed() -> Result<String> {
 
     cluster.restart(controller(1))?;
     cli.wait_for_output("topic delete orders", "")?;
-    let [first, second] = [first, second].map(|it| it["offset"].as_i64().context("no offset"));
+    let [first, second] = [first, second].map(|entry| entry["offset"].as_i64().context("no offset"));
     let (first, second) = (first?, second?);
     cli.expect_exit(
         &format!("metadata show --at {} {KEY}", second - 1),
@@ -71,7 +71,7 @@ pub fn changes_are_attributed() -> Result<String> {
     let all = cli.expect_exit("metadata log", 0, &["unknown.key"])? + &cli.run("metadata show")?;
     ensure!(!all.contains("hunter2"), "a secret is shown");
     let output = cli.run("metadata log /topics")?;
-    wait::until("the follower has told the same", TIMEOUT, || {
+    wait::until("the follower has reported the same", TIMEOUT, || {
         let followed = std::io::read_to_string(File::open(&followed)?)?;
         ensure!(output.lines().all(|line| followed.contains(line)), "{followed}");
         Ok(())

@@ -161,7 +161,7 @@ pub fn two_brokers_killed(rounds: u32) -> Result<String> {
             let partitions = queries::partitions(&address, TOPIC)?;
             let wrong = partitions
                 .iter()
-                .find(|it| !is_alive(&it.leader) || !it.isr.iter().all(is_alive));
+                .find(|partition| !is_alive(&partition.leader) || !partition.isr.iter().all(is_alive));
             ensure!(wrong.is_none(), "{wrong:?}");
             Ok(())
         })?;

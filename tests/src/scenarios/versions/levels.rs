@@ -70,7 +70,7 @@ pub fn upgrade_and_downgrade() -> Result<String> {
         &["went from 0 to 2"],
     )?;
     wait::until_equal("the level", TIMEOUT, "2".into(), level)?;
-    ensure!(quota(&cluster, false)? == 0, "a quota was refused at its level");
+    ensure!(quota(&cluster, false)? == 0, "a quota was rejected at its level");
     let down = "features downgrade --feature millrace.version=0";
     cli.expect_exit(down, 1, &["the downgrade would delete client quotas (1)"])?;
     cli.expect_exit(&format!("{down} --unsafe"), 0, &["went from 2 to 0"])?;

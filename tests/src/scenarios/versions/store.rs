@@ -23,9 +23,9 @@ fn with_snapshots_every(bytes: u32) -> ClusterBuilder {
 /// Returns a controller's snapshot files, oldest first.
 pub fn snapshots(cluster: &Cluster, id: NodeId) -> Result<Vec<PathBuf>> {
     let files = fs::read_dir(cluster.data_dir(id)?.join("__cluster_metadata-0/snapshots"))?;
-    let files = files.flatten().map(|it| it.path());
+    let files = files.flatten().map(|entry| entry.path());
     let mut files: Vec<PathBuf> = files
-        .filter(|it| it.extension().is_some_and(|it| it == "snapshot"))
+        .filter(|path| path.extension().is_some_and(|extension| extension == "snapshot"))
         .collect();
     files.sort();
     Ok(files)
@@ -80,11 +80,11 @@ pub fn snapshots_deleted(changes: u32) -> Result<String> {
         snapshots(&cluster, id)?.iter().try_for_each(fs::remove_file)?;
         cluster.start(id)?;
         let runs = wait::until("its end, or all that was set", TIMEOUT, || {
-            match cluster.is_running(id) {
-                true => cli
-                    .expect_exit("metadata show /brokers", 0, &[&last])
-                    .map(|_| true),
-                false => Ok(false),
+            if cluster.is_running(id) {
+                cli.expect_exit("metadata show /brokers", 0, &[&last])
+                    .map(|_| true)
+            } else {
+                Ok(false)
             }
         })?;
         if !runs {
@@ -130,7 +130,7 @@ pub fn restarts_from_snapshots(rounds: u32) -> Result<String> {
         wait::until("three that vote", TIMEOUT, || {
             let voters = status(&cluster.address(active(&cluster)?)?)?.voters;
             ensure!(
-                voters.len() == 3 && voters.iter().all(|it| it.log_end.is_some()),
+                voters.len() == 3 && voters.iter().all(|voter| voter.log_end.is_some()),
                 "{voters:?}"
             );
             Ok(())
@@ -178,7 +178,7 @@ pub fn huge_requests() -> Result<String> {
         .metadata(None)?
         .topics
         .iter()
-        .map(|it| it.partitions.len())
+        .map(|topic| topic.partitions.len())
         .sum();
     ensure!(
         created == 1 && term()? == before,
@@ -239,8 +239,8 @@ pub fn written_by_a_newer_release() -> Result<String> {
 
 fn size(path: &Path) -> u64 {
     match fs::read_dir(path) {
-        Ok(entries) => entries.flatten().map(|it| size(&it.path())).sum(),
-        Err(_) => path.metadata().map_or(0, |it| it.len()),
+        Ok(entries) => entries.flatten().map(|entry| size(&entry.path())).sum(),
+        Err(_) => path.metadata().map_or(0, |metadata| metadata.len()),
     }
 }
 
@@ -255,11 +255,15 @@ pub fn store_stays_small(changes: u32, topics: u32) -> Result<String> {
         churn_configs(&cluster, changes / 10, 1_000)?;
         let names: Vec<String> = (0..topics / 10).map(|n| format!("t{part}-{n}")).collect();
         for names in names.chunks(100) {
-            let created = connection
-                .create_topics(&names.iter().map(|it| NewTopic::new(it, 1, 1)).collect::<Vec<_>>())?;
+            let created = connection.create_topics(
+                &names
+                    .iter()
+                    .map(|name| NewTopic::new(name, 1, 1))
+                    .collect::<Vec<_>>(),
+            )?;
             let deleted = connection.delete_topics(&names.iter().map(String::as_str).collect::<Vec<_>>())?;
             ensure!(
-                created.iter().all(|it| it.1 == 0) && deleted.iter().all(|it| it.1 == 0),
+                created.iter().all(|result| result.1 == 0) && deleted.iter().all(|result| result.1 == 0),
                 "{created:?} {deleted:?}"
             );
         }
@@ -268,7 +272,12 @@ pub fn store_stays_small(changes: u32, topics: u32) -> Result<String> {
             cluster.process_stats(controller(1))?.resident_bytes >> 10,
         ));
     }
-    let max = |part: &[(u64, u64)]| (part.iter().map(|it| it.0).max(), part.iter().map(|it| it.1).max());
+    let max = |part: &[(u64, u64)]| {
+        (
+            part.iter().map(|sample| sample.0).max(),
+            part.iter().map(|sample| sample.1).max(),
+        )
+    };
     let ((Some(disk), Some(memory)), last) = (max(&seen[..5]), seen.last().context("nothing")?) else {
         anyhow::bail!("nothing was measured");
     };

@@ -53,11 +53,12 @@ pub async fn run(cluster: &mut Cluster, added: Vec<Acl>, style: Style) -> Result
             "{pattern} had no ACL and was open to all principals; now only principals that an ACL allows can use it"
         ));
     }
-    match rejected.is_empty() {
-        true => Ok(()),
-        false => Err(CliError::Failed(
+    if rejected.is_empty() {
+        Ok(())
+    } else {
+        Err(CliError::Failed(
             rejected.into_iter().collect::<Vec<_>>().join("\n"),
-        )),
+        ))
     }
 }
 

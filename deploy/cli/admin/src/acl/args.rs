@@ -74,9 +74,10 @@ impl AclArgs {
                 }
             }
         }
-        match errors.is_empty() {
-            true => Ok(all),
-            false => Err(CliError::Usage(errors.into_iter().collect())),
+        if errors.is_empty() {
+            Ok(all)
+        } else {
+            Err(CliError::Usage(errors.into_iter().collect()))
         }
     }
 
@@ -166,9 +167,10 @@ impl AclArgs {
     }
 
     fn hosts(&self) -> Vec<&str> {
-        match self.from.is_empty() {
-            true => vec![WILDCARD],
-            false => self.from.iter().map(String::as_str).collect(),
+        if self.from.is_empty() {
+            vec![WILDCARD]
+        } else {
+            self.from.iter().map(String::as_str).collect()
         }
     }
 

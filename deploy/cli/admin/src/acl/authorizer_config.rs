@@ -69,7 +69,8 @@ fn parse_entries(entries: &[ConfigEntry]) -> AuthorizerConfig {
         let entries = entries.iter().find(|(name, _)| name == key);
         entries.map_or(Some(""), |(_, value)| value.as_deref())
     };
-    let (users, allow_everyone) = (value(SUPER_USERS), value(ALLOW_EVERYONE));
+    let users = value(SUPER_USERS);
+    let allow_everyone = value(ALLOW_EVERYONE);
     let user_names = users.unwrap_or_default().split(';');
     let hidden: Vec<&str> = [(SUPER_USERS, users), (ALLOW_EVERYONE, allow_everyone)]
         .into_iter()

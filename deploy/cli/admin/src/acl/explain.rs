@@ -102,8 +102,9 @@ pub struct AuthorizationView {
 impl AuthorizationView {
     /// Returns the decision and its reason.
     pub fn sentence(&self, query: &AuthorizationQuery) -> String {
-        let (principal, operation, resource) =
-            (&query.principal, operation_name(query.operation), &query.resource);
+        let principal = &query.principal;
+        let operation = operation_name(query.operation);
+        let resource = &query.resource;
         let (yes, may) = if self.allowed {
             ("yes", "may")
         } else {
@@ -134,9 +135,10 @@ pub async fn run(cluster: &mut Cluster, query: &AuthorizationQuery, style: Style
             }
         }
     }
-    match view.allowed {
-        true => Ok(()),
-        false => Err(CliError::Negative),
+    if view.allowed {
+        Ok(())
+    } else {
+        Err(CliError::Negative)
     }
 }
 
@@ -228,7 +230,7 @@ fn evaluate(
         rule: deciding_acl.map(format::view),
         command,
         // Unknown settings cannot turn an approval into a denial.
-        unseen: config.unknown_reason.filter(|_| !allowed),
+        unseen: if allowed { None } else { config.unknown_reason },
     })
 }
 

@@ -90,11 +90,13 @@ pub fn rows<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<Vec<String>> {
 /// Formats ACLs as sentences: `allow User:alice read,write on topic orders`.
 pub fn summaries<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
     let summary = |(key, operations): (AclGroupKey, BTreeSet<Operation>)| {
-        let from = match key.host == WILDCARD {
-            true => String::new(),
-            false => format!(" from {}", key.host),
+        let from = if key.host == WILDCARD {
+            String::new()
+        } else {
+            format!(" from {}", key.host)
         };
-        let (verb, what) = (permission_name(key.permission), format_operation_set(&operations));
+        let verb = permission_name(key.permission);
+        let what = format_operation_set(&operations);
         format!("{verb} {} {what} on {}{from}", key.principal, key.resource)
     };
     group_operations(acls).into_iter().map(summary).collect()
@@ -102,9 +104,10 @@ pub fn summaries<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
 
 /// Returns the arguments that name this ACL in `millrace acl add` and `remove`.
 pub fn cli_args(acl: &Acl) -> String {
-    let from = match acl.host == WILDCARD {
-        true => String::new(),
-        false => format!(" --from {}", shell_quote(&acl.host)),
+    let from = if acl.host == WILDCARD {
+        String::new()
+    } else {
+        format!(" --from {}", shell_quote(&acl.host))
     };
     format!(
         "--{} {} --to {} {}{from}",

@@ -62,9 +62,10 @@ fn filters(list_filter: &ListFilter) -> Vec<AclFilter> {
     }
     let by_resource = patterns.into_iter().map(|pattern| AclFilter {
         resource_type: Some(pattern.resource_type),
-        pattern: match pattern.is_single() {
-            true => PatternFilter::Match,
-            false => PatternFilter::Only(pattern.pattern_type),
+        pattern: if pattern.is_single() {
+            PatternFilter::Match
+        } else {
+            PatternFilter::Only(pattern.pattern_type)
         },
         name: Some(pattern.name),
         ..all.clone()

@@ -127,9 +127,10 @@ async fn execute(command: &AclCommand, style: Style) -> Result<(), CliError> {
         } => {
             let removal = remove::AclRemoval::from_args(acl_args, *all, *if_exists)?;
             let mut cluster = Cluster::connect(&at.conn_config()?).await?;
-            match validate_only {
-                true => removal.dry_run(&mut cluster, style).await,
-                false => removal.execute(&mut cluster, style).await,
+            if *validate_only {
+                removal.dry_run(&mut cluster, style).await
+            } else {
+                removal.execute(&mut cluster, style).await
             }
         }
         AclCommand::Explain {

@@ -71,13 +71,13 @@ pub fn parse_boolean(text: &str) -> Result<bool, String> {
 
 /// Parses an integer between `min` and `max`.
 pub fn integer<T: Copy + Into<i64> + TryFrom<i64>>(node: &Node, min: T, max: T) -> Result<T, Mistake> {
-    let (number, min, max) = (
-        node.parse(|text| parse_integer(text, Unit::None))?,
-        min.into(),
-        max.into(),
-    );
-    let converted = T::try_from(number).ok().filter(|_| (min..=max).contains(&number));
-    converted.ok_or_else(|| node.mistake(format!("{number} is not between {min} and {max}")))
+    let number = node.parse(|text| parse_integer(text, Unit::None))?;
+    let min = min.into();
+    let max = max.into();
+    match T::try_from(number) {
+        Ok(converted) if (min..=max).contains(&number) => Ok(converted),
+        _ => Err(node.mistake(format!("{number} is not between {min} and {max}"))),
+    }
 }
 
 /// Parses a list whose entries may also be separated by commas.
@@ -90,8 +90,9 @@ pub fn comma_list<T>(node: &Node, parse: impl Fn(&str) -> Result<T, String>) -> 
                 .collect::<Result<Vec<T>, _>>()
         })?);
     }
-    match all.is_empty() {
-        true => Err(node.mistake("the list is empty")),
-        false => Ok(all),
+    if all.is_empty() {
+        Err(node.mistake("the list is empty"))
+    } else {
+        Ok(all)
     }
 }

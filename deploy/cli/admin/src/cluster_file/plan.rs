@@ -77,7 +77,7 @@ impl Plan {
         }
         if let (Some(current), Some(wanted)) = (&current.acls, &wanted.acls) {
             let only_in = |one: &BTreeSet<Acl>, other| {
-                Some(one.difference(other).cloned().collect::<Vec<_>>()).filter(|it| !it.is_empty())
+                Some(one.difference(other).cloned().collect::<Vec<_>>()).filter(|missing| !missing.is_empty())
             };
             plan.changes.extend(only_in(wanted, current).map(Change::AddAcls));
             plan.deletions
@@ -116,7 +116,8 @@ impl Plan {
             ));
         }
         let parse = |key: &str, text: &str| catalogue().find(Scope::Topic, key)?.parse(text).ok();
-        let (mut set, mut deleted) = (BTreeMap::new(), BTreeMap::new());
+        let mut set = BTreeMap::new();
+        let mut deleted = BTreeMap::new();
         for (key, to) in wanted.configs.iter().filter(|(key, _)| *key != DISKLESS_ENABLE) {
             let from = current.configs.get(key);
             if from.is_none_or(|from| parse(key, from) != parse(key, to)) {
@@ -157,11 +158,11 @@ impl Plan {
     fn compare_user(&mut self, name: &str, current: &Credentials, wanted: &UserSpec, reset_passwords: bool) {
         let both = ScramMechanism::ALL
             .into_iter()
-            .map(|it| (it, ITERATIONS_MIN))
+            .map(|mechanism| (mechanism, ITERATIONS_MIN))
             .collect();
         let credentials = [&wanted.credentials, current]
             .into_iter()
-            .find(|it| !it.is_empty())
+            .find(|credentials| !credentials.is_empty())
             .unwrap_or(&both);
         let is_reset = reset_passwords && wanted.password.is_some();
         let mut set = credentials.clone();
@@ -177,7 +178,7 @@ impl Plan {
         let extra: Vec<_> = current
             .keys()
             .copied()
-            .filter(|it| !credentials.contains_key(it))
+            .filter(|mechanism| !credentials.contains_key(mechanism))
             .collect();
         self.deletions
             .extend((!extra.is_empty()).then(|| Change::DeleteCredentials(name.to_owned(), extra)));
@@ -202,7 +203,7 @@ impl Change {
         let of_acls = |sign: char, acls: &[Acl]| {
             summaries(acls)
                 .iter()
-                .map(|it| format!("{sign} ACL {it}"))
+                .map(|summary| format!("{sign} ACL {summary}"))
                 .collect()
         };
         let line = match self {
@@ -243,7 +244,7 @@ impl Change {
                     "- user {name}: {}",
                     mechanisms
                         .iter()
-                        .map(|it| it.name())
+                        .map(|mechanism| mechanism.name())
                         .collect::<Vec<_>>()
                         .join(", ")
                 )

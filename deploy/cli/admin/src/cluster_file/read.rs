@@ -22,11 +22,13 @@ const TOPIC_NAME_BYTES_MAX: usize = 249;
 /// # Errors
 /// The first mistake of each entry, sorted by line.
 pub fn read(text: &str) -> Result<(ClusterSpec, Vec<Mistake>), Vec<Mistake>> {
-    let (mut spec, mut mistakes, mut warnings) = (ClusterSpec::default(), Vec::new(), Vec::new());
+    let mut spec = ClusterSpec::default();
+    let mut mistakes = Vec::new();
+    let mut warnings = Vec::new();
     let mut acl_entries: Option<Vec<Node>> = None;
     for document in parse_documents(text).map_err(|mistake| vec![mistake])? {
-        let sections =
-            Fields::read(&document, &["topics", "users", "acls", "quotas"]).map_err(|it| vec![it])?;
+        let sections = Fields::read(&document, &["topics", "users", "acls", "quotas"])
+            .map_err(|mistake| vec![mistake])?;
         read_section(
             sections.get("topics"),
             &mut spec.topics,
@@ -149,7 +151,7 @@ fn config_value(name: &str, node: &Node) -> Result<String, Mistake> {
         _ if key.parse(&text).is_ok() => Ok(text),
         ValueType::Boolean => parse_boolean(&text).map(|flag| flag.to_string()),
         ValueType::Int | ValueType::Long | ValueType::Short => {
-            parse_integer(&text, unit).map(|it| it.to_string())
+            parse_integer(&text, unit).map(|number| number.to_string())
         }
         _ => Ok(text),
     };
@@ -185,7 +187,7 @@ fn read_mechanisms(node: &Node) -> Result<Credentials, Mistake> {
     let Value::Map(entries) = &*node.value else {
         return Ok(comma_list(node, parse_mechanism)?
             .into_iter()
-            .map(|it| (it, ITERATIONS_MIN))
+            .map(|mechanism| (mechanism, ITERATIONS_MIN))
             .collect());
     };
     let read = |(name, count): (&String, &Node)| {
@@ -228,8 +230,9 @@ fn read_quota(entry: &Node) -> Result<(QuotaEntity, Limits), Mistake> {
         }
         limits.insert(key, node.parse(|text| parse_rate(key, text))?);
     }
-    match limits.is_empty() {
-        true => Err(entry.mistake("this entry sets no quota, such as producer_byte_rate")),
-        false => Ok((entity, limits)),
+    if limits.is_empty() {
+        Err(entry.mistake("this entry sets no quota, such as producer_byte_rate"))
+    } else {
+        Ok((entity, limits))
     }
 }

@@ -162,7 +162,7 @@ fn read_patterns(fields: &Fields) -> Result<Vec<ResourcePattern>, Mistake> {
         .collect();
     for &resource_type in ResourceType::ALL
         .iter()
-        .filter(|it| **it != ResourceType::Cluster)
+        .filter(|resource_type| **resource_type != ResourceType::Cluster)
     {
         for name in fields
             .get(&type_name(resource_type))

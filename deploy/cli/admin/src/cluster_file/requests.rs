@@ -32,10 +32,10 @@ const ITEMS_PER_REQUEST: usize = 500;
 /// The broker does not respond or returns an error.
 pub async fn read_state(client: &mut Client, wanted: Option<&ClusterSpec>) -> Result<ClusterSpec, CliError> {
     let mut state = ClusterSpec::default();
-    if wanted.is_none_or(|it| it.topics.is_some()) {
+    if wanted.is_none_or(|file| file.topics.is_some()) {
         state.topics = Some(read_topics(client).await?);
     }
-    if wanted.is_none_or(|it| it.users.is_some()) {
+    if wanted.is_none_or(|file| file.users.is_some()) {
         let all = users::describe(client).await?.into_iter();
         state.users = Some(
             all.map(|(name, credentials)| {
@@ -50,11 +50,11 @@ pub async fn read_state(client: &mut Client, wanted: Option<&ClusterSpec>) -> Re
             .collect(),
         );
     }
-    if wanted.is_none_or(|it| it.acls.is_some()) {
+    if wanted.is_none_or(|file| file.acls.is_some()) {
         let found = acls::describe_if_enabled(client, &AclFilter::default()).await?;
         state.acls = found.map(|found| found.acls.into_iter().collect());
     }
-    if wanted.is_none_or(|it| it.quotas.is_some()) {
+    if wanted.is_none_or(|file| file.quotas.is_some()) {
         state.quotas = Some(quotas::describe(client).await?);
     }
     Ok(state)
@@ -162,7 +162,7 @@ async fn create_topic(client: &mut Client, name: &str, spec: &TopicSpec) -> Resu
         response
             .topics
             .iter()
-            .map(|it| check_write_error(it.error_code, it.error_message.as_deref(), name)),
+            .map(|result| check_write_error(result.error_code, result.error_message.as_deref(), name)),
     )
 }
 
@@ -182,7 +182,7 @@ async fn add_partitions(client: &mut Client, name: &str, count: i32) -> Result<(
         response
             .results
             .iter()
-            .map(|it| check_write_error(it.error_code, it.error_message.as_deref(), name)),
+            .map(|result| check_write_error(result.error_code, result.error_message.as_deref(), name)),
     )
 }
 
@@ -214,7 +214,7 @@ async fn alter_configs(
         response
             .responses
             .iter()
-            .map(|it| check_write_error(it.error_code, it.error_message.as_deref(), name)),
+            .map(|result| check_write_error(result.error_code, result.error_message.as_deref(), name)),
     )
 }
 
@@ -232,6 +232,6 @@ async fn delete_topic(client: &mut Client, name: &str) -> Result<(), CliError> {
         response
             .responses
             .iter()
-            .map(|it| check_write_error(it.error_code, it.error_message.as_deref(), name)),
+            .map(|result| check_write_error(result.error_code, result.error_message.as_deref(), name)),
     )
 }

@@ -62,13 +62,13 @@ fn user((name, user): (&String, &UserSpec)) -> Vec<String> {
         .credentials
         .values()
         .all(|iterations| *iterations == ITERATIONS_MIN);
-    let each = user
-        .credentials
-        .iter()
-        .map(|(mechanism, iterations)| match has_defaults {
-            true => mechanism.name().to_owned(),
-            false => format!("{}: {iterations}", mechanism.name()),
-        });
+    let each = user.credentials.iter().map(|(mechanism, iterations)| {
+        if has_defaults {
+            mechanism.name().to_owned()
+        } else {
+            format!("{}: {iterations}", mechanism.name())
+        }
+    });
     let (open, close) = if has_defaults { ('[', ']') } else { ('{', '}') };
     let mut lines = vec![format!("name: {}", scalar(name))];
     if !user.credentials.is_empty() {

@@ -175,7 +175,8 @@ impl Reader<'_> {
     fn entries(&mut self, depth: usize) -> Result<BTreeMap<String, Node>, Mistake> {
         let mut entries = BTreeMap::new();
         while let Some(key) = self.node(depth)? {
-            let (name, line) = (key.text()?, key.line);
+            let name = key.text()?;
+            let line = key.line;
             let value = self
                 .node(depth)?
                 .ok_or_else(|| key.mistake("the value is missing"))?
@@ -195,9 +196,10 @@ impl Reader<'_> {
 }
 
 fn syntax_message(info: &str) -> String {
-    match info.contains("alias") || info.contains("anchor") {
-        true => format!("{info}; a value that starts with * or & needs quotes, as in '*'"),
-        false => info.to_owned(),
+    if info.contains("alias") || info.contains("anchor") {
+        format!("{info}; a value that starts with * or & needs quotes, as in '*'")
+    } else {
+        info.to_owned()
     }
 }
 

@@ -30,17 +30,15 @@ pub fn run(path: &Path, style: Style) -> Result<(), CliError> {
     let stores = tls_settings(&config).map_err(from_config)?;
     let mut errors: Vec<String> = stores
         .iter()
-        .filter_map(|it| Some(Tls::open(it).err()?.to_string()))
+        .filter_map(|store| Some(Tls::open(store).err()?.to_string()))
         .collect();
     errors.dedup();
     if !errors.is_empty() {
         return Err(invalid(errors));
     }
-    let (role, id, warnings) = (
-        config.role().name(),
-        config.node_id().0,
-        startup_warnings(&config),
-    );
+    let role = config.role().name();
+    let id = config.node_id().0;
+    let warnings = startup_warnings(&config);
     match style {
         Style::Json => print_json(&json!({ "role": role, "node_id": id, "warnings": warnings })),
         Style::Text => {
@@ -64,7 +62,7 @@ fn tls_settings(config: &NodeConfig) -> Result<Vec<TlsSettings>, Vec<ConfigError
             settings
                 .listeners
                 .into_iter()
-                .filter_map(|it| it.tls)
+                .filter_map(|listener| listener.tls)
                 .chain(settings.controller_tls)
                 .collect()
         }
@@ -73,7 +71,7 @@ fn tls_settings(config: &NodeConfig) -> Result<Vec<TlsSettings>, Vec<ConfigError
             settings
                 .listeners
                 .into_iter()
-                .filter_map(|it| it.tls)
+                .filter_map(|listener| listener.tls)
                 .chain(settings.controller_tls)
                 .collect()
         }

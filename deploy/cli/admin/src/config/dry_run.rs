@@ -99,7 +99,8 @@ impl ConfigImpact {
         for topic in &topics {
             let overrides = configs.remove(&topic.name).unwrap_or_default().into_iter();
             let mut overrides: ConfigValues = overrides
-                .filter_map(|(key, it)| Some((key, it.value.filter(|_| it.overridden)?)))
+                .filter(|(_, entry)| entry.overridden)
+                .filter_map(|(key, entry)| Some((key, entry.value?)))
                 .collect();
             let old = before.effective(&overrides);
             if matches!(target, ConfigTarget::Topic(_)) {
@@ -185,8 +186,9 @@ impl ConfigImpact {
     ) {
         for item in &topic.partitions {
             let name = || format!("{}-{}", topic.name, item.partition);
-            let is_under_min_isr =
-                |it: &TopicSettings| item.in_sync.len() < item.replicas.len().min(it.min_isr as usize);
+            let is_under_min_isr = |settings: &TopicSettings| {
+                item.in_sync.len() < item.replicas.len().min(settings.min_isr as usize)
+            };
             match item.leader {
                 Some(leader)
                     if broker.is_none_or(|id| id == leader)
@@ -279,14 +281,13 @@ fn join_first(mut names: Vec<String>) -> String {
 
 /// Returns the effective `retention.ms` and `retention.bytes`, with -1 for a limit that does not apply.
 fn retention_limits(settings: &TopicSettings) -> (i64, i64) {
-    let limit = |provided: Option<u128>| {
-        provided
-            .filter(|_| settings.cleanup.delete || (settings.tiering.is_some() && !settings.cleanup.compact))
-            .and_then(|it| it.try_into().ok())
-            .unwrap_or(-1)
-    };
+    let applies = settings.cleanup.delete || (settings.tiering.is_some() && !settings.cleanup.compact);
+    if !applies {
+        return (-1, -1);
+    }
+    let limit = |provided: Option<u128>| provided.and_then(|limit| limit.try_into().ok()).unwrap_or(-1);
     (
-        limit(settings.retention.map(|it| it.as_millis())),
+        limit(settings.retention.map(|retention| retention.as_millis())),
         limit(settings.retention_bytes.map(u128::from)),
     )
 }
@@ -304,17 +305,15 @@ fn apply(change: &ConfigChangeArgs, target: &ConfigTarget, values: &mut ConfigVa
         let default = || catalogue().find(scope(target), key)?.default_value().text();
         let current = values.get(key).cloned().or_else(default).unwrap_or_default();
         let provided = || provided.split(',').map(str::trim);
-        let others = current
+        let mut items: Vec<_> = current
             .split(',')
             .map(str::trim)
-            .filter(|item| !item.is_empty() && provided().all(|it| it != *item));
-        values.insert(
-            key.clone(),
-            others
-                .chain(provided().filter(|_| is_added))
-                .collect::<Vec<_>>()
-                .join(","),
-        );
+            .filter(|item| !item.is_empty() && provided().all(|other| other != *item))
+            .collect();
+        if is_added {
+            items.extend(provided());
+        }
+        values.insert(key.clone(), items.join(","));
     }
 }
 
@@ -347,10 +346,10 @@ async fn fetch_layers(cluster: &mut Cluster, broker: Option<i32>) -> Result<Brok
         let entries = result
             .configs
             .iter()
-            .flat_map(|it| &it.synonyms)
-            .filter(|it| it.source == source.code());
+            .flat_map(|config| &config.synonyms)
+            .filter(|synonym| synonym.source == source.code());
         entries
-            .filter_map(|it| Some((it.name.clone(), it.value.clone()?)))
+            .filter_map(|synonym| Some((synonym.name.clone(), synonym.value.clone()?)))
             .collect()
     };
     Ok(BrokerConfigLayers {

@@ -47,7 +47,9 @@ pub fn run(args: &ImportArgs, style: Style) -> Result<(), CliError> {
         .map(|(role, _)| args.out.join(format!("{}.properties", role.name())))
         .collect();
     let exists = |path: &&PathBuf| host::path_kind(path).is_ok_and(|kind| kind != PathKind::Missing);
-    if let Some(path) = paths.iter().find(exists).filter(|_| !args.force) {
+    if let Some(path) = paths.iter().find(exists)
+        && !args.force
+    {
         let line = format!(
             "{} exists; choose another directory with --out, or use --force",
             path.display()
@@ -62,13 +64,14 @@ pub fn run(args: &ImportArgs, style: Style) -> Result<(), CliError> {
         host::publish_private_file(path, text.as_bytes()).map_err(|error| failed(path, error))?;
     }
     report(&imported, &paths, style);
-    match imported
+    if imported
         .keys
         .iter()
         .any(|key| key.status == ImportStatus::Unsupported)
     {
-        true => Err(CliError::Negative),
-        false => Ok(()),
+        Err(CliError::Negative)
+    } else {
+        Ok(())
     }
 }
 
@@ -81,7 +84,8 @@ fn import(args: &ImportArgs) -> Result<ImportedConfig, CliError> {
     };
     let jaas_path = args.jaas.as_ref().and_then(|path| std::path::absolute(path).ok());
     let jaas_path = jaas_path.map(|path| path.display().to_string());
-    let (file, jaas) = (read(&args.file)?.unwrap_or_default(), read(&args.jaas)?);
+    let file = read(&args.file)?.unwrap_or_default();
+    let jaas = read(&args.jaas)?;
     let imported = import_kafka_config(&file, &env, jaas_path.as_deref().zip(jaas.as_deref()));
     imported.map_err(|errors| CliError::Usage(errors.iter().map(ToString::to_string).collect()))
 }
@@ -118,7 +122,7 @@ fn report(imported: &ImportedConfig, paths: &[PathBuf], style: Style) {
     if style == Style::Json {
         let keys = keys
             .iter()
-            .map(|it| json!({ "key": it.key, "status": status_name(it.status), "note": it.note }));
+            .map(|imported| json!({ "key": imported.key, "status": status_name(imported.status), "note": imported.note }));
         let files: Vec<String> = paths.iter().map(|path| path.display().to_string()).collect();
         return print_json(
             &json!({ "files": files, "keys": keys.collect::<Vec<_>>(), "notes": imported.notes }),
@@ -126,7 +130,13 @@ fn report(imported: &ImportedConfig, paths: &[PathBuf], style: Style) {
     }
     let rows: Vec<_> = keys
         .iter()
-        .map(|it| vec![it.key.clone(), status_name(it.status).to_owned(), it.note.clone()])
+        .map(|imported| {
+            vec![
+                imported.key.clone(),
+                status_name(imported.status).to_owned(),
+                imported.note.clone(),
+            ]
+        })
         .collect();
     table(&["key", "status", "note"], &rows)
         .iter()

@@ -89,7 +89,8 @@ pub async fn alter(
             "nothing to change: specify KEY=VALUE, --delete, --append or --subtract".into(),
         ]));
     }
-    let (changes, validate_only) = (configs.len(), mode != ApplyMode::Apply);
+    let changes = configs.len();
+    let validate_only = mode != ApplyMode::Apply;
     let mut client = client_for(cluster, target).await?;
     if mode == ApplyMode::Apply && change.may_delete_records() {
         send(&mut client, target, change, ApplyMode::ValidateOnly).await?;

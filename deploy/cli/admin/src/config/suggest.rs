@@ -18,8 +18,10 @@ pub(super) const fn scope(target: &ConfigTarget) -> Scope {
 /// Returns `; did you mean KEY?` if `key` is unknown and a similar key exists.
 pub(super) fn suggestion(target: &ConfigTarget, key: &str) -> Option<String> {
     let scope = scope(target);
-    let unknown = catalogue().find(scope, key).is_none();
-    let suggestion = catalogue().nearest(scope, key).filter(|_| unknown)?;
+    if catalogue().find(scope, key).is_some() {
+        return None;
+    }
+    let suggestion = catalogue().nearest(scope, key)?;
     Some(format!("; did you mean {suggestion}?"))
 }
 

@@ -24,9 +24,9 @@ pub fn explain_quorum(quorum: &QuorumView) -> Explanation {
         quorum
             .controllers
             .iter()
-            .filter(|it| it.id.is_some() && !it.learns)
+            .filter(|controller| controller.id.is_some() && !controller.learns)
     };
-    let available = voters().filter(|it| !it.is_failed()).count();
+    let available = voters().filter(|controller| !controller.is_failed()).count();
     let leader = (quorum.leader).map_or_else(|| "no controller".to_owned(), |id| format!("controller {id}"));
     let text = format!(
         "{leader} is active, with {available} of {} available",
@@ -40,11 +40,12 @@ pub fn explain_quorum(quorum: &QuorumView) -> Explanation {
     };
     add_controller_problems(&mut explanation, quorum);
     let observers = quorum.observers.iter();
-    (explanation.causes)
-        .extend(observers.map(|it| finding(format!("controller {}: {}", it.name(), it.state))));
+    (explanation.causes).extend(
+        observers.map(|observer| finding(format!("controller {}: {}", observer.name(), observer.state))),
+    );
     explanation
         .causes
-        .extend(quorum.restarts.iter().map(|it| finding(it.describe())));
+        .extend(quorum.restarts.iter().map(|lease| finding(lease.describe())));
     let rejected = quorum.rejected_brokers.iter().take(LISTED_MAX);
     for broker in rejected {
         explanation.health = explanation.health.max(Health::Degraded);
@@ -56,16 +57,16 @@ pub fn explain_quorum(quorum: &QuorumView) -> Explanation {
 /// Explains one controller, even if it is unknown.
 pub fn explain_controller(quorum: &QuorumView, id: i32) -> Explanation {
     let mut all = quorum.controllers.iter().chain(&quorum.observers);
-    let foreign = quorum.foreign.iter().filter(|it| it.id == id);
-    let mut causes: Vec<Finding> = foreign.map(|it| finding(it.problem())).collect();
+    let foreign = quorum.foreign.iter().filter(|foreign| foreign.id == id);
+    let mut causes: Vec<Finding> = foreign.map(|foreign| finding(foreign.problem())).collect();
     causes.extend(
         quorum
             .restarts
             .iter()
-            .filter(|it| it.id == id)
-            .map(|it| finding(it.describe())),
+            .filter(|lease| lease.id == id)
+            .map(|lease| finding(lease.describe())),
     );
-    let Some(controller) = all.find(|it| it.id == Some(id)) else {
+    let Some(controller) = all.find(|controller| controller.id == Some(id)) else {
         let start =
             "start it with controller.quorum.bootstrap.servers; it then replicates the log as an observer";
         let needs_repair = quorum.leader.is_none() || !causes.is_empty();
@@ -75,20 +76,28 @@ pub fn explain_controller(quorum: &QuorumView, id: i32) -> Explanation {
                 "controller {id} is neither a voter nor an observer of this cluster"
             )),
             causes,
-            next_step: (quorum.next.clone().filter(|_| needs_repair)).or_else(|| Some(start.to_owned())),
+            next_step: match &quorum.next {
+                Some(next) if needs_repair => Some(next.clone()),
+                _ => Some(start.to_owned()),
+            },
         };
     };
-    let role = match controller.learns {
-        _ if quorum.leader == Some(id) => "the active controller",
-        _ if quorum.observers.contains(controller) => "an observer",
-        true => "a learner",
-        false => "a voter",
+    let role = if quorum.leader == Some(id) {
+        "the active controller"
+    } else if quorum.observers.contains(controller) {
+        "an observer"
+    } else if controller.learns {
+        "a learner"
+    } else {
+        "a voter"
     };
     causes.extend(controller.problems().into_iter().map(finding));
-    let health = match controller.is_failed() {
-        true => Health::Down,
-        false if causes.is_empty() => Health::Healthy,
-        false => Health::Degraded,
+    let health = if controller.is_failed() {
+        Health::Down
+    } else if causes.is_empty() {
+        Health::Healthy
+    } else {
+        Health::Degraded
     };
     if let Some((end, lag)) = controller.log_end.zip(controller.lag) {
         let behind = pluralize(lag, "record");
@@ -135,25 +144,32 @@ pub fn add_broker_problems(
     only: Option<i32>,
 ) {
     // Each problem has a broker, a state and a remedy.
-    let rejected = view.rejected_brokers.iter().map(|it| {
-        let state = format!("broker {} is rejected by the controllers", it.id);
-        (it.id, state, it.reason.clone())
+    let rejected = view.rejected_brokers.iter().map(|rejected| {
+        let state = format!("broker {} is rejected by the controllers", rejected.id);
+        (rejected.id, state, rejected.reason.clone())
     });
-    let is_accepted = |id: i32| view.rejected_brokers.iter().all(|it| it.id != id);
+    let is_accepted = |id: i32| view.rejected_brokers.iter().all(|rejected| rejected.id != id);
     // The metadata already explains a broker that is starting or shutting down.
-    let is_active = |id: i32| image.brokers.get(&BrokerId(id)).is_some_and(|it| it.is_active());
-    let behind = probed.iter().filter(|it| is_accepted(it.id) && is_active(it.id));
-    let behind = behind.filter_map(|it| {
+    let is_active = |id: i32| {
+        image
+            .brokers
+            .get(&BrokerId(id))
+            .is_some_and(|broker| broker.is_active())
+    };
+    let behind = probed
+        .iter()
+        .filter(|broker| is_accepted(broker.id) && is_active(broker.id));
+    let behind = behind.filter_map(|broker| {
         let state = format!(
             "broker {} does not follow the controllers: {}",
-            it.id,
-            it.not_following.as_ref()?
+            broker.id,
+            broker.not_following.as_ref()?
         );
         let remedy = format!(
             "check the log of broker {} and its connection to the controllers",
-            it.id
+            broker.id
         );
-        Some((it.id, state, remedy))
+        Some((broker.id, state, remedy))
     });
     let mut problems = (rejected.chain(behind)).filter(|(id, ..)| only.is_none_or(|only| only == *id));
     let Some((_, state, remedy)) = problems.next() else {

@@ -14,33 +14,37 @@ pub fn add_findings(explanation: &mut Explanation, probed: &[BrokerView], image:
     if let Subject::Topic(name, _) = subject {
         let Some((name, mirror)) = image
             .topic_by_name(name)
-            .and_then(|it| image.mirrors.owner_of(it.id))
+            .and_then(|topic| image.mirrors.owner_of(topic.id))
         else {
             return;
         };
-        let (state, source) = (mirror.state.name(), mirror.settings.bootstrap());
+        let state = mirror.state.name();
+        let source = mirror.settings.bootstrap();
         let text = format!(
             "it rejects writes until `millrace mirror promote {name}`: mirror {name} copies it from {source}, and is {state}"
         );
         explanation.causes.push(Finding { text, origin: None });
         owner = Some(name);
     }
-    let concerns = |broker: i32, it: &MirrorProblem| match subject {
+    let concerns = |broker: i32, problem: &MirrorProblem| match subject {
         Subject::Cluster => true,
         Subject::Broker(id) => *id == broker,
         Subject::Topic(name, only) => {
-            owner == Some(&it.mirror)
-                && it
+            owner == Some(&problem.mirror)
+                && problem
                     .partition
                     .as_ref()
                     .is_none_or(|(topic, index)| topic == name && only.is_none_or(|only| only == *index))
         }
     };
-    let all = probed
-        .iter()
-        .flat_map(|broker| broker.mirror_problems.iter().filter(|it| concerns(broker.id, it)));
+    let all = probed.iter().flat_map(|broker| {
+        broker
+            .mirror_problems
+            .iter()
+            .filter(|problem| concerns(broker.id, problem))
+    });
     let mut problems: Vec<_> = all.collect();
-    problems.sort_by_key(|it| (it.partition.is_none(), &it.partition, &it.cause));
+    problems.sort_by_key(|problem| (problem.partition.is_none(), &problem.partition, &problem.cause));
     problems.dedup();
     let Some(first) = problems.first() else { return };
     if explanation.health == Health::Healthy {
@@ -48,8 +52,8 @@ pub fn add_findings(explanation: &mut Explanation, probed: &[BrokerView], image:
         explanation.health = Health::Degraded;
     }
     explanation.next_step.get_or_insert_with(|| first.next.clone());
-    let findings = problems.iter().take(LISTED_MAX).map(|it| Finding {
-        text: it.describe(),
+    let findings = problems.iter().take(LISTED_MAX).map(|problem| Finding {
+        text: problem.describe(),
         origin: None,
     });
     explanation.causes.extend(findings);

@@ -75,9 +75,9 @@ struct FindingView {
 
 impl ExplanationView {
     fn new(explanation: Explanation) -> Self {
-        let view = |it: Finding| FindingView {
-            since: it.origin.as_deref().map(OriginView::from),
-            text: it.text,
+        let view = |finding: Finding| FindingView {
+            since: finding.origin.as_deref().map(OriginView::from),
+            text: finding.text,
         };
         Self {
             health: match explanation.health {
@@ -139,7 +139,8 @@ pub async fn explain_cluster(
     set: &ControllerSet,
     bootstrap: Option<&ConnectionConfig>,
 ) -> Result<ExplanationView, CliError> {
-    let (quorum, view) = (Quorum::new(query, set)?, quorum_status::summarize(set));
+    let quorum = Quorum::new(query, set)?;
+    let view = quorum_status::summarize(set);
     if quorum.members.iter().all(|(_, reply)| is_uninitialized(reply)) {
         return Ok(ExplanationView::new(controllers::explain_quorum(&view)));
     }
@@ -257,7 +258,8 @@ async fn explain_kind(
             return Ok(ExplanationView::new(explanation));
         }
         ExplainKind::Broker => {
-            let (id, (image, trail)) = (node_id("broker")?, history().await?);
+            let id = node_id("broker")?;
+            let (image, trail) = history().await?;
             (explain::broker(&image, &trail, BrokerId(id)), image, Some(id))
         }
         ExplainKind::Topic => {

@@ -43,7 +43,7 @@ pub fn add_problems(explanation: &mut Explanation, probed: &[BrokerView], image:
         .iter()
         .flat_map(|broker| broker.tiering_problems.iter().map(|problem| (broker.id, problem)));
     let problems: Vec<_> = all
-        .filter(|(broker, it)| subject.is_affected(image, *broker, it))
+        .filter(|(broker, problem)| subject.is_affected(image, *broker, problem))
         .take(LISTED_MAX)
         .collect();
     let Some((_, first)) = problems.first() else {
@@ -59,8 +59,8 @@ pub fn add_problems(explanation: &mut Explanation, probed: &[BrokerView], image:
     explanation.health = explanation.health.max(Health::Degraded);
     explanation
         .causes
-        .extend(problems.iter().map(|(broker, it)| Finding {
-            text: it.describe(*broker),
+        .extend(problems.iter().map(|(broker, problem)| Finding {
+            text: problem.describe(*broker),
             origin: None,
         }));
 }

@@ -67,16 +67,17 @@ fn effect(upgrade: &UpgradePreview, client: &ConnectedClient) -> Option<&'static
         .version
         .as_ref()
         .and_then(|version| version.split('.').next()?.parse::<u32>().ok());
-    (enables_transactions_v2(upgrade) && is_transactional).then(|| {
-        match major.filter(|_| identity.library.as_deref() == Some("apache-kafka-java")) {
-            Some(4..) => "would switch to transaction protocol 2 after its current transaction",
-            Some(_) => "would keep its transaction protocol, and so not be protected against late writes",
-            None => "uses transactions, and would switch to protocol 2 if its library supports that",
+    let is_java = identity.library.as_deref() == Some("apache-kafka-java");
+    (enables_transactions_v2(upgrade) && is_transactional).then_some(match major {
+        Some(4..) if is_java => "would switch to transaction protocol 2 after its current transaction",
+        Some(_) if is_java => {
+            "would keep its transaction protocol, and so not be protected against late writes"
         }
+        _ => "uses transactions, and would switch to protocol 2 if its library supports that",
     })
 }
 
-/// Returns the API with which members ask for the type of group that the upgrade turns on.
+/// Returns the API with which members request the type of group that the upgrade turns on.
 fn group_api(upgrade: &UpgradePreview) -> Option<ApiKey> {
     match (upgrade.feature.as_str(), upgrade.from) {
         (GROUP_VERSION, 0) => Some(ApiKey::ConsumerGroupHeartbeat),

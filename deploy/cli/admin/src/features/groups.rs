@@ -151,7 +151,7 @@ fn names(groups: &[&GroupListing]) -> String {
     let shown: Vec<&str> = groups
         .iter()
         .take(NAMES_MAX)
-        .map(|it| it.group.as_str())
+        .map(|group| group.group.as_str())
         .collect();
     match groups.len() - shown.len() {
         0 => shown.join(", "),
@@ -189,7 +189,10 @@ mod tests {
         ];
         let found = blockers(&FEATURES[0], &groups, &["broker 2: no response".to_owned()]);
         assert_eq!(
-            found.iter().map(|it| it.problem.as_str()).collect::<Vec<_>>(),
+            found
+                .iter()
+                .map(|group| group.problem.as_str())
+                .collect::<Vec<_>>(),
             [
                 "consumer groups with members would stop working: a",
                 "empty consumer groups have records that an older release does not know: b",

@@ -101,9 +101,10 @@ async fn execute(command: &FeaturesCommand, style: Style) -> Result<(), CliError
             } else {
                 args.levels.clone()
             };
-            match args.what_if {
-                true => what_if::run(&args.at, &dedup_levels(&levels)?, style).await,
-                false => update(&args.at, &dedup_levels(&levels)?, UPGRADE, args.dry_run, style).await,
+            if args.what_if {
+                what_if::run(&args.at, &dedup_levels(&levels)?, style).await
+            } else {
+                update(&args.at, &dedup_levels(&levels)?, UPGRADE, args.dry_run, style).await
             }
         }
         FeaturesCommand::Downgrade(args) => {
@@ -143,19 +144,22 @@ async fn query_levels(client: &mut Client) -> Result<ApiVersionsResponse, CliErr
 }
 
 fn finalized_level(response: &ApiVersionsResponse, name: &str) -> i16 {
-    let found = response.finalized_features.iter().find(|it| it.name == name);
-    found.map_or(0, |it| it.max_version_level)
+    let found = response
+        .finalized_features
+        .iter()
+        .find(|feature| feature.name == name);
+    found.map_or(0, |feature| feature.max_version_level)
 }
 
 async fn describe(at: &ControllerArgs, style: Style) -> Result<(), CliError> {
     let response = query_levels(&mut at.admin_client().await?).await?;
-    let features = response.supported_features.iter().map(|it| {
+    let features = response.supported_features.iter().map(|feature| {
         (
-            &it.name,
+            &feature.name,
             [
-                finalized_level(&response, &it.name),
-                it.min_version,
-                it.max_version,
+                finalized_level(&response, &feature.name),
+                feature.min_version,
+                feature.max_version,
             ],
         )
     });
@@ -181,7 +185,7 @@ async fn check_groups(
     if upgrade_type == UPGRADE {
         return Ok(());
     }
-    // These are the addresses at which this cluster has just answered, which the default bootstrap address may not be.
+    // These are the addresses at which this cluster has just responded, which the default bootstrap address may not be.
     let blockers = groups::find_blockers(client.conn_config(), feature).await;
     if upgrade_type == SAFE_DOWNGRADE && !blockers.is_empty() {
         return Err(groups::rejection(feature, &blockers));
@@ -193,13 +197,14 @@ async fn check_groups(
 }
 
 fn describe_change(name: &str, (from, to): (i16, i16), verb: &str) -> String {
-    match from == to {
-        true => format!("{name} stays at {}", format_level(name, to)),
-        false => format!(
+    if from == to {
+        format!("{name} stays at {}", format_level(name, to))
+    } else {
+        format!(
             "{name} {verb} from {} to {}",
             format_level(name, from),
             format_level(name, to)
-        ),
+        )
     }
 }
 
@@ -220,9 +225,12 @@ async fn update(
     let requested = levels.get(ELIGIBLE_LEADER_REPLICAS);
     let enables_elr = requested.is_some_and(|to| finalized_level(&before, ELIGIBLE_LEADER_REPLICAS) < *to);
     // The caller may be authorized to alter the cluster but not to read its configuration.
-    let read_min_isr = async |client: &mut Client| match enables_elr && !validate_only {
-        true => min_isr::cluster_wide(client).await.ok().flatten(),
-        false => None,
+    let read_min_isr = async |client: &mut Client| {
+        if enables_elr && !validate_only {
+            min_isr::cluster_wide(client).await.ok().flatten()
+        } else {
+            None
+        }
     };
     let min_isr_before = read_min_isr(&mut client).await;
     let update = |(name, level): (&&str, &i16)| FeatureUpdateKey {

@@ -31,29 +31,33 @@ pub async fn run(at: &ControllerArgs, levels: &BTreeMap<&str, i16>, style: Style
             "{name} is already at {now}; use `millrace features downgrade --dry-run` to test a lower level"
         )));
     }
-    let (controllers, raised) = (
-        quorum.supported_features(),
-        levels
-            .iter()
-            .filter(|(name, to)| image.feature_level(name) < **to),
-    );
+    let controllers = quorum.supported_features();
+    let raised = levels
+        .iter()
+        .filter(|(name, to)| image.feature_level(name) < **to);
     // The first member is the active controller, if there is one.
     let controller_min_isr = quorum.members[0].1.min_insync_replicas;
     let results: Vec<UpgradePreview> = raised
         .map(|(name, to)| UpgradePreview::new(&image, &controllers, controller_min_isr, name, *to))
         .map(with_groups)
         .collect();
-    let clients = match results.iter().any(is_visible_to_clients) {
-        true => list_clients(at).await,
-        false => Vec::new(),
+    let clients = if results.iter().any(is_visible_to_clients) {
+        list_clients(at).await
+    } else {
+        Vec::new()
     };
-    let is_blocked = results.iter().any(|it| !it.blockers.is_empty());
+    let is_blocked = results.iter().any(|preview| !preview.blockers.is_empty());
     match style {
-        Style::Json => print_json(&results.iter().map(|it| to_json(it, &clients)).collect::<Vec<_>>()),
+        Style::Json => print_json(
+            &results
+                .iter()
+                .map(|preview| to_json(preview, &clients))
+                .collect::<Vec<_>>(),
+        ),
         Style::Text => {
             results
                 .iter()
-                .flat_map(|it| lines(it, &clients))
+                .flat_map(|preview| lines(preview, &clients))
                 .for_each(|line| print(&line));
             print(match (results.is_empty(), is_blocked) {
                 (true, _) => "All features are already finalised at the requested levels.",
@@ -88,8 +92,11 @@ async fn list_clients(at: &ControllerArgs) -> Vec<ConnectedClient> {
 
 /// The preview knows only the metadata, and groups are not part of it.
 fn with_groups(mut preview: UpgradePreview) -> UpgradePreview {
-    let feature = groups::find_feature(&preview.feature).filter(|_| preview.from == 0);
-    preview.enables.extend(feature.map(|feature| feature.allows));
+    if preview.from == 0
+        && let Some(feature) = groups::find_feature(&preview.feature)
+    {
+        preview.enables.push(feature.allows);
+    }
     preview
 }
 
@@ -101,7 +108,7 @@ fn to_json(it: &UpgradePreview, clients: &[ConnectedClient]) -> Value {
     let blockers: Vec<Value> = it
         .blockers
         .iter()
-        .map(|it| json!({ "node": it.node, "why": it.reason }))
+        .map(|blocker| json!({ "node": blocker.node, "why": blocker.reason }))
         .collect();
     json!({
         "feature": it.feature, "from": it.from, "to": it.to, "blockers": blockers, "reversible": it.downgrade_blockers.is_empty(),
@@ -134,9 +141,10 @@ fn lines(it: &UpgradePreview, clients: &[ConnectedClient]) -> Vec<String> {
             .map(|change| format!("  not reverted by a downgrade: {change}")),
     );
     if it.downgrade_blockers.is_empty() {
-        let until = match it.enables.is_empty() {
-            true => String::new(),
-            false => format!(", unless the cluster by then has {}", it.enables.join(", ")),
+        let until = if it.enables.is_empty() {
+            String::new()
+        } else {
+            format!(", unless the cluster by then has {}", it.enables.join(", "))
         };
         lines.push(format!(
             "  can be undone with `millrace features downgrade --feature {name}={}`{until}",

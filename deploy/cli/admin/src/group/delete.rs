@@ -46,7 +46,8 @@ pub struct DeleteOffsetsArgs {
 /// Fails if the cluster is unreachable or rejects the request.
 pub async fn delete_groups(args: &DeleteArgs, style: Style) -> Result<(), CliError> {
     let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
-    let (mut gone, mut results) = (Vec::new(), Vec::new());
+    let mut gone = Vec::new();
+    let mut results = Vec::new();
     for group in &args.groups {
         let result = delete_group(&mut cluster, group, args.if_exists).await;
         results.push(result.map(|deleted| match (style, deleted) {
@@ -84,7 +85,8 @@ async fn delete_group(cluster: &mut Cluster, group: &str, if_exists: bool) -> Re
 /// # Errors
 /// Fails if the cluster is unreachable or rejects the request.
 pub async fn delete_offsets(args: &DeleteOffsetsArgs, style: Style) -> Result<(), CliError> {
-    let (group, mut cluster) = (&args.group, Cluster::connect(&args.at.conn_config()?).await?);
+    let group = &args.group;
+    let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
     if groups::describe(&mut cluster, group).await?.0.kind() == groups::SHARE {
         return delete_share_offsets(&mut cluster, args, style).await;
     }
@@ -108,10 +110,12 @@ pub async fn delete_offsets(args: &DeleteOffsetsArgs, style: Style) -> Result<()
     .await?
     .response;
     check_write_error(response.error_code, None, group)?;
-    let (mut deleted, mut results) = (Vec::new(), Vec::new());
+    let mut deleted = Vec::new();
+    let mut results = Vec::new();
     for topic in &response.topics {
         for item in &topic.partitions {
-            let (name, partition) = (&topic.name, item.partition_index);
+            let name = &topic.name;
+            let partition = item.partition_index;
             let result = check_write_error(item.error_code, None, &format!("{group} in {name}-{partition}"));
             results.push(result.map(|()| deleted.push(json!({ "topic": name, "partition": partition }))));
         }

@@ -79,7 +79,7 @@ impl GroupPartitionView {
             .as_ref()
             .and_then(|id| members.iter().find(|member| member.id == *id));
         self.position_lag =
-            member.and_then(|it| lags.find(&it.client, &it.host, &self.topic, self.partition));
+            member.and_then(|member| lags.find(&member.client, &member.host, &self.topic, self.partition));
     }
 }
 
@@ -88,7 +88,8 @@ impl GroupPartitionView {
 /// # Errors
 /// Fails if a group does not exist or cannot be queried.
 pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Result<(), CliError> {
-    let (mut views, lags) = (Vec::new(), position_lags(cluster).await);
+    let mut views = Vec::new();
+    let lags = position_lags(cluster).await;
     for group in groups {
         let (described, coordinator) = groups::describe(cluster, group).await?;
         described.check(group)?;
@@ -144,7 +145,7 @@ async fn view(
         partitions,
         not_ready: match described {
             GroupDescription::Streams(it) if it.group_state == "NotReady" => {
-                Some(it.not_ready_reason.clone()).filter(|it| !it.is_empty())
+                Some(it.not_ready_reason.clone()).filter(|reason| !reason.is_empty())
             }
             _ => None,
         },
@@ -243,7 +244,10 @@ fn lines(view: &GroupView) -> Vec<String> {
             .iter()
             .map(|reason| format!("  not ready: {reason}")),
     );
-    let has_position_lag = view.partitions.iter().any(|it| it.position_lag.is_some());
+    let has_position_lag = view
+        .partitions
+        .iter()
+        .any(|partition| partition.position_lag.is_some());
     let number = |number: Option<i64>| number.map_or_else(|| "-".to_owned(), |number| number.to_string());
     let find_member = |id: &String| view.members.iter().find(|member| member.id == *id);
     let rows: Vec<Vec<String>> = view

@@ -89,13 +89,13 @@ pub fn lines(view: &ShareGroupView) -> Vec<String> {
 }
 
 fn partition_row(partition: &SharePartition) -> Vec<String> {
-    let counts = |it: &InFlight| {
+    let counts = |in_flight: &InFlight| {
         [
-            it.acquired,
-            it.available,
-            it.archiving,
-            it.redelivered,
-            it.archived,
+            in_flight.acquired,
+            in_flight.available,
+            in_flight.archiving,
+            in_flight.redelivered,
+            in_flight.archived,
         ]
         .map(Some)
     };

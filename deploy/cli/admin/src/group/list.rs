@@ -27,9 +27,10 @@ pub async fn run(conn_config: &ConnectionConfig, style: Style) -> Result<(), Cli
         Style::Text if groups.is_empty() => print("no groups"),
         Style::Text => lines(&groups).iter().for_each(|line| print(line)),
     }
-    match missing.is_empty() {
-        true => Ok(()),
-        false => Err(CliError::Failed(missing.join("\n"))),
+    if missing.is_empty() {
+        Ok(())
+    } else {
+        Err(CliError::Failed(missing.join("\n")))
     }
 }
 

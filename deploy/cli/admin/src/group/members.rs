@@ -189,7 +189,7 @@ fn from_streams(
             endpoint: member
                 .user_endpoint
                 .as_ref()
-                .map(|it| format!("{}:{}", it.host, it.port)),
+                .map(|endpoint| format!("{}:{}", endpoint.host, endpoint.port)),
             tasks: TasksView::new(&member.assignment),
             target_tasks: TasksView::new(&member.target_assignment),
         }),

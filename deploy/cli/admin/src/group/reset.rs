@@ -119,7 +119,8 @@ pub struct OffsetReset {
 /// # Errors
 /// Fails if the group has members, or the cluster is unreachable or rejects the request.
 pub async fn run(args: &ResetArgs, style: Style) -> Result<(), CliError> {
-    let (group, mut cluster) = (&args.group, Cluster::connect(&args.at.conn_config()?).await?);
+    let group = &args.group;
+    let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
     let resets = reset(&mut cluster, args, &mut eprint).await?;
     if style == Style::Json {
         print_json(&serde_json::json!({ "group": group, "partitions": resets, "executed": args.execute }));
@@ -127,9 +128,10 @@ pub async fn run(args: &ResetArgs, style: Style) -> Result<(), CliError> {
     }
     let rows: Vec<_> = resets.iter().map(row).collect();
     table(&HEADING, &rows).iter().for_each(|line| print(line));
-    print(&match args.execute {
-        true => format!("The offsets of group {group} were reset."),
-        false => "This was a dry run; add --execute to reset the offsets.".to_owned(),
+    print(&if args.execute {
+        format!("The offsets of group {group} were reset.")
+    } else {
+        "This was a dry run; add --execute to reset the offsets.".to_owned()
     });
     Ok(())
 }
@@ -152,9 +154,10 @@ pub async fn reset(
         }
     }
     let is_share = args.share || state.kind() == groups::SHARE;
-    let committed_offsets = match is_share {
-        true => start_offsets(cluster, group).await?,
-        false => group_offsets::fetch_offsets(cluster, group).await?,
+    let committed_offsets = if is_share {
+        start_offsets(cluster, group).await?
+    } else {
+        group_offsets::fetch_offsets(cluster, group).await?
     };
     let resets = plan(cluster, args, &committed_offsets, warn).await?;
     match (args.execute, is_share) {
@@ -168,11 +171,11 @@ pub async fn reset(
 /// Returns the start offsets of a share group, which take the place of committed offsets.
 async fn start_offsets(cluster: &mut Cluster, group: &str) -> Result<Vec<CommittedOffset>, CliError> {
     let partitions = share_groups::offsets(cluster, group).await?.into_iter();
-    let offsets = partitions.filter_map(|it| {
+    let offsets = partitions.filter_map(|reset| {
         Some(CommittedOffset {
-            offset: it.start_offset?,
-            topic: it.topic,
-            partition: it.partition,
+            offset: reset.start_offset?,
+            topic: reset.topic,
+            partition: reset.partition,
         })
     });
     Ok(offsets.collect())
@@ -183,9 +186,9 @@ async fn set_start_offsets(
     group: &str,
     resets: &[OffsetReset],
 ) -> Result<(), CliError> {
-    let partition = |it: &OffsetReset| AlterShareGroupOffsetsRequestPartition {
-        partition_index: it.partition,
-        start_offset: it.new_offset,
+    let partition = |reset: &OffsetReset| AlterShareGroupOffsetsRequestPartition {
+        partition_index: reset.partition,
+        start_offset: reset.new_offset,
     };
     let topics = resets.chunk_by(|item, next| item.topic == next.topic).map(|run| {
         AlterShareGroupOffsetsRequestTopic {
@@ -202,7 +205,8 @@ async fn plan(
     committed_offsets: &[CommittedOffset],
     warn: &mut dyn FnMut(&str),
 ) -> Result<Vec<OffsetReset>, CliError> {
-    let (group, spec) = (&args.group, args.goal.offset_spec());
+    let group = &args.group;
+    let spec = args.goal.offset_spec();
     let selected = scope::resolve(cluster, &scopes(args, committed_offsets, warn)?).await?;
     let committed_offsets: BTreeMap<_, _> = committed_offsets
         .iter()

@@ -30,9 +30,10 @@ pub fn read_backup(path: &Path) -> Result<Backup, String> {
     if !is_standard_stream(path) {
         return read_from(host::open_sequential(path).map_err(|error| error.to_string())?);
     }
-    match io::stdin().is_terminal() {
-        true => Err("it is a terminal; redirect a backup to it, or name a file".to_owned()),
-        false => read_from(io::stdin().lock()),
+    if io::stdin().is_terminal() {
+        Err("it is a terminal; redirect a backup to it, or name a file".to_owned())
+    } else {
+        read_from(io::stdin().lock())
     }
 }
 

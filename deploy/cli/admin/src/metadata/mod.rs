@@ -118,9 +118,10 @@ pub fn parse_path(text: &str) -> Result<Path, String> {
         Some((kind @ ("topic" | "broker" | "group"), name)) => format!("{kind}s/{name}").parse::<Path>(),
         _ => text.parse(),
     };
-    match path.first_segment().is_none_or(|top| ROOT_DIRS.contains(&top)) {
-        true => Ok(path),
-        false => Err(format!("a path must start with one of /{}", ROOT_DIRS.join(" /"))),
+    if path.first_segment().is_none_or(|top| ROOT_DIRS.contains(&top)) {
+        Ok(path)
+    } else {
+        Err(format!("a path must start with one of /{}", ROOT_DIRS.join(" /")))
     }
 }
 
@@ -192,7 +193,9 @@ async fn log(
 
 fn warn_of_clock_jumps(jumps: &ClockJumps, points: &[HistoryPoint]) {
     let selects_by_time = points.iter().any(|point| matches!(point, HistoryPoint::Time(_)));
-    if let Some(warning) = jumps.warning(OsClock::new().wall().0).filter(|_| selects_by_time) {
+    if let Some(warning) = jumps.warning(OsClock::new().wall().0)
+        && selects_by_time
+    {
         eprint(&warning);
     }
 }
@@ -202,7 +205,8 @@ async fn states_at<const N: usize>(
     history: MetadataHistory,
     points: [HistoryPoint; N],
 ) -> Result<[Result<Image, CliError>; N], CliError> {
-    let (mut seeks, mut jumps) = (points.map(HistorySeek::new), ClockJumps::default());
+    let mut seeks = points.map(HistorySeek::new);
+    let mut jumps = ClockJumps::default();
     let on_step = |step: &Step| {
         jumps.on_step(step);
         seeks.iter_mut().for_each(|seek| seek.on_step(step));
@@ -240,7 +244,8 @@ fn show_step(step: &Step, path: &Path, style: Style) -> Result<(), CliError> {
         ));
         return Ok(());
     }
-    let (changes, origin) = (step.changes(path), step.origin.as_deref().map(OriginView::from));
+    let changes = step.changes(path);
+    let origin = step.origin.as_deref().map(OriginView::from);
     match (style, &origin) {
         _ if changes.is_empty() => return Ok(()),
         (Style::Json, _) => terminal::print_json_line(
@@ -263,7 +268,7 @@ fn show_step(step: &Step, path: &Path, style: Style) -> Result<(), CliError> {
 fn to_json(changes: &[Change]) -> Vec<Value> {
     changes
         .iter()
-        .map(|it| json!({ "path": it.path.to_string(), "before": it.before, "after": it.after }))
+        .map(|change| json!({ "path": change.path.to_string(), "before": change.before, "after": change.after }))
         .collect()
 }
 
@@ -298,7 +303,8 @@ async fn diff(
     style: Style,
 ) -> Result<(), CliError> {
     let [before, after] = states_at(history, points).await?;
-    let (before, after) = (before?, after?);
+    let before = before?;
+    let after = after?;
     let changes = history::changes(&before, &after, &Delta::between(&before, &after), path);
     match style {
         Style::Json => print_json(&to_json(&changes)),

@@ -87,7 +87,8 @@ impl HistorySeek {
             // A step that continues the times before the point shows that the steps in between were dated by a clock
             // that was ahead. One that is older than those times was itself dated by a clock that was behind.
             if ordering.is_some_and(std::cmp::Ordering::is_le) && self.reached_ms <= time_ms {
-                (self.reached_ms, self.found) = (time_ms, None);
+                self.reached_ms = time_ms;
+                self.found = None;
             }
         }
         if self.found.is_none() && ordering.is_some_and(std::cmp::Ordering::is_gt) {

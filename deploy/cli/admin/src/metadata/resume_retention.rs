@@ -24,7 +24,7 @@ pub struct ResumeRetentionArgs {
 /// Shows what retention would delete, and resumes it if requested.
 ///
 /// # Errors
-/// Fails if no controller is active, or no broker can tell the amount.
+/// Fails if no controller is active, or no broker can report the amount.
 pub async fn run(args: &ResumeRetentionArgs, style: Style) -> Result<(), CliError> {
     let quorum = args.at.quorum().await?;
     let history = MetadataHistory::open(&quorum, HistoryDepth::Latest).await?;

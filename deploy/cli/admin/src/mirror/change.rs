@@ -64,11 +64,10 @@ pub(super) async fn update(args: &UpdateArgs, style: Style) -> Result<(), CliErr
         false,
     )
     .await?;
-    let (mut settings, source) = (
-        args.settings
-            .applied_to(MirrorSettings::clone(&current.mirror.settings)),
-        &args.settings.source,
-    );
+    let mut settings = args
+        .settings
+        .applied_to(MirrorSettings::clone(&current.mirror.settings));
+    let source = &args.settings.source;
     // The client keys are replaced as a whole, and an address alone must not turn TLS off.
     if let Some(protocol) = settings.security_protocol()
         && source.is_given()
@@ -83,7 +82,9 @@ pub(super) async fn update(args: &UpdateArgs, style: Style) -> Result<(), CliErr
         .then(|| source.client_keys())
         .transpose()?
         .unwrap_or_default();
-    settings.throttle.take_if(|_| args.no_throttle);
+    if args.no_throttle {
+        settings.throttle = None;
+    }
     settings.copies_acls &= !args.no_acls;
     for key in &args.no_topic_config {
         if settings.topic_configs.remove(key).is_none() {

@@ -120,14 +120,14 @@ impl Plan {
         }
         let selection = settings.selection().map_err(CliError::Failed)?;
         let mut topics = describe::describe_all_topics(source.any()).await?;
-        topics.retain(|it| selection.has_topic(&it.name));
+        topics.retain(|topic| selection.has_topic(&topic.name));
         if topics.is_empty() {
             self.warnings.push(mirrors::EMPTY_SELECTION.to_owned());
         }
         let missing = settings
             .topics
             .iter()
-            .filter(|name| topics.iter().all(|it| it.name != **name));
+            .filter(|name| topics.iter().all(|topic| topic.name != **name));
         self.blockers.extend(missing.map(|name| {
             format!("the source has no topic {name}, or does not let this principal describe it")
         }));
@@ -142,20 +142,21 @@ impl Plan {
             let replicas = topic
                 .partitions
                 .iter()
-                .map(|it| it.replicas.len() as u64)
+                .map(|partition| partition.replicas.len() as u64)
                 .max()
                 .unwrap_or(1)
                 .max(1);
-            let bytes = sizes
-                .by_topic
-                .get(&topic.name)
-                .filter(|_| sizes.unreported_brokers.is_empty());
+            let bytes = if sizes.unreported_brokers.is_empty() {
+                sizes.by_topic.get(&topic.name)
+            } else {
+                None
+            };
             let offsets = self.count_offsets(source, topic).await?;
             self.topics.push(PlannedTopic {
                 topic: topic.name.clone(),
                 partitions: topic.partitions.len(),
                 offsets,
-                bytes: bytes.map(|it| it / replicas),
+                bytes: bytes.map(|total| total / replicas),
             });
         }
         Ok(topics)
@@ -163,12 +164,13 @@ impl Plan {
 
     /// Also reads the oldest batch of one partition, which shows a missing permission or an old message format.
     async fn count_offsets(&mut self, source: &mut Cluster, topic: &TopicView) -> Result<i64, CliError> {
-        let (leaders, name) = (source.topic(&topic.name).await?, &topic.name);
+        let leaders = source.topic(&topic.name).await?;
+        let name = &topic.name;
         let indexes: Vec<i32> = leaders.leaders.keys().copied().collect();
         let bounds = offsets::resolve(source, &leaders, &indexes, OffsetSpec::Earliest).await?;
-        let sampled = bounds.iter().max_by_key(|(_, it)| it.start < it.end);
+        let sampled = bounds.iter().max_by_key(|(_, range)| range.start < range.end);
         if let Some((leader, index, start)) =
-            sampled.and_then(|(index, it)| Some((leaders.leader(*index)?, *index, it.start)))
+            sampled.and_then(|(index, range)| Some((leaders.leader(*index)?, *index, range.start)))
         {
             let mut client = source.checkout(leader).await?;
             let request = fetch_request(
@@ -179,12 +181,12 @@ impl Plan {
             );
             let (_, response) = client.call(FETCH_VERSION, &request).await?;
             source.checkin(leader, client);
-            for data in response.responses.iter().flat_map(|it| &it.partitions) {
+            for data in response.responses.iter().flat_map(|topic| &topic.partitions) {
                 if data.error_code == ErrorCode::TOPIC_AUTHORIZATION_FAILED {
                     self.blockers
                         .push(format!("this principal needs Read on topic {name} at the source"));
                 } else if let Some(Err(BatchError::Magic(0 | 1))) =
-                    data.records.bytes().map(|it| BatchHeader::parse(it))
+                    data.records.bytes().map(|bytes| BatchHeader::parse(bytes))
                 {
                     self.blockers.push(format!("topic {name} has records in a format from before Kafka 0.11; delete those at the source first"));
                 }
@@ -192,7 +194,7 @@ impl Plan {
         }
         Ok(bounds
             .values()
-            .map(|it| it.end - it.start)
+            .map(|range| range.end - range.start)
             .fold(0, i64::saturating_add))
     }
 
@@ -280,7 +282,7 @@ impl Plan {
                 .map(|reason| format!("cannot list the source's groups: {reason}")),
         );
         if let Ok(selection) = settings.selection() {
-            listed.retain(|it| selection.has_group(&it.group));
+            listed.retain(|listing| selection.has_group(&listing.group));
         }
         listed.retain(|listing| mirror::GROUP_PROTOCOLS.contains(&listing.protocol_type.as_str()));
         self.groups = listed.len();
@@ -314,13 +316,11 @@ impl Plan {
             client_software_version: millrace_proto::RELEASE.to_owned(),
             ..Default::default()
         };
-        let (features, needed) = (
-            local.any().call(3, &request).await?.1.finalized_features,
-            RequiredLevel::FOR_MIRRORS,
-        );
+        let features = local.any().call(3, &request).await?.1.finalized_features;
+        let needed = RequiredLevel::FOR_MIRRORS;
         if !features
             .iter()
-            .any(|it| it.name == needed.feature && needed.level <= it.max_version_level)
+            .any(|feature| feature.name == needed.feature && needed.level <= feature.max_version_level)
         {
             self.blockers.push(format!(
                 "mirrors need {} {}; see `millrace features upgrade`",
@@ -330,11 +330,11 @@ impl Plan {
         let existing: BTreeSet<String> = describe::describe_all_topics(local.any())
             .await?
             .into_iter()
-            .map(|it| it.name)
+            .map(|topic| topic.name)
             .collect();
         let taken: Vec<String> = topics
             .iter()
-            .map(|it| it.name.clone())
+            .map(|topic| topic.name.clone())
             .filter(|name| existing.contains(name))
             .collect();
         self.blockers.extend((!taken.is_empty()).then(|| {
@@ -343,15 +343,15 @@ impl Plan {
                 summarize(&taken)
             )
         }));
-        let (brokers, replicas) = (
-            local.brokers().len(),
-            topics
-                .iter()
-                .flat_map(|it| &it.partitions)
-                .map(|it| it.replicas.len())
-                .max(),
-        );
-        if let Some(replicas) = replicas.filter(|it| brokers < *it && settings.replication_factor.is_none()) {
+        let brokers = local.brokers().len();
+        let replicas = topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .map(|partition| partition.replicas.len())
+            .max();
+        if let Some(replicas) =
+            replicas.filter(|count| brokers < *count && settings.replication_factor.is_none())
+        {
             self.warnings.push(format!(
                 "the source has up to {replicas} replicas, but this cluster has only {}",
                 pluralize(brokers, "broker")
@@ -362,26 +362,26 @@ impl Plan {
 
     fn render(&self) -> Vec<String> {
         let size = |bytes: Option<u64>| bytes.map_or_else(|| "unknown".to_owned(), format_bytes);
-        let row = |it: &PlannedTopic| {
+        let row = |topic: &PlannedTopic| {
             vec![
-                it.topic.clone(),
-                it.partitions.to_string(),
-                it.offsets.to_string(),
-                size(it.bytes),
+                topic.topic.clone(),
+                topic.partitions.to_string(),
+                topic.offsets.to_string(),
+                size(topic.bytes),
             ]
         };
         let mut lines = table(
             &["topic", "partitions", "offsets", "size"],
             &Vec::from_iter(self.topics.iter().map(row)),
         );
-        let total = size(self.topics.iter().map(|it| it.bytes).sum());
+        let total = size(self.topics.iter().map(|topic| topic.bytes).sum());
         lines.push(format!(
             "to copy: {} (size: {total}), and the offsets of {}",
             pluralize(self.topics.len(), "topic"),
             pluralize(self.groups, "group")
         ));
-        lines.extend(self.warnings.iter().map(|it| format!("warning: {it}")));
-        lines.extend(self.blockers.iter().map(|it| format!("blocker: {it}")));
+        lines.extend(self.warnings.iter().map(|warning| format!("warning: {warning}")));
+        lines.extend(self.blockers.iter().map(|blocker| format!("blocker: {blocker}")));
         lines
     }
 }

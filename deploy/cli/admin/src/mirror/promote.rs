@@ -77,7 +77,7 @@ pub(super) async fn run(args: &PromoteArgs, style: Style) -> Result<(), CliError
     let open = view
         .partitions
         .iter()
-        .filter(|it| it.open_transaction && !it.writable);
+        .filter(|partition| partition.open_transaction && !partition.writable);
     let promotion = Promotion {
         name: name.clone(),
         promoted: !args.dry_run || view.mirror.state == MirrorState::Promoted,
@@ -176,7 +176,8 @@ async fn compare_clusters(
 
 /// Returns a view without lag that equals one from at least the quiet period before.
 async fn wait_until_ready(brokers: &mut BrokerFanOut, args: &PromoteArgs) -> Result<MirrorView, CliError> {
-    let (clock, name) = (OsClock::new(), &args.mirror.name);
+    let clock = OsClock::new();
+    let name = &args.mirror.name;
     let mut retry = Retry::every(POLL_INTERVAL)
         .with_timeout(args.timeout)
         .with_progress();
@@ -257,7 +258,7 @@ fn blocker(view: &MirrorView) -> Option<String> {
 }
 
 fn source_change(before: &MirrorView, after: &MirrorView) -> Option<String> {
-    let end = |it: &MirroredPartition| (it.name(), it.source_end);
+    let end = |partition: &MirroredPartition| (partition.name(), partition.source_end);
     let mut pairs = before.partitions.iter().zip(&after.partitions);
     if before.partitions.len() != after.partitions.len() {
         Some("the source has new partitions".to_owned())
@@ -313,7 +314,7 @@ async fn wait_until_writable(brokers: &mut BrokerFanOut, name: &str) -> Result<(
         view.as_ref().is_ok_and(|view| {
             view.partitions
                 .iter()
-                .any(|it| it.high_watermark.is_some() && !it.writable)
+                .any(|partition| partition.high_watermark.is_some() && !partition.writable)
         })
     };
     let retry = Retry::every(Duration::from_millis(20)).with_timeout(WRITABLE_TIMEOUT);
@@ -323,7 +324,7 @@ async fn wait_until_writable(brokers: &mut BrokerFanOut, name: &str) -> Result<(
             is_pending,
         )
         .await?;
-    if let Some(it) = view.partitions.iter().find(|it| !it.writable) {
+    if let Some(it) = view.partitions.iter().find(|partition| !partition.writable) {
         eprint(&format!(
             "{} is not writable yet; `millrace status` shows the state of its leader",
             it.name()
@@ -335,12 +336,13 @@ async fn wait_until_writable(brokers: &mut BrokerFanOut, name: &str) -> Result<(
 impl Promotion {
     fn render(&self) -> Vec<String> {
         let partitions = pluralize(self.partitions.len(), "partition");
-        let mut lines = vec![match self.promoted {
-            true => format!(
+        let mut lines = vec![if self.promoted {
+            format!(
                 "mirror {} is promoted, with {partitions}; its topics are writable",
                 self.name
-            ),
-            false => format!("mirror {} would be promoted, with {partitions}", self.name),
+            )
+        } else {
+            format!("mirror {} would be promoted, with {partitions}", self.name)
         }];
         let differences = self.differences.iter().map(Difference::render).collect();
         let lists = [
@@ -354,7 +356,7 @@ impl Promotion {
         ];
         for (heading, items) in lists.into_iter().filter(|(_, items)| !items.is_empty()) {
             lines.push(format!("{heading}:"));
-            lines.extend(items.iter().take(LISTED_MAX).map(|it| format!("  {it}")));
+            lines.extend(items.iter().take(LISTED_MAX).map(|item| format!("  {item}")));
             lines.extend(
                 (LISTED_MAX < items.len())
                     .then(|| format!("  and {} more; --json lists all", items.len() - LISTED_MAX)),

@@ -95,7 +95,8 @@ impl<'a> BatchReader<'a> {
         let Some(leader) = self.topic.leader(self.partition) else {
             return Ok(false);
         };
-        let (mut client, from) = (self.cluster.checkout(leader).await?, self.offsets.start);
+        let mut client = self.cluster.checkout(leader).await?;
+        let from = self.offsets.start;
         let request = fetch_request(
             self.topic,
             &[(self.partition, from)].into(),
@@ -107,8 +108,8 @@ impl<'a> BatchReader<'a> {
         let Some(data) = response
             .responses
             .first()
-            .and_then(|it| it.partitions.first())
-            .filter(|it| !it.error_code.is_retriable())
+            .and_then(|topic| topic.partitions.first())
+            .filter(|data| !data.error_code.is_retriable())
         else {
             return Ok(false);
         };
@@ -117,7 +118,7 @@ impl<'a> BatchReader<'a> {
         check_error(data.error_code, hint, &format!("offset {from}"))?;
         let mut aborted = AbortedTransactions::from_response(data);
         for batch in Batches::new(data.records.bytes().cloned().unwrap_or_default()) {
-            let batch = batch.and_then(|it| it.check().map(|()| it));
+            let batch = batch.and_then(|batch| batch.check().map(|()| batch));
             let batch =
                 batch.map_err(|error| CliError::Failed(format!("offset {}: {error}", self.offsets.start)))?;
             self.offsets.start = batch.header.last_offset().saturating_add(1).max(from);

@@ -35,7 +35,8 @@ impl SourceArgs {
             let settings =
                 ClientSettings::from_properties(&properties).map_err(|errors| self.invalid(errors))?;
             let is_kept = |key: &String| {
-                !key.starts_with("config.providers") && !STORE_PREFIXES.iter().any(|it| key.starts_with(it))
+                !key.starts_with("config.providers")
+                    && !STORE_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
             };
             keys.extend(
                 properties
@@ -63,11 +64,12 @@ impl SourceArgs {
         if !addresses.is_empty() {
             keys.insert(BOOTSTRAP.to_owned(), Secret::new(addresses.join(",")));
         }
-        match keys.contains_key(BOOTSTRAP) {
-            true => Ok(keys),
-            false => Err(CliError::Usage(vec![format!(
+        if keys.contains_key(BOOTSTRAP) {
+            Ok(keys)
+        } else {
+            Err(CliError::Usage(vec![format!(
                 "name the source with --source, or with {BOOTSTRAP} in --source-config"
-            )])),
+            )]))
         }
     }
 
@@ -78,7 +80,10 @@ impl SourceArgs {
             config.brokers = flatten_lists(&self.source);
         }
         if config.brokers.is_empty() {
-            config.brokers = default.split(',').filter_map(|it| it.parse().ok()).collect();
+            config.brokers = default
+                .split(',')
+                .filter_map(|address| address.parse().ok())
+                .collect();
         }
         Ok(config)
     }
@@ -87,7 +92,7 @@ impl SourceArgs {
         let path = self
             .source_config
             .as_ref()
-            .map(|it| it.display().to_string())
+            .map(|path| path.display().to_string())
             .unwrap_or_default();
         CliError::Usage(
             errors

@@ -80,7 +80,7 @@ fn render(view: &MirrorView, lists_partitions: bool) -> Vec<String> {
         problems
             .iter()
             .take(PROBLEMS_MAX)
-            .map(|it| format!("problem: {it}")),
+            .map(|problem| format!("problem: {problem}")),
     );
     lines.extend((PROBLEMS_MAX < problems.len()).then(|| {
         format!(
@@ -97,14 +97,15 @@ fn summary(view: &MirrorView) -> String {
         pluralize(view.topics().count(), "topic"),
         pluralize(view.partitions.len(), "partition")
     );
-    let (lag, groups) = (MirrorLag::of(&view.partitions), pluralize(view.groups, "group"));
+    let lag = MirrorLag::of(&view.partitions);
+    let groups = pluralize(view.groups, "group");
     match (view.mirror.state, lag.lag_records.zip(lag.percent_copied)) {
         (MirrorState::Promoted, _) => format!("{size}: writable"),
         (MirrorState::Paused, _) => format!("{size}: `millrace mirror resume {}` continues", view.name),
         (_, Some((records, percent))) => {
             let seconds = lag
                 .lag_seconds
-                .map(|it| format!(" and {it} s"))
+                .map(|seconds| format!(" and {seconds} s"))
                 .unwrap_or_default();
             format!(
                 "{size}, {groups}: {percent}% copied, {}{seconds} behind",
@@ -126,10 +127,14 @@ fn topic_table(view: &MirrorView) -> Vec<String> {
 }
 
 fn partition_table(view: &MirrorView) -> Vec<String> {
-    let row = |it: &MirroredPartition| {
+    let row = |partition: &MirroredPartition| {
         [
-            vec![it.name(), or_dash(it.high_watermark), or_dash(it.source_end)],
-            lag_cells(std::slice::from_ref(it)),
+            vec![
+                partition.name(),
+                or_dash(partition.high_watermark),
+                or_dash(partition.source_end),
+            ],
+            lag_cells(std::slice::from_ref(partition)),
         ]
         .concat()
     };
@@ -157,10 +162,10 @@ fn lag_cells(partitions: &[MirroredPartition]) -> Vec<String> {
     vec![
         or_dash(lag.lag_records),
         or_dash(lag.lag_seconds),
-        or_dash(lag.percent_copied.map(|it| format!("{it}%"))),
+        or_dash(lag.percent_copied.map(|percent| format!("{percent}%"))),
     ]
 }
 
 fn or_dash(value: Option<impl ToString>) -> String {
-    value.map_or_else(|| "-".to_owned(), |it| it.to_string())
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }

@@ -45,8 +45,9 @@ pub async fn run(args: &MoveArgs, style: Style) -> Result<(), CliError> {
         targets,
         scope: PlanScope::Targets,
     };
-    match args.dry_run {
-        true => plan.dry_run(client, style).await,
-        false => plan.execute(client, args.pace, style).await,
+    if args.dry_run {
+        plan.dry_run(client, style).await
+    } else {
+        plan.execute(client, args.pace, style).await
     }
 }

@@ -56,7 +56,7 @@ pub async fn run(args: &RecoverPartitionArgs, style: Style) -> Result<(), CliErr
         if reply
             .refusal
             .as_ref()
-            .is_some_and(|it| it.kind() == RefusalKind::ElectionNotNeeded)
+            .is_some_and(|refusal| refusal.kind() == RefusalKind::ElectionNotNeeded)
         {
             report_not_needed(args, style);
             return Ok(());
@@ -103,7 +103,8 @@ async fn preview(args: &RecoverPartitionArgs) -> Result<PreviewElectionReply, Cl
             "no controller is active; run `millrace status` to see which controllers are running".to_owned(),
         )
     };
-    let (active, (topic, partition)) = (quorum.active().ok_or_else(no_active)?, args.partition.clone());
+    let active = quorum.active().ok_or_else(no_active)?;
+    let (topic, partition) = args.partition.clone();
     let send = async |channel| {
         AdminClient::new(channel)
             .preview_election(NamedPartition { topic, partition })
@@ -177,20 +178,20 @@ fn to_json(it: &Candidate) -> Value {
 }
 
 fn lines(reply: &PreviewElectionReply) -> Vec<String> {
-    let known = |number: Option<i64>| number.map_or("?".to_owned(), |it| it.to_string());
-    let row = |it: &Candidate| {
-        let status = match (it.can_lead, it.has_everything) {
-            (true, _) if Some(it.broker) == reply.chosen => "the best log",
+    let known = |number: Option<i64>| number.map_or("?".to_owned(), |number| number.to_string());
+    let row = |candidate: &Candidate| {
+        let status = match (candidate.can_lead, candidate.has_everything) {
+            (true, _) if Some(candidate.broker) == reply.chosen => "the best log",
             (true, _) => "can lead",
-            (false, _) if reply.starting.contains(&it.broker) => "starting",
+            (false, _) if reply.starting.contains(&candidate.broker) => "starting",
             (false, true) => "offline, has all committed records: leads again unless it crashed",
             (false, false) => "away",
         };
         vec![
-            it.broker.to_string(),
-            known(it.last_epoch.map(i64::from)),
-            known(it.log_end),
-            known(it.committed_end),
+            candidate.broker.to_string(),
+            known(candidate.last_epoch.map(i64::from)),
+            known(candidate.log_end),
+            known(candidate.committed_end),
             status.to_owned(),
         ]
     };

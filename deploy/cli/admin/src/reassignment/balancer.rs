@@ -36,7 +36,12 @@ struct BrokerLoad {
 impl<'a> Balancer<'a> {
     /// Starts from the current load, without the `leaving` brokers.
     pub fn new(state: &'a ClusterState, leaving: &[i32]) -> Self {
-        let classic = || state.partitions.values().filter(|it| !it.is_diskless);
+        let classic = || {
+            state
+                .partitions
+                .values()
+                .filter(|placement| !placement.is_diskless)
+        };
         let bytes: u64 = classic().map(Placement::size).sum();
         let mut balancer = Balancer {
             state,
@@ -153,22 +158,21 @@ impl<'a> Balancer<'a> {
     /// Explains why no broker can take a replica.
     pub fn no_placement_reason(&self, placement: &Placement, replicas: &[i32]) -> String {
         let candidates = self.brokers();
-        match candidates.iter().all(|id| replicas.contains(id)) {
-            true if candidates.is_empty() => {
-                "is not diskless, but all remaining brokers are ephemeral; start a broker with a disk"
-                    .to_owned()
-            }
-            true => format!(
+        if candidates.is_empty() {
+            "is not diskless, but all remaining brokers are ephemeral; start a broker with a disk".to_owned()
+        } else if candidates.iter().all(|id| replicas.contains(id)) {
+            format!(
                 "has {} replicas, but the only remaining brokers are {}; start another broker, or \
                  reduce its replication factor",
                 replicas.len(),
                 format_ids(&candidates)
-            ),
-            false => format!(
+            )
+        } else {
+            format!(
                 "needs {}, and no other broker has that much free disk space; start another broker, or \
                  free up disk space",
                 format_bytes(placement.size())
-            ),
+            )
         }
     }
 
@@ -176,7 +180,8 @@ impl<'a> Balancer<'a> {
     pub fn rebalance_replica(&mut self, placement: &Placement, replicas: &mut [i32]) -> Option<()> {
         let (kind, weight) = self.weight(placement);
         let gain = |index: usize| {
-            let (from, to) = (replicas[index], self.best_broker(placement, replicas, index)?);
+            let from = replicas[index];
+            let to = self.best_broker(placement, replicas, index)?;
             let source_weight = self.loads.get(&from)?.weights[kind];
             let gap = source_weight.checked_sub(self.loads[&to].weights[kind])?;
             let is_as_safe =

@@ -171,7 +171,9 @@ impl ClusterState {
 
     /// Returns the diskless partitions that these brokers lead.
     pub fn diskless_led_by(&self, brokers: &[i32]) -> Vec<PartitionKey> {
-        self.select(|_, it| it.is_diskless && it.leader.is_some_and(|id| brokers.contains(&id)))
+        self.select(|_, placement| {
+            placement.is_diskless && placement.leader.is_some_and(|id| brokers.contains(&id))
+        })
     }
 
     /// Fetches the state without the brokers and the log sizes, so that it does not wait for an unresponsive broker.
@@ -256,11 +258,12 @@ impl ClusterState {
     /// # Errors
     /// Fails if the topic does not exist.
     pub fn require_topic(&self, topic: &str) -> Result<(), CliError> {
-        match self.partitions.contains_key(&(topic.to_owned(), 0)) {
-            true => Ok(()),
-            false => Err(CliError::Failed(format!(
+        if self.partitions.contains_key(&(topic.to_owned(), 0)) {
+            Ok(())
+        } else {
+            Err(CliError::Failed(format!(
                 "topic {topic} does not exist; `millrace topic list` lists the topics"
-            ))),
+            )))
         }
     }
 
@@ -311,14 +314,15 @@ async fn fetch_replicas(client: &mut Client) -> Result<BTreeMap<PartitionKey, Pl
 /// Reads the replicas before and after the reassignments. A reassignment that started between two requests would
 /// otherwise look like a higher replication factor.
 async fn fetch_placements(client: &mut Client) -> Result<BTreeMap<PartitionKey, Placement>, CliError> {
-    let (mut all, mut reassignments) = (fetch_replicas(client).await?, Vec::new());
+    let mut all = fetch_replicas(client).await?;
+    let mut reassignments = Vec::new();
     for _ in 0..SNAPSHOT_ATTEMPTS {
         reassignments = list_reassignments(client).await?;
         let before = std::mem::replace(&mut all, fetch_replicas(client).await?);
         if before
             .values()
-            .map(|it| &it.target)
-            .eq(all.values().map(|it| &it.target))
+            .map(|placement| &placement.target)
+            .eq(all.values().map(|placement| &placement.target))
         {
             break;
         }
@@ -341,7 +345,10 @@ async fn describe_log_dirs(
     broker: &BrokerView,
     conn_config: &ConnectionConfig,
 ) -> Option<(ConnectionConfig, Vec<DescribeLogDirsResult>, bool)> {
-    let own = conn_config.with_brokers(vec![broker.endpoint.parse().ok().filter(|_| !broker.fenced)?]);
+    if broker.fenced {
+        return None;
+    }
+    let own = conn_config.with_brokers(vec![broker.endpoint.parse().ok()?]);
     let mut client = Client::connect(&own).await.ok()?;
     client.set_request_timeout(DESCRIBE_TIMEOUT);
     let (_, response) = client

@@ -41,12 +41,12 @@ pub async fn are_supported(state: &ClusterState) -> Result<bool, CliError> {
 /// # Errors
 /// Fails if the broker stops responding or rejects the change.
 pub async fn set(state: &ClusterState, broker: i32) -> Result<bool, CliError> {
-    let Some(own) = state
-        .conn_config(broker)
-        .filter(|_| !state.brokers[&broker].is_cordoned)
-    else {
+    let Some(own) = state.conn_config(broker) else {
         return Ok(false);
     };
+    if state.brokers[&broker].is_cordoned {
+        return Ok(false);
+    }
     let client = &mut Client::connect(own).await?;
     let previous = current_cordon(client, broker).await?;
     if previous.as_deref() != Some(ALL) {

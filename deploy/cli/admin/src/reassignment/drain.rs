@@ -225,8 +225,10 @@ impl Drain<'_> {
         mut plan: DrainPlan,
     ) -> Result<bool, CliError> {
         let mut newly_cordoned = false;
-        for id in self.leaving.iter().filter(|_| self.can_cordon) {
-            newly_cordoned |= cordons::set(state, *id).await?;
+        if self.can_cordon {
+            for id in self.leaving {
+                newly_cordoned |= cordons::set(state, *id).await?;
+            }
         }
         if !plan.cancellations.is_empty() {
             requests::cancel(client, &plan.cancellations).await?;

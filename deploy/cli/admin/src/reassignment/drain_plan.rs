@@ -34,7 +34,8 @@ impl DrainPlan {
     fn avoiding(current: &ClusterState, leaving: &[i32], lost: &[i32]) -> Result<Self, String> {
         // Concurrent drains compute the same plan for all their brokers, and each executes its own part.
         let all_leaving: Vec<i32> = current.draining().chain(leaving.iter().copied()).collect();
-        let (mut state, mut cancellations) = (current.clone(), Vec::new());
+        let mut state = current.clone();
+        let mut cancellations = Vec::new();
         for (name, placement) in &mut state.partitions {
             let adds = |brokers: &[i32]| placement.adding_replicas.iter().any(|id| brokers.contains(id));
             if adds(leaving) || (adds(lost) && placement.has_replica_on(leaving)) {

@@ -46,8 +46,9 @@ pub async fn reconcile_until_done(
     conn_config: &ConnectionConfig,
     mut round: impl AsyncFnMut(&mut Client, ClusterState) -> Result<bool, CliError>,
 ) -> Result<(), CliError> {
-    let (mut conn_config, mut retry, mut failures_left) =
-        (conn_config.clone(), Retry::every(POLL_INTERVAL), 0);
+    let mut conn_config = conn_config.clone();
+    let mut retry = Retry::every(POLL_INTERVAL);
+    let mut failures_left = 0;
     loop {
         let done = async {
             let mut client = Client::connect(&conn_config).await?;
@@ -164,12 +165,13 @@ impl ReassignmentExecutor {
         let bytes = format_bytes(bytes_to_copy(state, running) + bytes_to_copy(state, pending));
         let is_offline = |id: &i32| state.conn_config(*id).is_none();
         let offline: BTreeSet<i32> = running.values().flatten().copied().filter(is_offline).collect();
-        let offline = match offline.is_empty() {
-            true => String::new(),
-            false => format!(
+        let offline = if offline.is_empty() {
+            String::new()
+        } else {
+            format!(
                 "; these target brokers are not responding: {}",
                 format_ids(&Vec::from_iter(offline))
-            ),
+            )
         };
         eprint(&format!(
             "{left} and {bytes} left to move, {} in progress{offline}",

@@ -61,7 +61,8 @@ impl FixedPlan {
     ) -> Result<(), CliError> {
         requests::validate(client, &self.before, &self.targets).await?;
         self.print_text(style);
-        let (mut executor, mut overridden) = (ReassignmentExecutor::new(pace), None);
+        let mut executor = ReassignmentExecutor::new(pace);
+        let mut overridden = None;
         let round = async |client: &mut Client, now: ClusterState| {
             let pending = self.pending(&now, &executor).unwrap_or_else(|name| {
                 overridden = Some(name);

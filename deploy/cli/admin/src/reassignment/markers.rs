@@ -56,7 +56,9 @@ impl Marker {
 
     fn parse(name: &str) -> Option<Marker> {
         let mut parts = name.strip_prefix(PREFIX)?.splitn(3, ':');
-        let (kind, number, previous) = (parts.next()?, parts.next()?, parts.next().map(str::to_owned));
+        let kind = parts.next()?;
+        let number = parts.next()?;
+        let previous = parts.next().map(str::to_owned);
         Some(match kind {
             "drain" => Marker::Drain(number.parse().ok()?),
             "cordon" => Marker::Cordon {

@@ -68,7 +68,8 @@ pub fn move_partition(
     name: &PartitionKey,
     target: &[i32],
 ) -> Result<TargetAssignments, String> {
-    let ((topic, index), placement) = (name, &state.partitions[name]);
+    let (topic, index) = name;
+    let placement = &state.partitions[name];
     if placement.is_diskless && target.len() != 1 {
         return Err(format!(
             "{topic}-{index} is diskless, so list only its new leader"
@@ -117,7 +118,8 @@ pub fn replication_factor(
     topic: &str,
     factor: usize,
 ) -> Result<TargetAssignments, String> {
-    let (mut balancer, mut targets) = (Balancer::new(state, &[]), TargetAssignments::new());
+    let mut balancer = Balancer::new(state, &[]);
+    let mut targets = TargetAssignments::new();
     for (name, placement) in state.partitions.iter().filter(|(name, _)| name.0 == topic) {
         if placement.is_diskless {
             return Err(format!(
@@ -159,13 +161,14 @@ fn require_leader((topic, index): &PartitionKey, placement: &Placement) -> Resul
 }
 
 fn require_idle((topic, index): &PartitionKey, placement: &Placement) -> Result<(), String> {
-    match placement.is_reassigning() {
-        false => Ok(()),
-        true => Err(format!(
+    if placement.is_reassigning() {
+        Err(format!(
             "{topic}-{index} is being reassigned to {}; wait for that, or run `millrace partition cancel \
              {topic}-{index}`",
             format_ids(&placement.target)
-        )),
+        ))
+    } else {
+        Ok(())
     }
 }
 

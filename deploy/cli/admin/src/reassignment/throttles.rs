@@ -144,7 +144,11 @@ fn restore_rates(overrides: &Overrides) -> KeyChanges {
 /// Returns the partition of a list entry that a command has added.
 fn marked_partition(entry: &str) -> Option<i32> {
     let (partition, broker) = entry.split_once(":0")?;
-    partition.parse().ok().filter(|_| !broker.is_empty())
+    if broker.is_empty() {
+        None
+    } else {
+        partition.parse().ok()
+    }
 }
 
 fn throttled_replicas(state: &ClusterState, targets: &TargetAssignments) -> ThrottledReplicas {

@@ -50,7 +50,8 @@ impl CertificateView {
 
     /// Returns a message if the certificate has expired or expires soon.
     pub fn problem(&self) -> Option<String> {
-        let (owner, end) = (self.of.join(", "), self.expiry_text());
+        let owner = self.of.join(", ");
+        let end = self.expiry_text();
         (self.days_left < EXPIRY_WARNING_DAYS).then(|| match &self.subject {
             Some(subject) => format!("the certificate of {subject} ({owner}) {end}: replace it"),
             None => format!("a certificate of {owner} {end}: replace it"),

@@ -83,7 +83,8 @@ impl LogDirView {
 
     /// Returns a message if the directory is offline or full.
     pub fn problem(&self) -> Option<String> {
-        let (broker, path) = (self.broker, &self.path);
+        let broker = self.broker;
+        let path = &self.path;
         if let Some(reason) = &self.offline {
             return Some(format!("broker {broker}: {path} is offline: {reason}"));
         }
@@ -116,7 +117,8 @@ pub async fn describe_all(brokers: &[BrokerView], conn_config: &ConnectionConfig
         .filter(|broker| !broker.fenced)
         .cloned()
         .map(|broker| {
-            let (number, conn_config) = (broker.id, conn_config.clone());
+            let number = broker.id;
+            let conn_config = conn_config.clone();
             let response = task::spawn(async move {
                 timeout(DESCRIBE_TIMEOUT, describe_broker(&broker, &conn_config)).await
             });

@@ -15,8 +15,9 @@ use super::partitions::{PartitionsView, ReassignmentView, check_partitions};
 pub fn brokers(image: &Image) -> Vec<BrokerView> {
     let brokers = image.brokers.iter().map(|(id, broker)| BrokerView {
         id: id.0,
-        endpoint: (broker.endpoints.first())
-            .map_or_else(String::new, |it| format_host_port(&it.host, it.port)),
+        endpoint: (broker.endpoints.first()).map_or_else(String::new, |endpoint| {
+            format_host_port(&endpoint.host, endpoint.port)
+        }),
         rack: broker.rack.clone(),
         fenced: broker.fenced,
         cordoned: image.is_cordoned(*id),
@@ -27,7 +28,9 @@ pub fn brokers(image: &Image) -> Vec<BrokerView> {
 
 /// Checks the partitions. A `min.insync.replicas` that is set only in the brokers' files is not in the metadata.
 pub fn partitions(image: &Image) -> PartitionsView {
-    let (mut topics, mut min_isrs, mut reassigning) = (Vec::new(), BTreeMap::new(), Vec::new());
+    let mut topics = Vec::new();
+    let mut min_isrs = BTreeMap::new();
+    let mut reassigning = Vec::new();
     for topic in image
         .topic_names
         .keys()
@@ -37,7 +40,8 @@ pub fn partitions(image: &Image) -> PartitionsView {
             ConfigResource::Topic(topic.name.clone()),
             ConfigResource::ClusterDefault,
         ];
-        let min_isr = (resources.iter()).find_map(|it| image.config(it, MIN_ISR_CONFIG)?.trim().parse().ok());
+        let min_isr = (resources.iter())
+            .find_map(|resource| image.config(resource, MIN_ISR_CONFIG)?.trim().parse().ok());
         min_isrs.insert(topic.name.clone(), min_isr.unwrap_or(1));
         let moving = topic
             .partitions

@@ -38,9 +38,10 @@ pub async fn collect_status(
     let mut view = collect_unexplained(conn_config, &controllers).await?;
     if has_unavailable(view.partitions.as_ref()) {
         let query = async {
-            match view.broker_responded || controllers.is_empty() {
-                true => args.at.controller_query(conn_config, controllers).await,
-                false => Ok(ControllerQuery::new(conn_config.with_brokers(controllers))),
+            if view.broker_responded || controllers.is_empty() {
+                args.at.controller_query(conn_config, controllers).await
+            } else {
+                Ok(ControllerQuery::new(conn_config.with_brokers(controllers)))
             }
         };
         view.explained = explain_problems(query).await;
@@ -87,9 +88,10 @@ async fn collect_from_controllers(
         history.replay(|_| {}).await
     };
     // The problems of the quorum already explain why no controller responds.
-    let image = match quorum.any_responded() {
-        true => ok_or_note("brokers and partitions", load.await, &mut unknown),
-        false => None,
+    let image = if quorum.any_responded() {
+        ok_or_note("brokers and partitions", load.await, &mut unknown)
+    } else {
+        None
     };
     let partitions = image.as_ref().map(from_image::partitions);
     StatusView {
@@ -201,10 +203,11 @@ async fn paused_retention(
 
 /// Returns true if a partition has no leader or rejects writes.
 fn has_unavailable(partitions: Option<&PartitionsView>) -> bool {
-    partitions.is_some_and(|it| {
-        it.leaderless
+    partitions.is_some_and(|partitions| {
+        partitions
+            .leaderless
             .iter()
-            .chain(it.under_min_in_sync.iter().flatten())
+            .chain(partitions.under_min_in_sync.iter().flatten())
             .next()
             .is_some()
     })

@@ -82,9 +82,10 @@ fn remedy_for(item: &UnhealthyPartition) -> Remedy {
         offline.copied().collect()
     };
     // If the cluster does not use ELR, the last in-sync replica stays in the ISR.
-    let complete = match item.in_sync.is_empty() {
-        true => item.eligible.clone().unwrap_or_default(),
-        false => item.in_sync.clone(),
+    let complete = if item.in_sync.is_empty() {
+        item.eligible.clone().unwrap_or_default()
+    } else {
+        item.in_sync.clone()
     };
     let sorted = |mut ids: Vec<i32>| {
         // Sort, so that the same set of brokers gives the same remedy.

@@ -75,9 +75,10 @@ fn broker_lines(view: &StatusView) -> Vec<String> {
         ]
     };
     let rows: Vec<_> = brokers.iter().map(broker).collect();
-    let source = match view.broker_responded {
-        true => "",
-        false => ", as registered with the controllers",
+    let source = if view.broker_responded {
+        ""
+    } else {
+        ", as registered with the controllers"
     };
     let mut lines = vec![format!("brokers: {}{source}", brokers.len())];
     lines.extend(indented(&table(

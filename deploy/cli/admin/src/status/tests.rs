@@ -301,7 +301,7 @@ fn replicas_being_added_do_not_count_as_missing() {
 
     let view = check_partitions(&topics, Some(&min_isrs), Some(moves));
 
-    let numbers = |items: &[UnhealthyPartition]| items.iter().map(|it| it.partition).collect::<Vec<_>>();
+    let numbers = |items: &[UnhealthyPartition]| items.iter().map(|item| item.partition).collect::<Vec<_>>();
     assert_eq!(numbers(&view.under_replicated_partitions), [1]);
     assert_eq!(numbers(&view.under_min_in_sync.unwrap()), [1]);
 }

@@ -111,7 +111,7 @@ impl StatusView {
         self.quorum
             .iter()
             .flat_map(|quorum| &quorum.restarts)
-            .map(|it| it.describe())
+            .map(|lease| lease.describe())
             .collect()
     }
 
@@ -140,13 +140,18 @@ impl StatusView {
         });
         let rejected = self.rejected_brokers().map(RejectedBroker::problem);
         let brokers = self.brokers.iter().flatten();
-        let security =
-            brokers.filter_map(|it| Some(format!("broker {}: {}", it.id, it.security_problem.as_ref()?)));
+        let security = brokers.filter_map(|broker| {
+            Some(format!(
+                "broker {}: {}",
+                broker.id,
+                broker.security_problem.as_ref()?
+            ))
+        });
         let tiering = self.brokers.iter().flatten().flat_map(|broker| {
             broker
                 .tiering_problems
                 .iter()
-                .map(|it| format!("{}; {}", it.describe(broker.id), it.next))
+                .map(|problem| format!("{}; {}", problem.describe(broker.id), problem.next))
         });
         let coordinators = self.brokers.iter().flatten().flat_map(|broker| {
             let problems = broker.coordinator_problems.iter();
@@ -167,12 +172,12 @@ impl StatusView {
             .brokers
             .iter()
             .flatten()
-            .flat_map(|it| &it.mirror_problems)
+            .flat_map(|broker| &broker.mirror_problems)
             .collect();
-        all.sort_by_key(|it| (&it.mirror, it.partition.is_none(), &it.partition));
-        all.dedup_by_key(|it| it.mirror.clone());
+        all.sort_by_key(|problem| (&problem.mirror, problem.partition.is_none(), &problem.partition));
+        all.dedup_by_key(|problem| problem.mirror.clone());
         all.iter()
-            .map(|it| format!("{}; {}", it.describe(), it.next))
+            .map(|problem| format!("{}; {}", problem.describe(), problem.next))
             .collect()
     }
 

@@ -87,7 +87,8 @@ impl Checker {
     }
 
     async fn ranged_get(&self) -> Latencies {
-        let (size, mut latencies) = (OBJECT_BYTES, Vec::new());
+        let size = OBJECT_BYTES;
+        let mut latencies = Vec::new();
         let ranges = [0..size, 0..1, 1000..2000, size - 10..size + 10, size..size + 10];
         for (key, range) in self.keys.iter().zip(ranges) {
             let (read, latency) = measure(self.store.get(key, range.start as u64..range.end as u64)).await?;

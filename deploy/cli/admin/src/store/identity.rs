@@ -1,4 +1,4 @@
-//! `millrace store rebuild-identity`: writes the object that tells brokers whose store this is.
+//! `millrace store rebuild-identity`: writes the object that identifies the store's cluster.
 
 use clap::Args;
 use cli_io::error::CliError;

@@ -55,7 +55,8 @@ pub async fn run(args: &AlterArgs, style: Style) -> Result<(), CliError> {
 }
 
 async fn change_replication_factor(args: &AlterArgs, factor: usize, style: Style) -> Result<(), CliError> {
-    let (name, client) = (&args.name, &mut Client::connect(&args.at.conn_config()?).await?);
+    let name = &args.name;
+    let client = &mut Client::connect(&args.at.conn_config()?).await?;
     let before = ClusterState::fetch(client).await?;
     before.require_topic(name)?;
     let targets = plan::replication_factor(&before, name, factor)
@@ -76,14 +77,16 @@ async fn change_replication_factor(args: &AlterArgs, factor: usize, style: Style
         targets,
         scope: PlanScope::Targets,
     };
-    match args.validate_only {
-        true => plan.dry_run(client, style).await,
-        false => plan.execute(client, args.pace, style).await,
+    if args.validate_only {
+        plan.dry_run(client, style).await
+    } else {
+        plan.execute(client, args.pace, style).await
     }
 }
 
 async fn add_partitions(args: &AlterArgs, count: i32, style: Style) -> Result<(), CliError> {
-    let (name, validate_only) = (&args.name, args.validate_only);
+    let name = &args.name;
+    let validate_only = args.validate_only;
     if COORDINATOR_TOPICS.contains(&name.as_str()) {
         return Err(CliError::Failed(format!(
             "cannot change the partition count of {name}: the coordinators would no longer find their stored state"

@@ -81,7 +81,8 @@ pub async fn create(
     args: &CreateTopicArgs,
     warn: &mut dyn FnMut(&str),
 ) -> Result<CreatedTopic, CliError> {
-    let (name, configs) = (&args.name, &args.configs);
+    let name = &args.name;
+    let configs = &args.configs;
     let config = |(key, value): &(String, String)| CreatableTopicConfig {
         name: key.clone(),
         value: Some(value.clone()),
@@ -125,7 +126,7 @@ pub async fn create(
             .configs
             .iter()
             .flatten()
-            .any(|it| it.name == DISKLESS_ENABLE && it.value.as_deref() == Some("true")),
+            .any(|config| config.name == DISKLESS_ENABLE && config.value.as_deref() == Some("true")),
     };
     if created.created {
         let warnings = warnings::collect(client, &ConfigTarget::Topic(name.clone()), configs).await;
@@ -143,9 +144,10 @@ pub fn created_line(created: &CreatedTopic) -> String {
     };
     if let (Some(partitions), Some(factor)) = (created.partitions, created.replication_factor) {
         let partitions = pluralize(partitions, "partition");
-        line += &match created.diskless {
-            true => format!(": {partitions}, diskless"),
-            false => format!(": {partitions}, replication factor {factor}"),
+        line += &if created.diskless {
+            format!(": {partitions}, diskless")
+        } else {
+            format!(": {partitions}, replication factor {factor}")
         };
     }
     if let Some(id) = &created.id {

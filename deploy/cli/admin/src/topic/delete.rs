@@ -128,9 +128,10 @@ pub async fn dry_run(
     style: Style,
 ) -> Result<(), CliError> {
     cluster.metadata(&[]).await?;
-    let all = match if_exists {
-        true => describe::describe_all_topics(cluster.any()).await?,
-        false => describe::describe_topics(cluster.any(), names).await?,
+    let all = if if_exists {
+        describe::describe_all_topics(cluster.any()).await?
+    } else {
+        describe::describe_topics(cluster.any(), names).await?
     };
     let topics: Vec<_> = all.iter().filter(|topic| names.contains(&topic.name)).collect();
     let sizes = sizes::query(cluster, &topics, None, None).await;
@@ -142,7 +143,8 @@ pub async fn dry_run(
     }
     let mut json = Vec::new();
     for topic in topics {
-        let (name, partitions) = (&topic.name, topic.partitions.len());
+        let name = &topic.name;
+        let partitions = topic.partitions.len();
         let bytes = sizes.by_topic.get(name).copied().unwrap_or(0);
         let mut entry =
             serde_json::json!({ "topic": name, "deleted": false, "partitions": partitions, "bytes": bytes });

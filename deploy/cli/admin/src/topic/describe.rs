@@ -85,12 +85,16 @@ pub async fn run(cluster: &mut Cluster, names: &[String], style: Style) -> Resul
 }
 
 async fn add_tiers(cluster: &mut Cluster, described: &mut [TopicDescription<'_>]) -> Result<(), CliError> {
-    let is_tiered = |it: &&TopicDescription<'_>| {
-        it.overrides
-            .as_ref()
-            .is_some_and(|it| is_enabled(it, REMOTE_STORAGE_ENABLE) || is_enabled(it, DISKLESS_ENABLE))
+    let is_tiered = |description: &&TopicDescription<'_>| {
+        description.overrides.as_ref().is_some_and(|overrides| {
+            is_enabled(overrides, REMOTE_STORAGE_ENABLE) || is_enabled(overrides, DISKLESS_ENABLE)
+        })
     };
-    let tiered: Vec<_> = described.iter().filter(is_tiered).map(|it| it.topic).collect();
+    let tiered: Vec<_> = described
+        .iter()
+        .filter(is_tiered)
+        .map(|description| description.topic)
+        .collect();
     if tiered.is_empty() {
         return Ok(());
     }
@@ -113,14 +117,14 @@ async fn add_tiers(cluster: &mut Cluster, described: &mut [TopicDescription<'_>]
 }
 
 fn tier_lines(tiers: &[TierSizes]) -> Vec<String> {
-    let row = |it: &TierSizes| {
+    let row = |sizes: &TierSizes| {
         vec![
-            it.partition.to_string(),
-            format_bytes(it.local_bytes),
-            format_bytes(it.remote_bytes),
-            format_bytes(it.uncopied_bytes),
-            it.local_start_offset.to_string(),
-            it.remote_end_offset.to_string(),
+            sizes.partition.to_string(),
+            format_bytes(sizes.local_bytes),
+            format_bytes(sizes.remote_bytes),
+            format_bytes(sizes.uncopied_bytes),
+            sizes.local_start_offset.to_string(),
+            sizes.remote_end_offset.to_string(),
         ]
     };
     let heading = [

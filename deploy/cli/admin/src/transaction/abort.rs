@@ -82,9 +82,10 @@ pub async fn run(brokers: &mut BrokerFanOut, args: &AbortArgs, style: Style) -> 
         txn.producer_epoch,
         pluralize(txn.waiting, "record")
     ));
-    print(&match args.execute {
-        true => format!("aborted the transaction by writing an abort marker to {}", txn.at),
-        false => DRY_RUN_MESSAGE.to_owned(),
+    print(&if args.execute {
+        format!("aborted the transaction by writing an abort marker to {}", txn.at)
+    } else {
+        DRY_RUN_MESSAGE.to_owned()
     });
     Ok(())
 }
@@ -96,7 +97,8 @@ async fn abort_by_id(
     style: Style,
 ) -> Result<(), CliError> {
     let (description, view) = describe::describe_one(brokers, id).await?;
-    let (name, phase) = (escape_control(id), description.phase());
+    let name = escape_control(id);
+    let phase = description.phase();
     let next = format!("`millrace transaction describe {}`", quote_id(id));
     if phase == TxnPhase::Committing {
         return Err(CliError::Failed(format!(

@@ -119,7 +119,8 @@ pub fn lines(view: &TransactionView, now_ms: i64) -> Vec<String> {
     });
     let row = |item: &TxnPartitionView| {
         let absent = if item.unknown.is_some() { "unknown" } else { "-" };
-        let number = |number: Option<i64>| number.map_or_else(|| absent.to_owned(), |it| it.to_string());
+        let number =
+            |number: Option<i64>| number.map_or_else(|| absent.to_owned(), |number| number.to_string());
         vec![
             item.at.topic.clone(),
             item.at.partition.to_string(),

@@ -116,10 +116,12 @@ pub async fn run(
 ) -> Result<(), CliError> {
     let topics = describe::describe_all_topics(brokers.cluster.any()).await?;
     let mut states = args.states();
-    let (is_all, hanging) = (states.is_empty(), format!("{:?}", State::Hanging));
+    let is_all = states.is_empty();
+    let hanging = format!("{:?}", State::Hanging);
     let wants_hanging = states.contains(&hanging);
     states.retain(|state| *state != hanging);
-    let (mut listed, mut missing) = (Vec::new(), Vec::new());
+    let mut listed = Vec::new();
+    let mut missing = Vec::new();
     if is_all || !states.is_empty() {
         listed = list_from_coordinators(brokers, &topics, states, &mut missing).await;
     }
@@ -142,9 +144,10 @@ pub async fn run(
         Style::Text if listed.is_empty() => print("no transactions"),
         Style::Text => lines(&listed).iter().for_each(|line| print(line)),
     }
-    match missing.is_empty() {
-        true => Ok(()),
-        false => Err(CliError::Failed(missing.join("\n"))),
+    if missing.is_empty() {
+        Ok(())
+    } else {
+        Err(CliError::Failed(missing.join("\n")))
     }
 }
 
@@ -180,7 +183,8 @@ async fn list_from_coordinators(
         .await
     };
     let results = brokers.call_each(brokers.broker_ids(), send).await;
-    let (mut listed, now_ms) = (Vec::new(), OsClock::new().wall().0);
+    let mut listed = Vec::new();
+    let now_ms = OsClock::new().wall().0;
     for (broker, results) in results {
         match results {
             Ok(descriptions) => listed.extend(
@@ -206,7 +210,8 @@ async fn list_hanging(
         by_reason.entry(failure.reason).or_default().insert(at);
     }
     let checked = hanging::classify(brokers, open_txns.found).await;
-    let (mut listed, now_ms) = (Vec::new(), OsClock::new().wall().0);
+    let mut listed = Vec::new();
+    let now_ms = OsClock::new().wall().0;
     for (txn, status) in checked {
         match status {
             HangingStatus::Tracked(_) => {}

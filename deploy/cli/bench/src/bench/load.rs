@@ -132,7 +132,8 @@ pub async fn run(
     let mut result = write(&target, load, &starts, monitors).await?;
     if load.reads && load.rate.is_none() {
         let ends = ends().await?;
-        let (job, brokers) = (load.clone(), monitors.brokers.clone());
+        let job = load.clone();
+        let brokers = monitors.brokers.clone();
         result.read =
             Some(task::run_blocking(move || read_back(&target, &job, &starts, &ends, &brokers)).await?);
     }
@@ -161,7 +162,10 @@ pub async fn write(
     starts: &BTreeMap<i32, i64>,
     monitors: &Monitors,
 ) -> Result<LoadResult, CliError> {
-    let (target, load, starts, monitors) = (target.clone(), load.clone(), starts.clone(), monitors.clone());
+    let target = target.clone();
+    let load = load.clone();
+    let starts = starts.clone();
+    let monitors = monitors.clone();
     task::run_blocking(move || measure(&target, &load, &starts, &monitors)).await
 }
 
@@ -170,9 +174,10 @@ async fn resolve_target(
     topic: &TopicLeaders,
     shape: &LoadShapeArgs,
 ) -> Result<LoadTarget, CliError> {
-    let producer = match shape.acks == Acks::All && !shape.no_idempotence {
-        false => None,
-        true => Some(producer_id::init(cluster).await?),
+    let producer = if shape.acks == Acks::All && !shape.no_idempotence {
+        Some(producer_id::init(cluster).await?)
+    } else {
+        None
     };
     let mut by_leader: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
     for (partition, leader) in &topic.leaders {
@@ -215,7 +220,9 @@ fn measure(
     let partitions: usize = target.leaders.iter().map(|leader| leader.partitions.len()).sum();
     let run_state = RunState::new(&load.shape);
     let run_state = &run_state;
-    let (mut acks, mut end_to_end, mut records) = (LatencyHistogram::new(), LatencyHistogram::new(), 0);
+    let mut acks = LatencyHistogram::new();
+    let mut end_to_end = LatencyHistogram::new();
+    let mut records = 0;
     let (cost, stages, total_memory) = thread::scope(|scope| {
         let mut writers = Vec::new();
         let mut readers = Vec::new();
@@ -304,10 +311,8 @@ fn read_back(
     let limit = started + load.shape.seconds * 1_000_000_000;
     let records = thread::scope(|scope| {
         let reading = target.leaders.iter().map(|leader| {
-            let (from, to) = (
-                offsets_for_leader(starts, leader),
-                offsets_for_leader(ends, leader),
-            );
+            let from = offsets_for_leader(starts, leader);
+            let to = offsets_for_leader(ends, leader);
             scope.spawn(move || read::read_to_end(run_state, target, leader, from, &to, limit))
         });
         let reading: Vec<_> = reading.collect();

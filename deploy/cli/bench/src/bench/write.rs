@@ -122,7 +122,8 @@ impl LoadWriter<'_> {
         let mut schedule = self
             .rate
             .map(|rate| Schedule::new(self.run_state.started, rate, linger, records_max));
-        let (mut next, mut correlation_id) = (0, 0);
+        let mut next = 0;
+        let mut correlation_id = 0;
         self.run_state.clock.sleep_until(self.run_state.started);
         while in_flight.wait_below(usize::from(self.shape.in_flight)) && !self.run_state.should_stop() {
             let sent = match &mut schedule {

@@ -53,10 +53,8 @@ impl AckLog {
     /// counted up to `to`.
     pub fn longest_gap(&self, from: Duration, to: Duration) -> (Duration, usize) {
         let longest = |acks: &Vec<Duration>| {
-            let (first, end) = (
-                acks.partition_point(|at| *at <= from),
-                acks.partition_point(|at| *at <= to),
-            );
+            let first = acks.partition_point(|at| *at <= from);
+            let end = acks.partition_point(|at| *at <= to);
             let mut last = first.checked_sub(1).map_or(Duration::ZERO, |before| acks[before]);
             let gaps = acks[first..end].iter().chain([&to]);
             gaps.map(|at| at.saturating_sub(std::mem::replace(&mut last, *at)))
@@ -90,8 +88,10 @@ impl AckLog {
     /// Adds a partition to `audit`, given the record numbers in the order read. One unacknowledged batch may follow the
     /// acknowledged ones.
     pub fn audit(&self, partition: usize, read: &[Option<u64>], audit: &mut RecordAudit) {
-        let (acknowledged, batch) = (self.acknowledged(partition), self.batch_records as usize);
-        let (mut is_present, mut highest) = (vec![false; acknowledged + batch], 0);
+        let acknowledged = self.acknowledged(partition);
+        let batch = self.batch_records as usize;
+        let mut is_present = vec![false; acknowledged + batch];
+        let mut highest = 0;
         for number in read {
             let number = number.and_then(|number| usize::try_from(number).ok());
             let Some(number) = number.filter(|number| *number < is_present.len()) else {

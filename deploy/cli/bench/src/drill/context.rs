@@ -151,9 +151,10 @@ impl DrillContext {
         let view = BrokerTopicView {
             partitions: topic.partitions.len(),
             leaders_and_isr: all()
-                .flat_map(|it| it.isr_nodes.iter().copied().chain([it.leader_id]))
+                .flat_map(|partition| partition.isr_nodes.iter().copied().chain([partition.leader_id]))
                 .collect(),
-            has_preferred_leaders: all().all(|it| it.replica_nodes.first() == Some(&it.leader_id)),
+            has_preferred_leaders: all()
+                .all(|partition| partition.replica_nodes.first() == Some(&partition.leader_id)),
         };
         self.views.lock().insert(broker, view);
         self.leaders.send_if_modified(|leaders| {

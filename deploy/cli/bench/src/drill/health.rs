@@ -83,9 +83,9 @@ async fn check_health(
     let topics = describe::describe_all_topics(&mut client).await?;
     for topic in &topics {
         let mut partitions = topic.partitions.iter();
-        if let Some(under_replicated) =
-            partitions.find(|it| it.leader.is_none() || it.in_sync.len() < it.replicas.len())
-        {
+        if let Some(under_replicated) = partitions.find(|partition| {
+            partition.leader.is_none() || partition.in_sync.len() < partition.replicas.len()
+        }) {
             return Err(unhealthy(format!(
                 "{}-{} is under-replicated",
                 topic.name, under_replicated.partition
@@ -96,13 +96,13 @@ async fn check_health(
     let own = log
         .current_voters
         .iter()
-        .find(|it| it.replica_id == log.leader_id);
+        .find(|voter| voter.replica_id == log.leader_id);
     let own = own.ok_or_else(|| unhealthy("no controller is active"))?;
     let since = *since.get_or_insert(own.last_caught_up_timestamp);
     if let Some(lagging) = log
         .current_voters
         .iter()
-        .find(|it| it.last_caught_up_timestamp < since)
+        .find(|voter| voter.last_caught_up_timestamp < since)
     {
         return Err(unhealthy(format!(
             "controller {} has not caught up",
@@ -114,12 +114,19 @@ async fn check_health(
             .iter()
             .find(|node| node.node_id == id)
             .and_then(|node| node.listeners.first());
-        (id, listener.map(|it| it.host.clone()).unwrap_or_default())
+        (
+            id,
+            listener.map(|listener| listener.host.clone()).unwrap_or_default(),
+        )
     };
     Ok(HealthyCluster {
         cluster_id: cluster.cluster_id,
         brokers,
-        controllers: log.current_voters.iter().map(|it| host(it.replica_id)).collect(),
+        controllers: log
+            .current_voters
+            .iter()
+            .map(|voter| host(voter.replica_id))
+            .collect(),
         active: log.leader_id,
         topics,
     })
@@ -143,7 +150,8 @@ impl HealthyCluster {
 
     /// Returns the machine of every node.
     pub async fn topology(&self, nodes: &NodeControl) -> Result<Topology, CliError> {
-        let (mut controllers, mut brokers) = (BTreeMap::new(), BTreeMap::new());
+        let mut controllers = BTreeMap::new();
+        let mut brokers = BTreeMap::new();
         for (node, host) in self.hosts() {
             let machine = nodes.machine(node, host).await?;
             match node {
@@ -181,8 +189,9 @@ impl HealthyCluster {
             let mut hosted = topic
                 .partitions
                 .iter()
-                .filter(|it| it.replicas.iter().any(|id| brokers.contains(id)));
-            !diskless.contains(&topic.name) && hosted.any(|it| it.replicas.len() <= min_isr.unwrap_or(1))
+                .filter(|partition| partition.replicas.iter().any(|id| brokers.contains(id)));
+            !diskless.contains(&topic.name)
+                && hosted.any(|partition| partition.replicas.len() <= min_isr.unwrap_or(1))
         };
         Ok(self
             .topics

@@ -45,7 +45,8 @@ pub async fn write(
     let mut leaders = ctx.leaders.subscribe();
     let mut ticker = interval(BATCH_INTERVAL);
     ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut connection, mut first) = (None, 0);
+    let mut connection = None;
+    let mut first = 0;
     loop {
         ticker.tick().await;
         let Some(leader) = ctx.leader(index) else {
@@ -158,7 +159,8 @@ async fn read_partition(ctx: &DrillContext, index: i32) -> Result<Vec<Option<u64
                 .ok_or_else(|| failed(&"the partition has no leader"))?,
         )
         .await?;
-    let (mut numbers, mut offset) = (Vec::new(), 0);
+    let mut numbers = Vec::new();
+    let mut offset = 0;
     loop {
         let requested = FetchPartition {
             partition: index,

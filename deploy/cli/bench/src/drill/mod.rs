@@ -34,6 +34,7 @@ use futures::stream::FuturesUnordered;
 use task::OwnedTask;
 use tokio::time::sleep;
 
+use self::acks::RecordAudit;
 use self::args::DrillArgs;
 use self::context::DrillContext;
 use self::health::HealthyCluster;
@@ -114,8 +115,8 @@ impl<'a> PreparedDrill<'a> {
         }
         // Later targets depend on elections, so check every candidate.
         let is_target = |id: &i32| {
-            drill.steps(&topology, 0).iter().any(|it| it.broker.is_some())
-                && drill.broker.is_none_or(|it| it == *id)
+            drill.steps(&topology, 0).iter().any(|step| step.broker.is_some())
+                && drill.broker.is_none_or(|chosen| chosen == *id)
         };
         let targets: Vec<i32> = cluster.brokers.keys().copied().filter(is_target).collect();
         if !args.allow_unavailable
@@ -183,7 +184,8 @@ impl<'a> PreparedDrill<'a> {
         let mut writers: FuturesUnordered<_> = (0..partitions)
             .map(|partition| OwnedTask(task::spawn_isolated(write(partition))))
             .collect();
-        let (mut steps, limit) = (Vec::new(), self.args.limit);
+        let mut steps = Vec::new();
+        let limit = self.args.limit;
         let mut stopped = tokio::select! {
             outcome = self.run_rounds(&ctx, &mut steps) => outcome.err().map(|reason| reason.to_string()),
             reason = wait_limit_exceeded(&ctx, limit) => Some(reason),
@@ -208,12 +210,7 @@ impl<'a> PreparedDrill<'a> {
                 self.injector.unrestored_report()
             ))
         })?;
-        match records.is_intact() {
-            true => temp_topic::delete(&self.conn_config, &name)
-                .await
-                .unwrap_or_else(|reason| eprint(&format!("warning: cannot delete topic {name}: {reason}"))),
-            false => eprint(&format!("topic {name} is kept for investigation")),
-        }
+        self.delete_or_keep_topic(&name, &records).await;
         let setting = DrillParams {
             drill: self.drill.to_string(),
             cluster_id: self.cluster.cluster_id,
@@ -227,11 +224,20 @@ impl<'a> PreparedDrill<'a> {
         Ok(Report::new(setting, steps, records, stopped))
     }
 
+    async fn delete_or_keep_topic(&self, name: &str, records: &RecordAudit) {
+        if !records.is_intact() {
+            eprint(&format!("topic {name} is kept for investigation"));
+        } else if let Err(reason) = temp_topic::delete(&self.conn_config, name).await {
+            eprint(&format!("warning: cannot delete topic {name}: {reason}"));
+        }
+    }
+
     async fn goal_ms(&self, cluster: &mut Cluster, topic: &str) -> Result<Option<u64>, CliError> {
         let diskless = diskless_topics(cluster.any(), vec![topic.to_owned()]).await?;
-        Ok(match diskless.contains(topic) {
-            true => self.drill.diskless_goal_ms(),
-            false => self.drill.goal_ms(),
+        Ok(if diskless.contains(topic) {
+            self.drill.diskless_goal_ms()
+        } else {
+            self.drill.goal_ms()
         })
     }
 

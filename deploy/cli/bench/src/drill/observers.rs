@@ -43,18 +43,17 @@ pub struct Observers {
 impl Observers {
     /// Observes the controllers that the step does not target, or the only controller if there is just one.
     pub fn start(mut quorum: Quorum, ctx: &Arc<DrillContext>, step: DrillStep) -> Self {
-        let (before, mut observers) = (quorum.members[0].1.clone(), Self::default());
+        let before = quorum.members[0].1.clone();
+        let mut observers = Self::default();
         if 1 < quorum.members.len() {
             quorum
                 .members
-                .retain(|(_, it)| ![step.controller, step.replaced].contains(&Some(it.id)));
+                .retain(|(_, status)| ![step.controller, step.replaced].contains(&Some(status.id)));
         }
         for (address, _) in quorum.members.clone() {
-            let (ctx, observed, before) = (
-                Arc::clone(ctx),
-                Arc::clone(&observers.observations),
-                before.clone(),
-            );
+            let ctx = Arc::clone(ctx);
+            let observed = Arc::clone(&observers.observations);
+            let before = before.clone();
             let on_status = move |reply| observed.lock().on_status(&reply, &before, step, ctx.now());
             observers.add(controllers::poll_status(
                 address,
@@ -83,7 +82,7 @@ impl Observers {
 impl Observations {
     fn on_status(&mut self, reply: &StatusReply, before: &StatusReply, step: DrillStep, now: Duration) {
         if step.controller == Some(before.id) {
-            if before.term < reply.term || reply.leader.as_ref().is_none_or(|it| it.id != before.id) {
+            if before.term < reply.term || reply.leader.as_ref().is_none_or(|leader| leader.id != before.id) {
                 self.leader_missed.get_or_insert(now);
             }
             if before.term < reply.term && reply.active {
@@ -105,25 +104,29 @@ async fn watch_isr_removal(
 ) {
     let known = quorum.members.iter().map(|(_, reply)| reply.committed_end).max();
     let removes_broker = |change: &Change| {
-        let topic = change
-            .after
-            .topic_by_name(&ctx.topic)
-            .filter(|_| known < Some(change.after.next_offset.0));
-        topic.is_some_and(|topic| !topic.partitions.values().any(|it| it.isr.contains(&broker)))
+        let topic = change.after.topic_by_name(&ctx.topic);
+        known < Some(change.after.next_offset.0)
+            && topic.is_some_and(|topic| {
+                !topic
+                    .partitions
+                    .values()
+                    .any(|partition| partition.isr.contains(&broker))
+            })
     };
     loop {
         if let Ok(mut history) = MetadataHistory::open(&quorum, HistoryDepth::Latest).await {
             history.until = None;
             while let Ok(Some(change)) = history.next_step().await {
                 if removes_broker(&change) {
-                    let (now, mut observed) = (ctx.now(), observed.lock());
+                    let now = ctx.now();
+                    let mut observed = observed.lock();
                     let ago = |wall_ms: i64| {
                         Duration::from_millis((ctx.wall_ms() - wall_ms).try_into().unwrap_or(0))
                     };
-                    observed.decided = change.origin.map(|it| {
+                    observed.decided = change.origin.map(|origin| {
                         (
-                            now.saturating_sub(ago(it.provenance.wall_time_ms)),
-                            it.provenance.reason.clone(),
+                            now.saturating_sub(ago(origin.provenance.wall_time_ms)),
+                            origin.provenance.reason.clone(),
                         )
                     });
                     observed.committed = Some(now);

@@ -98,18 +98,14 @@ impl Drill {
             broker,
             replaced: None,
         };
-        let (active, round_robin) = (
-            Some(topology.active),
-            topology.brokers.keys().cycle().nth(round).copied(),
-        );
-        let (single, colocated) = (
-            self.broker.or(round_robin),
-            self.broker.or(topology.colocated_broker()),
-        );
+        let active = Some(topology.active);
+        let round_robin = topology.brokers.keys().cycle().nth(round).copied();
+        let single = self.broker.or(round_robin);
+        let colocated = self.broker.or(topology.colocated_broker());
         vec![match self.kind {
             DrillKind::ControllerKill => step(FaultKind::Kill, active, None),
             DrillKind::BrokerKill => DrillStep {
-                replaced: active.filter(|_| self.after_failover),
+                replaced: if self.after_failover { active } else { None },
                 ..step(FaultKind::Kill, None, single)
             },
             DrillKind::NodeLoss => step(FaultKind::Kill, active, colocated),
@@ -168,9 +164,10 @@ impl Topology {
             .map(|(id, _)| *id)
             .collect();
         let index = self.controllers.keys().position(|id| *id == self.active)?;
-        match present.is_empty() {
-            true => self.brokers.keys().cycle().nth(index).copied(),
-            false => Some(present[index % present.len()]),
+        if present.is_empty() {
+            self.brokers.keys().cycle().nth(index).copied()
+        } else {
+            Some(present[index % present.len()])
         }
     }
 }
@@ -178,7 +175,8 @@ impl Topology {
 impl DrillStep {
     /// Returns the targeted nodes.
     pub fn nodes(self) -> Vec<ClusterNode> {
-        let (controller, broker) = (self.controller.map(controller_node), self.broker.map(broker_node));
+        let controller = self.controller.map(controller_node);
+        let broker = self.broker.map(broker_node);
         controller.into_iter().chain(broker).collect()
     }
 }
@@ -229,8 +227,11 @@ mod tests {
     use super::*;
 
     fn test_topology(controllers: &[&str], brokers: &[&str]) -> Topology {
-        let on =
-            |first: i32, hosts: &[&str]| (first..).zip(hosts.iter().map(|it| (*it).to_owned())).collect();
+        let on = |first: i32, hosts: &[&str]| {
+            (first..)
+                .zip(hosts.iter().map(|host| (*host).to_owned()))
+                .collect()
+        };
         Topology {
             controllers: on(101, controllers),
             brokers: on(1, brokers),
@@ -342,7 +343,9 @@ mod tests {
             ),
         ] {
             assert!(
-                drill.validate(&single).is_some_and(|it| it.contains(reason)),
+                drill
+                    .validate(&single)
+                    .is_some_and(|error| error.contains(reason)),
                 "{reason}"
             );
         }

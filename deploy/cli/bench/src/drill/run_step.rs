@@ -79,7 +79,8 @@ pub async fn run(
         ))
     })??;
     sleep(QUIET_PERIOD).await;
-    let (observed, end) = (observers.observations.lock().clone(), ctx.now());
+    let observed = observers.observations.lock().clone();
+    let end = ctx.now();
     drop(observers);
     injector.restore(|_| true).await?;
     *cluster = health::wait_healthy(&ctx.conn_config_without(None), RECOVERY_TIMEOUT).await?;
@@ -272,11 +273,12 @@ async fn await_failover(ctx: &DrillContext, old: i32) -> Result<(), CliError> {
         .with_timeout(RECOVERY_TIMEOUT)
         .poll_while(poll, is_pending)
         .await;
-    match is_pending(&active) {
-        true => Err(CliError::Failed(format!(
+    if is_pending(&active) {
+        Err(CliError::Failed(format!(
             "no controller took over from controller {old}"
-        ))),
-        false => Ok(()),
+        )))
+    } else {
+        Ok(())
     }
 }
 

@@ -12,7 +12,7 @@ use crate::client::Client;
 use crate::retry::Retry;
 use crate::voters;
 
-/// A new leader has not heard from every follower yet, so the query is retried before a member is reported as
+/// A new leader has no response from some followers yet, so the query is retried before a member is reported as
 /// unresponsive.
 const RETRIES_MAX: usize = 8;
 const RETRY_BACKOFF: Duration = Duration::from_millis(250);
@@ -98,6 +98,7 @@ pub fn from_describe_quorum(
 /// Returns a node's first listener, which is available from version 2.
 fn address_of(id: i32, nodes: &[Node]) -> Option<String> {
     let listener = nodes.iter().find(|node| node.node_id == id)?.listeners.first()?;
-    let (host, port) = (listener.host.clone(), listener.port);
+    let host = listener.host.clone();
+    let port = listener.port;
     Some(Address { host, port }.to_string())
 }

@@ -18,11 +18,14 @@ pub fn merge_statuses(set: &ControllerSet) -> QuorumView {
     let leader = replies().find(|reply| reply.active && Some(reply.term) == term);
     let newest = leader.or_else(|| replies().max_by_key(|reply| (reply.committed_end, reply.term)));
     let statuses = Statuses::new(set, leader, newest);
-    let mut controllers: Vec<ControllerView> =
-        statuses.members.iter().map(|it| statuses.member(it)).collect();
+    let mut controllers: Vec<ControllerView> = statuses
+        .members
+        .iter()
+        .map(|member| statuses.member(member))
+        .collect();
     let mut observers: Vec<ControllerView> = statuses
         .observers()
-        .filter_map(|it| statuses.observer(it))
+        .filter_map(|observer| statuses.observer(observer))
         .collect();
     observers.extend(statuses.outsiders(&observers));
     controllers.extend(statuses.unidentified());
@@ -32,7 +35,9 @@ pub fn merge_statuses(set: &ControllerSet) -> QuorumView {
     // A standby does not learn that a broker was accepted, unless that broker follows it again.
     let current = replies().filter(|reply| leader.is_none_or(|leader| leader.id == reply.id));
     let rejected = current.flat_map(|reply| &reply.rejected_brokers);
-    let rejected: BTreeMap<i32, String> = rejected.map(|it| (it.id, it.reason.clone())).collect();
+    let rejected: BTreeMap<i32, String> = rejected
+        .map(|broker| (broker.id, broker.reason.clone()))
+        .collect();
     QuorumView {
         cluster_id: (newest.map(|reply| reply.cluster_id.clone())).filter(|id| !id.is_empty()),
         leader: leader.map(|leader| leader.id),
@@ -71,7 +76,7 @@ impl<'a> Statuses<'a> {
     fn new(set: &'a ControllerSet, leader: Option<&'a StatusReply>, newest: Option<&'a StatusReply>) -> Self {
         let listed = newest
             .into_iter()
-            .flat_map(|it| it.voters.iter().chain(&it.learners));
+            .flat_map(|reply| reply.voters.iter().chain(&reply.learners));
         let mut members: Vec<VoterStatus> = listed.cloned().collect();
         if members.is_empty() {
             // No controller has a committed voter set, so those that they expect stand in for it.
@@ -114,9 +119,10 @@ impl<'a> Statuses<'a> {
         ControllerView {
             id: Some(reply.id),
             address: Some(address.to_string()),
-            state: match is_deposed {
-                true => format!("{LEADER} (deposed or without a quorum)"),
-                false => reply.role.clone(),
+            state: if is_deposed {
+                format!("{LEADER} (deposed or without a quorum)")
+            } else {
+                reply.role.clone()
             },
             answers: true,
             log_end: Some(reply.applied_end),
@@ -129,7 +135,7 @@ impl<'a> Statuses<'a> {
 
     fn member(&self, member: &VoterStatus) -> ControllerView {
         let learns =
-            (self.newest).is_some_and(|it| it.learners.iter().any(|learner| learner.id == member.id));
+            (self.newest).is_some_and(|reply| reply.learners.iter().any(|learner| learner.id == member.id));
         let unresponsive = self.leader.and_then(|_| unresponsive_state(member.last_fetch_ms));
         let mut view = match self.reply_of(member.id, &member.directory) {
             None => self.member_without_reply(member, unresponsive),
@@ -155,7 +161,11 @@ impl<'a> Statuses<'a> {
 
     /// `unresponsive` is the leader's verdict on the member.
     fn member_without_reply(&self, member: &VoterStatus, unresponsive: Option<String>) -> ControllerView {
-        let is_foreign = self.set.foreign.iter().any(|it| it.address == member.address);
+        let is_foreign = self
+            .set
+            .foreign
+            .iter()
+            .any(|foreign| foreign.address == member.address);
         let mut responses = self.set.responses.iter();
         let failure = responses
             .find(|(address, _)| address.to_string() == member.address)
@@ -183,28 +193,29 @@ impl<'a> Statuses<'a> {
     /// Returns the leader's observers that are controllers. Brokers have no directory.
     fn observers(&self) -> impl Iterator<Item = &'a ObserverStatus> {
         let all = self.leader.into_iter().flat_map(|leader| &leader.observers);
-        all.filter(|it| !it.directory.is_empty() && !self.is_member(it.id))
+        all.filter(|observer| !observer.directory.is_empty() && !self.is_member(observer.id))
     }
 
     /// Returns `None` for a controller that was removed and then stopped.
     fn observer(&self, observer: &ObserverStatus) -> Option<ControllerView> {
-        let (leader, id) = (self.leader?, observer.id);
+        let leader = self.leader?;
+        let id = observer.id;
         let unresponsive = unresponsive_state(Some(observer.last_fetch_ms));
-        if unresponsive.is_some() && leader.removed.iter().any(|it| it.id == id) {
+        if unresponsive.is_some() && leader.removed.iter().any(|removed| removed.id == id) {
             return None;
         }
         let reported = self.reply_of(id, &observer.directory);
         let reported = reported.map(|(address, reply)| self.reported(address, reply));
-        let listed = leader.others.iter().find(|it| it.id == id);
+        let listed = leader.others.iter().find(|other| other.id == id);
         let view = reported.unwrap_or_else(|| ControllerView {
             id: Some(id),
-            address: listed.map(|it| it.address.clone()),
+            address: listed.map(|other| other.address.clone()),
             answers: unresponsive.is_none(),
             ..ControllerView::default()
         });
         Some(ControllerView {
             isolated: view.answers && unresponsive.is_some(),
-            state: unresponsive.map_or_else(|| "observer".to_owned(), |it| format!("observer, {it}")),
+            state: unresponsive.map_or_else(|| "observer".to_owned(), |state| format!("observer, {state}")),
             log_end: Some(observer.log_end),
             lag: self.lag(Some(observer.log_end)),
             ..view
@@ -213,7 +224,8 @@ impl<'a> Statuses<'a> {
 
     /// Returns the controllers that respond, but are neither members nor among `observers`.
     fn outsiders(&self, observers: &[ControllerView]) -> Vec<ControllerView> {
-        let is_listed = |id: i32| self.is_member(id) || observers.iter().any(|it| it.id == Some(id));
+        let is_listed =
+            |id: i32| self.is_member(id) || observers.iter().any(|observer| observer.id == Some(id));
         let replies = self.set.replies().filter(|(_, reply)| !is_listed(reply.id));
         let by_id: BTreeMap<i32, _> = replies.map(|found| (found.1.id, found)).collect();
         let view = |(address, reply)| ControllerView {
@@ -230,11 +242,11 @@ impl<'a> Statuses<'a> {
             return Vec::new();
         }
         // A configured list can still contain observers, and controllers that were removed.
-        let is_observer = |id: i32| self.observers().any(|it| it.id == id);
+        let is_observer = |id: i32| self.observers().any(|observer| observer.id == id);
         let others = self.leader.into_iter().flat_map(|leader| &leader.others);
         let non_voters = (self.set.replies().flat_map(|(_, reply)| &reply.removed))
-            .chain(others.filter(|it| is_observer(it.id)));
-        let known: BTreeSet<&String> = (non_voters.map(|it| &it.address))
+            .chain(others.filter(|other| is_observer(other.id)));
+        let known: BTreeSet<&String> = (non_voters.map(|controller| &controller.address))
             .chain(self.members.iter().map(|member| &member.address))
             .collect();
         let failed = self.set.responses.iter().filter_map(|(address, response)| {

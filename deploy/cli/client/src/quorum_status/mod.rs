@@ -17,7 +17,7 @@ pub use describe_quorum::via_broker;
 pub use remedy::controller_remedy;
 pub use view::{ControllerView, QuorumView, RejectedBroker};
 
-/// The time for a new leader to hear from all followers, before one is reported as unresponsive.
+/// The time for a new leader to get a response from all followers, before one is reported as unresponsive.
 const NEW_LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 

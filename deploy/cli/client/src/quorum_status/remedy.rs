@@ -18,8 +18,11 @@ pub fn quorum_remedy(quorum: &QuorumView) -> Option<String> {
     if quorum.leader.is_none() {
         return Some(no_leader_remedy(quorum));
     }
-    let mut unhealthy = quorum.controllers.iter().filter(|it| !it.problems().is_empty());
-    foreign_remedy(quorum).or_else(|| unhealthy.find_map(|it| controller_remedy(quorum, it)))
+    let mut unhealthy = quorum
+        .controllers
+        .iter()
+        .filter(|controller| !controller.problems().is_empty());
+    foreign_remedy(quorum).or_else(|| unhealthy.find_map(|controller| controller_remedy(quorum, controller)))
 }
 
 /// Returns the next step for one controller, if there is one.
@@ -32,9 +35,10 @@ pub fn controller_remedy(quorum: &QuorumView, controller: &ControllerView) -> Op
     Some(if controller.id.is_none() {
         format!("no controller is known at {name}; correct --controllers")
     } else if !controller.answers {
-        let removal = match !is_observer && can_remove(quorum, controller) {
-            true => format!("; if it is not coming back, run `millrace controller remove {name}`"),
-            false => String::new(),
+        let removal = if !is_observer && can_remove(quorum, controller) {
+            format!("; if it is not coming back, run `millrace controller remove {name}`")
+        } else {
+            String::new()
         };
         format!("start controller {name}, with an empty directory if its data is lost{removal}")
     } else if controller.isolated {
@@ -54,20 +58,24 @@ pub fn controller_remedy(quorum: &QuorumView, controller: &ControllerView) -> Op
 
 fn is_replaced(quorum: &QuorumView, controller: &ControllerView) -> bool {
     let is_at_its_address = |address: &String| controller.address.as_ref() == Some(address);
-    !controller.answers && quorum.foreign.iter().any(|it| is_at_its_address(&it.address))
+    !controller.answers
+        && quorum
+            .foreign
+            .iter()
+            .any(|foreign| is_at_its_address(&foreign.address))
 }
 
 fn voters(quorum: &QuorumView) -> impl Iterator<Item = &ControllerView> {
     quorum
         .controllers
         .iter()
-        .filter(|it| it.id.is_some() && !it.learns)
+        .filter(|voter| voter.id.is_some() && !voter.learns)
 }
 
 /// A voter is removed only if a majority of the remaining ones responds to the leader.
 fn can_remove(quorum: &QuorumView, controller: &ControllerView) -> bool {
-    let remaining = || voters(quorum).filter(|it| it.id != controller.id);
-    remaining().count() < 2 * remaining().filter(|it| !it.is_failed()).count()
+    let remaining = || voters(quorum).filter(|voter| voter.id != controller.id);
+    remaining().count() < 2 * remaining().filter(|voter| !voter.is_failed()).count()
 }
 
 fn foreign_remedy(quorum: &QuorumView) -> Option<String> {
@@ -81,20 +89,21 @@ fn foreign_remedy(quorum: &QuorumView) -> Option<String> {
 
 fn no_leader_remedy(quorum: &QuorumView) -> String {
     if !quorum.any_responded() {
-        return match quorum.foreign.is_empty() {
-            true => {
-                format!("start the controllers; if all of them have permanently lost their data, {RESTORE}")
-            }
-            false => format!(
+        return if quorum.foreign.is_empty() {
+            format!("start the controllers; if all of them have permanently lost their data, {RESTORE}")
+        } else {
+            format!(
                 "check the addresses. If they are right, stop the controllers of the other cluster, and start \
                  this cluster's controllers with their original data; if all of it is permanently lost, {RESTORE}"
-            ),
+            )
         };
     }
     let count = voters(quorum).count();
-    let intact = voters(quorum).filter(|it| it.answers && !it.lost_data).count();
+    let intact = voters(quorum)
+        .filter(|voter| voter.answers && !voter.lost_data)
+        .count();
     let down: Vec<String> = voters(quorum)
-        .filter(|it| !it.answers)
+        .filter(|voter| !voter.answers)
         .map(ControllerView::name)
         .collect();
     if count < 2 * intact {
@@ -102,7 +111,9 @@ fn no_leader_remedy(quorum: &QuorumView) -> String {
                 connections between the controllers, their disks and their logs"
             .to_owned();
     }
-    let addresses: Vec<&str> = voters(quorum).filter_map(|it| it.address.as_deref()).collect();
+    let addresses: Vec<&str> = voters(quorum)
+        .filter_map(|voter| voter.address.as_deref())
+        .collect();
     let recover = format!(
         "run `millrace controller recover --controllers {}` to preview the recovery, and add --execute to \
          perform it",
@@ -110,7 +121,12 @@ fn no_leader_remedy(quorum: &QuorumView) -> String {
     );
     let stop_foreign = quorum.foreign.iter();
     let stop_foreign: String = stop_foreign
-        .map(|it| format!("stop the other cluster's controller at {}, then ", it.address))
+        .map(|address| {
+            format!(
+                "stop the other cluster's controller at {}, then ",
+                address.address
+            )
+        })
         .collect();
     let plural = if down.len() == 1 { "" } else { "s" };
     let start = format!("{stop_foreign}start controller{plural} {}", down.join(","));

@@ -29,9 +29,10 @@ impl RestartView {
     /// Returns a sentence for `status` and `explain`.
     pub fn describe(&self) -> String {
         let Self { role, id, reason, .. } = self;
-        match self.waiting {
-            true => format!("{role} {id} waits for a restart lease: {reason}"),
-            false => format!("{role} {id} is restarting, with a lease for {reason}"),
+        if self.waiting {
+            format!("{role} {id} waits for a restart lease: {reason}")
+        } else {
+            format!("{role} {id} is restarting, with a lease for {reason}")
         }
     }
 }

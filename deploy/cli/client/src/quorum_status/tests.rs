@@ -333,7 +333,7 @@ fn stopped_observer_is_listed_but_is_not_a_problem() {
     let states: Vec<_> = view
         .observers
         .iter()
-        .map(|it| (it.id, it.state.as_str()))
+        .map(|observer| (observer.id, observer.state.as_str()))
         .collect();
     assert_eq!(states, [(Some(4), "observer, unresponsive for 30 s")]);
     assert_eq!((view.controller_problems(), &view.next), (vec![], &None));

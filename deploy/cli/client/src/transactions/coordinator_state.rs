@@ -68,7 +68,7 @@ impl TxnDescription {
             self.phase(),
             TxnPhase::Ongoing | TxnPhase::Committing | TxnPhase::Aborting
         );
-        self.started_ms.filter(|_| is_open)
+        if is_open { self.started_ms } else { None }
     }
 
     /// Returns true if a coordinator outside the cluster decides the outcome. The protocol signals this with an
@@ -160,13 +160,14 @@ pub async fn describe(cluster: &mut Cluster, id: &str) -> Result<(TxnDescription
 /// # Errors
 /// Fails if `code` is an error.
 pub fn check_coordinator_error(code: ErrorCode, what: &str) -> Result<(), CliError> {
-    match coordinator::is_unavailable(code) {
-        true => Err(CliError::Failed(format!(
+    if coordinator::is_unavailable(code) {
+        Err(CliError::Failed(format!(
             "{what}: {code}: a transaction coordinator is moving or unavailable; retry, and if the \
              error persists, run `millrace status` to check for unavailable partitions of \
              {TXN_STATE_TOPIC}"
-        ))),
-        false => check_error(code, None, what),
+        )))
+    } else {
+        check_error(code, None, what)
     }
 }
 

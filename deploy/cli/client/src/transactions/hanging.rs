@@ -31,7 +31,8 @@ pub async fn classify(
         return Vec::new();
     }
     let listed = probe::list_best_effort(brokers, &producer_ids(&open_txns)).await;
-    let (mut classified, mut suspects) = (Vec::new(), Vec::new());
+    let mut classified = Vec::new();
+    let mut suspects = Vec::new();
     for txn in open_txns {
         match find_tracking_txn(&txn, &listed) {
             Some(tracked) => classified.push((txn, HangingStatus::Tracked(tracked.clone()))),

@@ -92,7 +92,8 @@ pub async fn find_in_partitions(
 ) -> OpenTransactions {
     let names: BTreeSet<&str> = partitions.iter().map(|tp| tp.topic.as_str()).collect();
     let response = brokers.cluster.metadata(&Vec::from_iter(names)).await;
-    let (mut leaders, mut rejected) = (BTreeMap::new(), BTreeMap::new());
+    let mut leaders = BTreeMap::new();
+    let mut rejected = BTreeMap::new();
     for topic in response.iter().flat_map(|response| &response.topics) {
         let name = topic.name.as_deref().unwrap_or_default();
         let led = topic.partitions.iter().filter(|item| 0 <= item.leader_id);
@@ -152,7 +153,7 @@ async fn query_leader(
     scope: SearchScope,
 ) -> Result<OpenTransactions, CliError> {
     let mut open_txns = OpenTransactions::default();
-    // Any replica answers DescribeProducers, even a lagging one, but only the leader answers ListOffsets. Fetch the end
+    // Any replica serves DescribeProducers, even a lagging one, but only the leader serves ListOffsets. Fetch the end
     // offset first, so that records written between the two requests do not look blocked.
     let mut ends = end_offsets(client, led, IsolationLevel::ReadUncommitted, &mut open_txns).await?;
     let mut stable = BTreeMap::new();

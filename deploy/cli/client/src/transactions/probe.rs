@@ -46,7 +46,8 @@ pub async fn probe_coordinators(brokers: &mut BrokerFanOut, producers: &[i64]) -
     let count = match txn_partition_count(brokers).await {
         Ok(count) => count,
         Err(error) => {
-            let (transactions, incomplete_reason) = (Vec::new(), Some(error.to_string()));
+            let transactions = Vec::new();
+            let incomplete_reason = Some(error.to_string());
             return CoordinatorProbe {
                 transactions,
                 incomplete_reason,
@@ -62,7 +63,8 @@ pub async fn probe_coordinators(brokers: &mut BrokerFanOut, producers: &[i64]) -
             &before & &served_partitions(client, &probes, count).await?,
         ))
     };
-    let (mut probe, mut covered) = (CoordinatorProbe::default(), BTreeSet::new());
+    let mut probe = CoordinatorProbe::default();
+    let mut covered = BTreeSet::new();
     for reported in brokers.call_each(brokers.broker_ids(), send).await.into_values() {
         match reported {
             Ok((transactions, served)) => {
@@ -150,9 +152,10 @@ async fn check_no_hidden_ids(client: &mut Client) -> Result<(), CliError> {
     };
     let ids: BTreeSet<String> = matched.acls.iter().map(id_matching_acl).collect();
     let states = coordinator_state::describe_states(client, &Vec::from_iter(ids)).await?;
-    match (states.iter()).any(|state| state.error_code == ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED) {
-        true => Err(CliError::Failed(HIDDEN_IDS_MESSAGE.to_owned())),
-        false => Ok(()),
+    if (states.iter()).any(|state| state.error_code == ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED) {
+        Err(CliError::Failed(HIDDEN_IDS_MESSAGE.to_owned()))
+    } else {
+        Ok(())
     }
 }
 

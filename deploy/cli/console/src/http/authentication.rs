@@ -53,7 +53,8 @@ pub async fn authenticate(console: Arc<Console>, request: Request) -> Result<Pag
         .sessions
         .take_verification(&session, console.monitor.state.lock().security.version)
     {
-        let (console, session) = (Arc::clone(&console), Arc::clone(&session));
+        let console = Arc::clone(&console);
+        let session = Arc::clone(&session);
         task::spawn_local_isolated(async move { console.sessions.verify(&session).await });
     }
     let reject = |error: PageError| Box::new(response::for_session(&error.into(), &console, &session));
@@ -68,10 +69,8 @@ pub async fn authenticate(console: Arc<Console>, request: Request) -> Result<Pag
             "This form belongs to another session. Open it again.",
         )));
     }
-    let (path, is_refresh) = (
-        parts.uri.path().to_owned(),
-        parts.headers.contains_key("millrace-refresh"),
-    );
+    let path = parts.uri.path().to_owned();
+    let is_refresh = parts.headers.contains_key("millrace-refresh");
     Ok(PageRequest {
         console,
         session,
@@ -93,13 +92,11 @@ pub async fn sign_in(console: Arc<Console>, request: Request) -> Response {
         return open_with_token(&console, &parts, form.get("token").trim(), form.get("next"));
     };
     let attempt = async {
-        let mechanism =
-            SaslMechanism::from_name(form.get("mechanism")).filter(|it| MECHANISMS.contains(&it.name()));
+        let mechanism = SaslMechanism::from_name(form.get("mechanism"))
+            .filter(|mechanism| MECHANISMS.contains(&mechanism.name()));
         let mechanism = mechanism.ok_or_else(|| CliError::Usage(vec!["Choose a mechanism.".to_owned()]))?;
-        let (_permit, brokers) = (
-            SIGN_INS.acquire().await,
-            console.settings.conn_config.with_brokers(brokers.clone()),
-        );
+        let _permit = SIGN_INS.acquire().await;
+        let brokers = console.settings.conn_config.with_brokers(brokers.clone());
         let user = User::sign_in(
             brokers,
             mechanism,
@@ -194,7 +191,7 @@ fn sign_in_page(console: &Console, next: &str, form: &Params, error: Option<&str
                 form.field("user", "User name").required(),
                 secret("password", "Password"),
                 form.field("mechanism", "Mechanism")
-                    .options(MECHANISMS.map(|it| (it, it))),
+                    .options(MECHANISMS.map(|mechanism| (mechanism, mechanism))),
             ],
         ),
     };
@@ -204,7 +201,7 @@ fn sign_in_page(console: &Console, next: &str, form: &Params, error: Option<&str
         post_form("/sign-in", "", fields, "Sign in"),
     ]);
     let page = Page::new("", "Sign in")
-        .with(error.map(|it| notice(Tone::Bad, it)))
+        .with(error.map(|error| notice(Tone::Bad, error)))
         .with([card]);
     response::anonymous(&Page {
         status: StatusCode::UNAUTHORIZED,

@@ -77,11 +77,12 @@ fn check(
     let is_own_site =
         header(headers, "sec-fetch-site").is_none_or(|site| matches!(site, "same-origin" | "none"));
     let is_link = is_read && header(headers, "sec-fetch-dest") == Some("document");
-    match is_own_origin && (is_own_site || is_link) {
-        true => Ok(()),
-        false => Err((
+    if is_own_origin && (is_own_site || is_link) {
+        Ok(())
+    } else {
+        Err((
             StatusCode::FORBIDDEN,
             "The console rejects requests from other origins.\n",
-        )),
+        ))
     }
 }

@@ -20,7 +20,7 @@ pub fn for_session(page: &Page, console: &Console, session: &Session) -> Respons
         cluster_id: status
             .value
             .as_ref()
-            .and_then(|it| it.cluster_id.clone())
+            .and_then(|status| status.cluster_id.clone())
             .unwrap_or_default(),
         is_read_only: console.settings.is_read_only,
     };

@@ -37,7 +37,8 @@ const ASSETS: [(&str, &str, &str); 3] = [
 
 /// Returns the routes. Only the assets and the sign-in form are served without a session.
 pub fn router(console: Arc<Console>) -> Router {
-    let (read, post) = (MethodFilter::GET, MethodFilter::POST);
+    let read = MethodFilter::GET;
+    let post = MethodFilter::POST;
     let assets = ASSETS
         .into_iter()
         .fold(Router::new(), |router, (path, kind, content)| {

@@ -29,15 +29,17 @@ const USE_HTTPS: &[u8] =
 
 /// Serves forever. It must run in a `LocalSet`.
 pub async fn serve(console: Arc<Console>, mut listener: Listener) {
-    let (tls, router) = (console.settings.tls.clone(), router(console));
+    let tls = console.settings.tls.clone();
+    let router = router(console);
     task::spawn(Tls::reload_loop(Vec::from_iter(tls.clone())));
-    let (handshakes, mut connections) = (Rc::new(PendingHandshakes::default()), Vec::<AbortHandle>::new());
+    let handshakes = Rc::new(PendingHandshakes::default());
+    let mut connections = Vec::<AbortHandle>::new();
     loop {
         let Ok((socket, _)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_BACKOFF).await;
             continue;
         };
-        connections.retain(|it| !it.is_finished());
+        connections.retain(|connection| !connection.is_finished());
         if connections.len() == CONNECTIONS_MAX {
             connections.remove(0).abort();
         }

@@ -33,7 +33,8 @@ impl Phase {
     }
 
     fn recorded(origin: &Origin, text: impl Into<String>) -> Self {
-        let (time_ms, reason) = (origin.provenance.wall_time_ms, origin.provenance.reason.clone());
+        let time_ms = origin.provenance.wall_time_ms;
+        let reason = origin.provenance.reason.clone();
         Self {
             time_ms,
             text: text.into(),
@@ -94,8 +95,8 @@ impl Failovers {
             let lost = change
                 .before
                 .as_ref()
-                .and_then(|it| it.leader)
-                .filter(|it| Some(*it) != change.after.leader);
+                .and_then(|before| before.leader)
+                .filter(|leader| Some(*leader) != change.after.leader);
             if let Some(moves) = lost.map(|broker| self.early_moves.1.entry(broker).or_default()) {
                 *(if change.after.leader.is_some() {
                     &mut moves.elected
@@ -109,7 +110,7 @@ impl Failovers {
                 self.record_broker(*id, before, after.as_deref(), origin);
             }
         }
-        for failover in self.all.iter_mut().filter(|it| !it.is_complete) {
+        for failover in self.all.iter_mut().filter(|failover| !failover.is_complete) {
             let moves = failover.broker.and_then(|id| self.early_moves.1.remove(&id));
             failover.advance(step, origin, moves);
         }
@@ -129,9 +130,9 @@ impl Failovers {
         let open = self
             .all
             .iter()
-            .position(|it| it.broker == Some(id) && !it.is_complete);
+            .position(|failover| failover.broker == Some(id) && !failover.is_complete);
         if open.is_none() && before.is_active() {
-            let is_graceful = after.is_some_and(|it| it.in_controlled_shutdown && !it.fenced);
+            let is_graceful = after.is_some_and(|broker| broker.in_controlled_shutdown && !broker.fenced);
             self.push(Failover {
                 title: format!("Broker {id} {}", if is_graceful { "shut down" } else { "failed" }),
                 broker: Some(id),
@@ -142,7 +143,7 @@ impl Failovers {
         if let Some(failover) = self
             .all
             .iter_mut()
-            .rfind(|it| it.broker == Some(id) && !it.is_complete)
+            .rfind(|failover| failover.broker == Some(id) && !failover.is_complete)
         {
             failover.add(Phase::recorded(origin, text), origin);
             failover.is_complete = after.is_none();
@@ -224,7 +225,11 @@ impl Failover {
             self.add(Phase::observed(time_ms, self.moves.describe()), origin);
         }
         let lookup = step.after.lookup();
-        let is_active = step.after.brokers.get(&id).is_some_and(|it| it.is_active());
+        let is_active = step
+            .after
+            .brokers
+            .get(&id)
+            .is_some_and(|broker| broker.is_active());
         if is_active && lookup.assigned_to(id).eq(lookup.with_isr_member(id)) {
             self.add(
                 Phase::observed(time_ms, "the broker is back in every ISR".to_owned()),

@@ -28,7 +28,7 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 /// The number of such timeouts without a reply from any controller, after which the metadata counts as out of date.
 const SILENT_TIMEOUTS_MAX: u32 = 4;
 
-/// What the controllers' status replies tell the follower.
+/// The follower's view of the controllers' status replies.
 #[derive(Debug, Default)]
 struct QuorumProgress {
     committed_end: Cell<i64>,
@@ -42,7 +42,8 @@ pub async fn run(monitor: &Monitor) {
 }
 
 async fn follow(monitor: &Monitor, progress: &QuorumProgress) {
-    let (mut stream, mut backoff) = (None, RECONNECT_BACKOFF);
+    let mut stream = None;
+    let mut backoff = RECONNECT_BACKOFF;
     loop {
         let error = match connect(monitor, &mut stream).await {
             Ok(history) => {
@@ -107,7 +108,8 @@ async fn connect<'a>(
 /// Replays the retained history. The pages see only the result.
 async fn load(monitor: &Monitor, quorum: &Quorum) -> Result<MetadataHistory, CliError> {
     let mut history = MetadataHistory::open(quorum, HistoryDepth::Full).await?;
-    let (mut metadata, mut failovers) = (MetadataState::default(), Failovers::default());
+    let mut metadata = MetadataState::default();
+    let mut failovers = Failovers::default();
     while let Some(step) = history.next_step().await? {
         failovers.record_step(&step);
         metadata.apply(step);
@@ -115,16 +117,21 @@ async fn load(monitor: &Monitor, quorum: &Quorum) -> Result<MetadataHistory, Cli
     }
     history.until = None;
     let mut state = monitor.state.lock();
-    (state.metadata.value, state.failovers) = (Some(metadata), failovers);
+    state.metadata.value = Some(metadata);
+    state.failovers = failovers;
     Ok(history)
 }
 
 fn voter_addresses(quorum: &Quorum) -> Vec<Address> {
     let is_member = |id: i32| quorum.members.iter().any(|(_, reply)| reply.id == id);
-    let silent = quorum.members[0].1.voters.iter().filter(|it| !is_member(it.id));
+    let silent = quorum.members[0]
+        .1
+        .voters
+        .iter()
+        .filter(|voter| !is_member(voter.id));
     let members = quorum.members.iter().map(|(address, _)| address.clone());
     let all: BTreeSet<Address> = members
-        .chain(silent.filter_map(|it| it.address.parse().ok()))
+        .chain(silent.filter_map(|voter| voter.address.parse().ok()))
         .collect();
     all.into_iter().collect()
 }
@@ -157,7 +164,8 @@ async fn apply_steps(
 }
 
 fn apply(monitor: &Monitor, step: Step) {
-    let (mut state, delta) = (monitor.state.lock(), &step.delta);
+    let mut state = monitor.state.lock();
+    let delta = &step.delta;
     if !delta.brokers.is_empty() || delta.restarts.is_some() {
         monitor.status_changed.notify_one();
     }
@@ -174,8 +182,9 @@ fn apply(monitor: &Monitor, step: Step) {
 
 fn update_topics(state: &mut ClusterState, Step { after, delta, .. }: &Step) {
     // A broker's state decides which replicas are offline, in all topics.
-    let Some(topics) = state.topics.value.as_mut().filter(|_| delta.brokers.is_empty()) else {
-        return state.set_topics_from(after);
+    let topics = match &mut state.topics.value {
+        Some(topics) if delta.brokers.is_empty() => topics,
+        _ => return state.set_topics_from(after),
     };
     for deleted in delta.topics_deleted.values() {
         topics.remove(&deleted.name);
@@ -229,7 +238,10 @@ async fn poll_controllers(monitor: &Monitor, progress: &QuorumProgress) {
 fn add_new_voters(monitor: &Monitor, active: &millrace_proto::v1::StatusReply) {
     let known = &mut monitor.state.lock().controller_addresses;
     if known.len() < active.voters.len() {
-        let voters = active.voters.iter().filter_map(|it| it.address.parse().ok());
+        let voters = active
+            .voters
+            .iter()
+            .filter_map(|voter| voter.address.parse().ok());
         *known = super::state::merge_addresses(known, &Vec::from_iter(voters));
     }
 }

@@ -41,15 +41,13 @@ impl GroupPartition {
     /// Returns the time for which the next record has waited, by its timestamp if it is older than the samples.
     pub fn time_behind(&self, now_ms: i64) -> Option<TimeBehind> {
         let sampled = self.behind?;
-        Some(
-            match self.record_time_ms.flatten().filter(|_| sampled.is_lower_bound) {
-                Some(time_ms) => TimeBehind {
-                    millis: now_ms.saturating_sub(time_ms).max(sampled.millis),
-                    is_lower_bound: false,
-                },
-                None => sampled,
+        Some(match self.record_time_ms.flatten() {
+            Some(time_ms) if sampled.is_lower_bound => TimeBehind {
+                millis: now_ms.saturating_sub(time_ms).max(sampled.millis),
+                is_lower_bound: false,
             },
-        )
+            _ => sampled,
+        })
     }
 }
 
@@ -66,14 +64,15 @@ pub struct LagSummary {
 impl LagSummary {
     /// Adds up the lag of partitions, and takes the longest wait.
     pub fn of<'a>(partitions: impl Iterator<Item = &'a GroupPartition>, now_ms: i64) -> Self {
-        partitions.fold(Self::default(), |sum, it| Self {
-            records: it
+        partitions.fold(Self::default(), |sum, partition| Self {
+            records: partition
                 .view
                 .lag
                 .map(|lag| lag.saturating_add(sum.records.unwrap_or(0)))
                 .or(sum.records),
-            is_partial: sum.is_partial || (it.view.committed.is_some() && it.view.lag.is_none()),
-            behind: sum.behind.max(it.time_behind(now_ms)),
+            is_partial: sum.is_partial
+                || (partition.view.committed.is_some() && partition.view.lag.is_none()),
+            behind: sum.behind.max(partition.time_behind(now_ms)),
         })
     }
 }
@@ -96,22 +95,26 @@ impl GroupState {
         let is_share = matches!(snapshot.description, GroupDescription::Share(_));
         let partitions = views.into_iter().map(|mut view| {
             let history = offsets.partition(&view.topic, view.partition);
-            match (is_share, history.and_then(|it| it.high_watermark)) {
+            match (is_share, history.and_then(|history| history.high_watermark)) {
                 (true, end) => view.log_end = end,
                 (false, end) => view.set_log_end(end),
             }
-            let before = previous.as_ref().and_then(|it| it.at_same_offset(&view));
+            let before = previous.as_ref().and_then(|group| group.at_same_offset(&view));
             let has_lag = view.lag.is_some_and(|lag| 0 < lag);
             GroupPartition {
-                behind: match has_lag {
-                    true => history
+                behind: if has_lag {
+                    history
                         .zip(view.committed)
-                        .and_then(|(it, offset)| it.time_behind(offset, now_ms)),
-                    false => view.lag.map(|_| TimeBehind::default()),
+                        .and_then(|(history, offset)| history.time_behind(offset, now_ms))
+                } else {
+                    view.lag.map(|_| TimeBehind::default())
                 },
-                stalled_since_ms: has_lag
-                    .then(|| before.and_then(|it| it.stalled_since_ms).unwrap_or(now_ms)),
-                record_time_ms: before.and_then(|it| it.record_time_ms),
+                stalled_since_ms: has_lag.then(|| {
+                    before
+                        .and_then(|before| before.stalled_since_ms)
+                        .unwrap_or(now_ms)
+                }),
+                record_time_ms: before.and_then(|before| before.record_time_ms),
                 view,
             }
         });
@@ -121,7 +124,7 @@ impl GroupState {
             coordinator: Some(snapshot.coordinator),
             members,
             share_partitions: snapshot.share_partitions,
-            lag_by_topic: previous.map(|it| it.lag_by_topic).unwrap_or_default(),
+            lag_by_topic: previous.map(|group| group.lag_by_topic).unwrap_or_default(),
         }
     }
 
@@ -129,25 +132,26 @@ impl GroupState {
         let key = (&view.topic, view.partition);
         let index = self
             .partitions
-            .binary_search_by_key(&key, |it| (&it.view.topic, it.view.partition))
+            .binary_search_by_key(&key, |partition| {
+                (&partition.view.topic, partition.view.partition)
+            })
             .ok()?;
-        Some(&self.partitions[index]).filter(|it| it.view.committed == view.committed)
+        Some(&self.partitions[index]).filter(|partition| partition.view.committed == view.committed)
     }
 
     fn mark_unreachable(&mut self) {
         self.coordinator = None;
         for partition in &mut self.partitions {
-            (partition.view.lag, partition.behind) = (None, None);
+            partition.view.lag = None;
+            partition.behind = None;
         }
     }
 
     fn record_lag(&mut self, now_ms: i64) {
         let mut previous = std::mem::take(&mut self.lag_by_topic);
         let series = self.topics().map(|(topic, partitions)| {
-            let (mut series, sum) = (
-                previous.remove(topic).unwrap_or_default(),
-                LagSummary::of(partitions.iter(), now_ms),
-            );
+            let mut series = previous.remove(topic).unwrap_or_default();
+            let sum = LagSummary::of(partitions.iter(), now_ms);
             series.push_thinned(now_ms, (!sum.is_partial).then(|| sum.records.unwrap_or(0) as f64));
             (topic.to_owned(), series)
         });
@@ -202,7 +206,8 @@ impl GroupHistory {
     /// Adds the lags that the members have measured themselves.
     pub fn set_position_lags(&mut self, lags: &PositionLags) {
         for group in self.by_name.values_mut() {
-            (group.partitions.iter_mut()).for_each(|it| it.view.set_position_lag(&group.members, lags));
+            (group.partitions.iter_mut())
+                .for_each(|partition| partition.view.set_position_lag(&group.members, lags));
         }
     }
 }

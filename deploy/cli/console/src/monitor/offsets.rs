@@ -52,7 +52,9 @@ impl OffsetHistory {
     pub fn record(&mut self, now_ms: i64, topics: &[&TopicView], ends: &BTreeMap<TopicPartition, i64>) {
         let mut previous = std::mem::take(&mut self.0);
         for topic in topics {
-            let known = previous.remove(&topic.name).filter(|it| it.id == topic.id);
+            let known = previous
+                .remove(&topic.name)
+                .filter(|history| history.id == topic.id);
             let mut offsets = known.unwrap_or_else(|| TopicOffsets {
                 id: topic.id.clone(),
                 ..TopicOffsets::default()
@@ -79,7 +81,8 @@ impl TopicOffsets {
     fn record(&mut self, now_ms: i64, topic: &TopicView, ends: &BTreeMap<TopicPartition, i64>) {
         self.partitions
             .resize_with(topic.partitions.len(), PartitionOffsets::default);
-        let (mut key, mut appended) = (TopicPartition::new(&topic.name, 0), None);
+        let mut key = TopicPartition::new(&topic.name, 0);
+        let mut appended = None;
         for partition in &mut self.partitions {
             let end = ends.get(&key).copied();
             if let Some((before, now)) = partition.high_watermark.zip(end) {
@@ -100,7 +103,7 @@ impl PartitionOffsets {
         self.high_watermark = end;
         let Some(offset) = end else { return };
         // An unclean election can move the high watermark back.
-        self.checkpoints.retain(|it| it.offset <= offset);
+        self.checkpoints.retain(|checkpoint| checkpoint.offset <= offset);
         if self.checkpoints.last().is_some_and(|last| last.offset == offset) {
             return;
         }
@@ -117,7 +120,8 @@ impl PartitionOffsets {
     /// Drops the checkpoint whose neighbours are closest to each other, relative to their age.
     fn drop_least_useful_checkpoint(&mut self, now_ms: i64) {
         let error = |index: &usize| {
-            let (before, after) = (self.checkpoints[index - 1], self.checkpoints[index + 1]);
+            let before = self.checkpoints[index - 1];
+            let after = self.checkpoints[index + 1];
             (after.time_ms - before.time_ms) * 1000 / (now_ms - before.time_ms).max(1)
         };
         if let Some(index) = (1..self.checkpoints.len() - 1).min_by_key(error) {
@@ -128,12 +132,14 @@ impl PartitionOffsets {
     /// Returns the time since the high watermark passed `offset`, or `None` if the high watermark is unknown.
     pub fn time_behind(&self, offset: i64, now_ms: i64) -> Option<TimeBehind> {
         self.high_watermark?;
-        let passed = self.checkpoints.partition_point(|it| it.offset <= offset);
+        let passed = self
+            .checkpoints
+            .partition_point(|checkpoint| checkpoint.offset <= offset);
         Some(
             self.checkpoints
                 .get(passed)
-                .map_or_else(TimeBehind::default, |it| TimeBehind {
-                    millis: now_ms - it.time_ms,
+                .map_or_else(TimeBehind::default, |checkpoint| TimeBehind {
+                    millis: now_ms - checkpoint.time_ms,
                     is_lower_bound: passed == 0,
                 }),
         )
@@ -154,7 +160,7 @@ mod tests {
         let behind = |offset| {
             partition
                 .time_behind(offset, 9000)
-                .map(|it| (it.millis, it.is_lower_bound))
+                .map(|behind| (behind.millis, behind.is_lower_bound))
         };
         assert_eq!(
             [9, 10, 19, 20].map(behind),

@@ -37,12 +37,14 @@ type RecordPosition = (String, i32, i64);
 
 /// Runs forever.
 pub async fn run(monitor: &Monitor) {
-    let (clock, mut ticker) = (OsClock::new(), interval(monitor.interval));
+    let clock = OsClock::new();
+    let mut ticker = interval(monitor.interval);
     ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticker.tick().await;
         if let Err(error) = sample(monitor, &clock).await {
-            let (state, now_ms) = (&mut *monitor.state.lock(), clock.wall().0);
+            let state = &mut *monitor.state.lock();
+            let now_ms = clock.wall().0;
             state.traffic.record(now_ms, BTreeMap::new());
             state.groups.get_or_insert_default().record(
                 now_ms,
@@ -78,7 +80,8 @@ async fn sample(monitor: &Monitor, clock: &OsClock) -> Result<(), CliError> {
     let ends = end_offsets::high_watermarks(&mut brokers, &topics).await;
     let position_lags = PositionLags::query(&mut brokers).await;
     {
-        let (state, now_ms) = (&mut *monitor.state.lock(), clock.wall().0);
+        let state = &mut *monitor.state.lock();
+        let now_ms = clock.wall().0;
         failures.extend(missing_coordinators(state, &brokers.broker_ids()));
         state.offsets.record(now_ms, &topics, &ends);
         let history = state.groups.get_or_insert_default();
@@ -93,7 +96,7 @@ fn missing_coordinators(state: &ClusterState, asked: &[i32]) -> Option<String> {
     let partitions = &state.topic(OFFSETS_TOPIC)?.partitions;
     let is_missing = partitions
         .iter()
-        .any(|it| it.leader.is_none_or(|leader| !asked.contains(&leader)));
+        .any(|partition| partition.leader.is_none_or(|leader| !asked.contains(&leader)));
     is_missing.then(|| format!("some partitions of {OFFSETS_TOPIC} have no leader"))
 }
 
@@ -109,30 +112,31 @@ async fn read_timestamps(monitor: &Monitor, brokers: &mut BrokerFanOut) {
 }
 
 fn unread_positions(state: &ClusterState) -> BTreeSet<RecordPosition> {
-    let groups = state.groups.iter().flat_map(|it| it.by_name.values());
-    let is_unread =
-        |it: &&GroupPartition| it.record_time_ms.is_none() && it.behind.is_some_and(|it| it.is_lower_bound);
+    let groups = state.groups.iter().flat_map(|groups| groups.by_name.values());
+    let is_unread = |partition: &&GroupPartition| {
+        partition.record_time_ms.is_none() && partition.behind.is_some_and(|behind| behind.is_lower_bound)
+    };
     // The partition with the largest lag usually decides a group's time behind, so every group gets its turn early.
     let mut unread = Vec::new();
     for group in groups {
         let read = group
             .partitions
             .iter()
-            .filter(|it| it.record_time_ms.is_some())
+            .filter(|partition| partition.record_time_ms.is_some())
             .count();
         let mut own: Vec<_> = group
             .partitions
             .iter()
             .filter(is_unread)
-            .map(|it| &it.view)
+            .map(|partition| &partition.view)
             .collect();
-        own.sort_by_key(|it| std::cmp::Reverse(it.lag));
+        own.sort_by_key(|view| std::cmp::Reverse(view.lag));
         unread.extend((read..).zip(own).take(TIMESTAMP_READS_MAX));
     }
-    unread.sort_by_key(|(turn, it)| (*turn, std::cmp::Reverse(it.lag)));
+    unread.sort_by_key(|(turn, view)| (*turn, std::cmp::Reverse(view.lag)));
     let first = unread.into_iter().take(TIMESTAMP_READS_MAX);
     first
-        .filter_map(|(_, it)| Some((it.topic.clone(), it.partition, it.committed?)))
+        .filter_map(|(_, view)| Some((view.topic.clone(), view.partition, view.committed?)))
         .collect()
 }
 
@@ -141,7 +145,10 @@ fn set_timestamp(
     (topic, partition, offset): &RecordPosition,
     time_ms: Option<i64>,
 ) {
-    let groups = state.groups.iter_mut().flat_map(|it| it.by_name.values_mut());
+    let groups = state
+        .groups
+        .iter_mut()
+        .flat_map(|groups| groups.by_name.values_mut());
     for it in groups.flat_map(|group| &mut group.partitions) {
         if (it.view.committed, it.view.partition, &it.view.topic) == (Some(*offset), *partition, topic) {
             it.record_time_ms = Some(time_ms);

@@ -43,7 +43,7 @@ impl Series {
         let newest = self.0[self.0.len() - 1].seconds;
         let mut old = self
             .0
-            .partition_point(|it| FULL_RESOLUTION_SECONDS < newest - it.seconds);
+            .partition_point(|point| FULL_RESOLUTION_SECONDS < newest - point.seconds);
         while 1 < old {
             old -= 1;
             if self.0[old - 1].seconds / BUCKET_SECONDS == self.0[old].seconds / BUCKET_SECONDS {
@@ -61,7 +61,7 @@ impl Series {
     pub fn latest(&self) -> Option<f64> {
         self.0
             .back()
-            .map(|it| f64::from(it.value))
+            .map(|point| f64::from(point.value))
             .filter(|value| !value.is_nan())
     }
 }
@@ -75,7 +75,7 @@ mod tests {
         let mut series = Series::default();
         (0..10_000).for_each(|second| series.push_thinned(second * 1000, Some(second as f64)));
 
-        let times: Vec<u32> = series.points().map(|it| it.seconds).collect();
+        let times: Vec<u32> = series.points().map(|point| point.seconds).collect();
         assert!(times.len() <= 240, "{}", times.len());
         assert!((6399..6430).contains(&times[0]), "{}", times[0]);
         assert!(times.ends_with(&Vec::from_iter(9880..10_000)));
@@ -89,7 +89,7 @@ mod tests {
         series.push(9000, Some(2.0));
         series.push(5000, None);
 
-        assert_eq!(Vec::from_iter(series.points().map(|it| it.seconds)), [1, 5]);
+        assert_eq!(Vec::from_iter(series.points().map(|point| point.seconds)), [1, 5]);
         assert_eq!(series.latest(), None);
     }
 }

@@ -46,14 +46,21 @@ impl<T> Sampled<T> {
     /// Records the result of the query.
     pub fn update(&mut self, result: Result<T, impl ToString>) {
         match result {
-            Ok(value) => (self.value, self.error) = (Some(value), None),
+            Ok(value) => {
+                self.value = Some(value);
+                self.error = None;
+            }
             Err(error) => self.error = Some(error.to_string()),
         }
     }
 
     /// Returns the value, unless it is out of date.
     pub fn current(&self) -> Option<&T> {
-        self.value.as_ref().filter(|_| self.error.is_none())
+        if self.error.is_none() {
+            self.value.as_ref()
+        } else {
+            None
+        }
     }
 }
 
@@ -115,7 +122,7 @@ pub struct ClusterState {
 impl ClusterState {
     /// Returns the latest metadata, even if no controller serves it now.
     pub fn image(&self) -> Option<&Image> {
-        self.metadata.value.as_ref().map(|it| &it.image)
+        self.metadata.value.as_ref().map(|metadata| &metadata.image)
     }
 
     /// Returns the topics, sorted by name.
@@ -184,7 +191,7 @@ impl Monitor {
 pub fn merge_addresses(given: &[Address], discovered: &[Address]) -> Vec<Address> {
     given
         .iter()
-        .chain(discovered.iter().filter(|it| !given.contains(it)))
+        .chain(discovered.iter().filter(|address| !given.contains(address)))
         .cloned()
         .collect()
 }

@@ -28,12 +28,14 @@ pub async fn collect_status(monitor: &Monitor) {
         };
         {
             let mut state = monitor.state.lock();
-            if let Ok(status) = status
-                .as_ref()
-                .map(|it| it.brokers.as_ref().filter(|_| it.broker_responded))
-                && let Some(brokers) = status
+            if let Ok(status) = &status
+                && let Some(brokers) = &status.brokers
+                && status.broker_responded
             {
-                state.broker_addresses = brokers.iter().filter_map(|it| it.endpoint.parse().ok()).collect();
+                state.broker_addresses = brokers
+                    .iter()
+                    .filter_map(|broker| broker.endpoint.parse().ok())
+                    .collect();
             }
             state.status.update(status);
         }
@@ -82,7 +84,7 @@ pub async fn collect_mirrors(monitor: &Monitor) {
             .lock()
             .metadata
             .current()
-            .is_some_and(|it| it.image.mirrors.by_name.is_empty());
+            .is_some_and(|metadata| metadata.image.mirrors.by_name.is_empty());
         let found = if has_none { Ok(Vec::new()) } else { query().await };
         monitor.state.lock().mirrors.update(found);
         sleep(monitor.interval.saturating_sub(PAUSE_MIN)).await;

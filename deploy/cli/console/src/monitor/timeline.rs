@@ -54,7 +54,7 @@ fn estimated_bytes(step: &Step) -> usize {
         .delta
         .topics_deleted
         .values()
-        .map(|it| it.partitions.len())
+        .map(|topic| topic.partitions.len())
         .sum();
     STEP_BYTES + PARTITION_BYTES * (step.delta.partitions.len() + deleted)
 }

@@ -25,18 +25,24 @@ impl TrafficHistory {
         let increases = totals
             .iter()
             .filter_map(|(broker, now)| increase(self.previous.get(broker)?, now));
-        let sum = increases.reduce(add).filter(|_| 0.0 < seconds);
-        let rate = |count: fn(&TrafficTotals) -> u64| sum.as_ref().map(|it| count(it) as f64 / seconds);
+        let sum = if 0.0 < seconds {
+            increases.reduce(add)
+        } else {
+            None
+        };
+        let rate =
+            |count: fn(&TrafficTotals) -> u64| sum.as_ref().map(|totals| count(totals) as f64 / seconds);
         let latency = |fraction| {
             sum.as_ref()
-                .map(|it| observe::quantile_ms(&it.produce_latency_buckets, fraction))
+                .map(|totals| observe::quantile_ms(&totals.produce_latency_buckets, fraction))
         };
-        self.records_in.push(now_ms, rate(|it| it.records_in));
-        self.bytes_in.push(now_ms, rate(|it| it.bytes_in));
-        self.bytes_out.push(now_ms, rate(|it| it.bytes_out));
+        self.records_in.push(now_ms, rate(|totals| totals.records_in));
+        self.bytes_in.push(now_ms, rate(|totals| totals.bytes_in));
+        self.bytes_out.push(now_ms, rate(|totals| totals.bytes_out));
         self.produce_p50_ms.push(now_ms, latency(0.5));
         self.produce_p99_ms.push(now_ms, latency(0.99));
-        (self.previous, self.previous_ms) = (totals, now_ms);
+        self.previous = totals;
+        self.previous_ms = now_ms;
     }
 }
 

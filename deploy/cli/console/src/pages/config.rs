@@ -66,7 +66,7 @@ pub async fn show(request: &PageRequest) -> Result<Page, PageError> {
         });
         cells
     };
-    let (own, inherited): (Vec<_>, Vec<_>) = entries.iter().partition(|it| it.own);
+    let (own, inherited): (Vec<_>, Vec<_>) = entries.iter().partition(|entry| entry.own);
     let inherited = Table::new(
         &["key", "value", "from"],
         text("Each broker has its own defaults."),
@@ -120,7 +120,10 @@ fn overrides_in_metadata(view: &ClusterView<'_>, target: &ConfigTarget) -> Vec<M
         }
         _ => view.access.allows_on_cluster(Operation::DescribeConfigs),
     };
-    let Some(image) = view.state.image().filter(|_| is_allowed) else {
+    if !is_allowed {
+        return Vec::new();
+    }
+    let Some(image) = view.state.image() else {
         return Vec::new();
     };
     let resource = target.resource();

@@ -14,12 +14,15 @@ use crate::ui::panels::{Diagnosis, Fact, loading, notice};
 /// Renders an explanation, without what it says about hidden partitions.
 pub fn diagnosis(explanation: &Explanation, access: &Access) -> Markup {
     let fact = |finding: &Finding| {
-        let reason = finding.origin.as_ref().map_or("", |it| &it.provenance.reason);
-        let text = match finding.text.strip_suffix(reason).filter(|_| !reason.is_empty()) {
-            Some(start) => format!("{start}{}", access.redact(reason))
+        let reason = finding
+            .origin
+            .as_ref()
+            .map_or("", |origin| &origin.provenance.reason);
+        let text = match finding.text.strip_suffix(reason) {
+            Some(start) if !reason.is_empty() => format!("{start}{}", access.redact(reason))
                 .trim_end_matches([':', ' '])
                 .to_owned(),
-            None => finding.text.clone(),
+            _ => finding.text.clone(),
         };
         Fact {
             text: prose(&text),
@@ -60,5 +63,8 @@ pub fn freshness<T>(what: &str, sampled: &Sampled<T>) -> Option<Markup> {
 
 /// Returns the points of a series for a chart.
 pub fn points(series: &Series) -> Vec<(u32, f32)> {
-    series.points().map(|it| (it.seconds, it.value)).collect()
+    series
+        .points()
+        .map(|point| (point.seconds, point.value))
+        .collect()
 }

@@ -21,19 +21,23 @@ use crate::ui::table::Table;
 
 /// Shows the group of the parameter `name`.
 pub fn show(request: &PageRequest) -> Result<Page, PageError> {
-    let (view, name) = (request.view()?, request.params.get("name"));
+    let view = request.view()?;
+    let name = request.params.get("name");
     let Some(history) = &view.state.groups else {
         return Ok(Page::live("/groups", name).with([loading("Reading the groups…")]));
     };
-    let Some(group) = history.by_name.get(name).filter(|_| view.access.sees_group(name)) else {
-        let error = PageError::new(
-            StatusCode::NOT_FOUND,
-            "This group does not exist, or you may not describe it.",
-        );
-        return Ok(Page {
-            refresh: Some(LIVE_INTERVAL),
-            ..error.into()
-        });
+    let group = match history.by_name.get(name) {
+        Some(group) if view.access.sees_group(name) => group,
+        _ => {
+            let error = PageError::new(
+                StatusCode::NOT_FOUND,
+                "This group does not exist, or you may not describe it.",
+            );
+            return Ok(Page {
+                refresh: Some(LIVE_INTERVAL),
+                ..error.into()
+            });
+        }
     };
     let topics = group.topics().filter(|(topic, _)| view.access.sees_topic(topic));
     let partitions: Vec<&GroupPartition> = topics.flat_map(|(_, partitions)| partitions).collect();
@@ -44,7 +48,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
         ("Members", text(group.members.len())),
         (
             "Assignor",
-            or_dash(Some(group.description.assignor()).filter(|it| !it.is_empty())),
+            or_dash(Some(group.description.assignor()).filter(|assignor| !assignor.is_empty())),
         ),
         (
             "Coordinator",
@@ -102,22 +106,23 @@ fn members(view: &ClusterView<'_>, group: &GroupState, request: &PageRequest) ->
         set.retain(|topic, partitions| !partitions.is_empty() && view.access.sees_topic(topic));
         set
     };
-    let row = |it: &MemberView| {
+    let row = |member: &MemberView| {
         let current = visible(
-            it.partitions
+            member
+                .partitions
                 .iter()
                 .map(|(topic, list)| (topic.clone(), list.iter().copied().collect()))
                 .collect(),
         );
-        let target = it
+        let target = member
             .target_partitions
             .clone()
             .map(visible)
             .filter(|target| *target != current);
-        let (current, target) = match &it.streams {
-            Some(it) => (
-                it.tasks.format(),
-                (it.target_tasks != it.tasks).then(|| it.target_tasks.format()),
+        let (current, target) = match &member.streams {
+            Some(member) => (
+                member.tasks.format(),
+                (member.target_tasks != member.tasks).then(|| member.target_tasks.format()),
             ),
             None => (
                 format_partitions(&current).replace(',', ", "),
@@ -125,12 +130,15 @@ fn members(view: &ClusterView<'_>, group: &GroupState, request: &PageRequest) ->
             ),
         };
         let target = target.map(|target| muted(&format!("→ {target}")));
-        let instance = it.instance.as_ref().map(|id| muted(&format!("instance {id}")));
+        let instance = member
+            .instance
+            .as_ref()
+            .map(|id| muted(&format!("instance {id}")));
         vec![
-            [code(&it.id)].into_iter().chain(instance).collect(),
-            text(&it.client),
-            text(it.host.trim_start_matches('/')),
-            or_dash(it.epoch),
+            [code(&member.id)].into_iter().chain(instance).collect(),
+            text(&member.client),
+            text(member.host.trim_start_matches('/')),
+            or_dash(member.epoch),
             [text(current)].into_iter().chain(target).collect(),
         ]
     };
@@ -151,22 +159,24 @@ fn partition_table(
     let is_share = matches!(group.description, GroupDescription::Share(_));
     let row = |partition: &&GroupPartition| {
         let it = &partition.view;
-        let owner = match is_share {
-            false => or_dash(
+        let owner = if is_share {
+            let shared = group
+                .share_partitions
+                .iter()
+                .find(|other| (&other.topic, other.partition) == (&it.topic, it.partition));
+            let in_flight = shared.and_then(|partition| partition.in_flight.as_ref());
+            or_dash(
+                in_flight
+                    .map(|counts| format!("{} acquired, {} available", counts.acquired, counts.available)),
+            )
+        } else {
+            or_dash(
                 group
                     .members
                     .iter()
                     .find(|member| Some(&member.id) == it.member.as_ref())
                     .map(|member| &member.client),
-            ),
-            true => {
-                let shared = group
-                    .share_partitions
-                    .iter()
-                    .find(|other| (&other.topic, other.partition) == (&it.topic, it.partition));
-                let in_flight = shared.and_then(|it| it.in_flight.as_ref());
-                or_dash(in_flight.map(|it| format!("{} acquired, {} available", it.acquired, it.available)))
-            }
+            )
         };
         vec![
             link(&it.topic, Href::topic(&it.topic)),

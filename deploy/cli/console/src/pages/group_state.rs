@@ -25,16 +25,17 @@ pub fn explain(view: &ClusterView<'_>, group: &GroupState, partitions: &[&GroupP
         .metadata
         .value
         .as_ref()
-        .and_then(|it| explain_coordinator(&it.image, &it.events, name).ok());
+        .and_then(|metadata| explain_coordinator(&metadata.image, &metadata.events, name).ok());
     let mut explanation = Explanation {
         health: Health::Healthy,
         state: finding(String::new()),
         causes: Vec::new(),
         next_step: None,
     };
-    if let Some(mut problem) = coordinator.filter(|it| it.health != Health::Healthy) {
+    if let Some(mut problem) = coordinator.filter(|explanation| explanation.health != Health::Healthy) {
         if !view.access.sees_topic(OFFSETS_TOPIC) {
-            (problem.causes, problem.next_step) = (Vec::new(), None);
+            problem.causes = Vec::new();
+            problem.next_step = None;
         }
         if Health::Degraded < problem.health {
             return problem;
@@ -63,12 +64,14 @@ pub fn explain(view: &ClusterView<'_>, group: &GroupState, partitions: &[&GroupP
         let visible = group
             .share_partitions
             .iter()
-            .filter(|it| view.access.sees_topic(&it.topic));
+            .filter(|partition| view.access.sees_topic(&partition.topic));
         add_share_partitions(&mut explanation, described, &Vec::from_iter(visible.cloned()));
     } else if has_hidden_topics(view, group) {
         explanation.causes.clear();
     }
-    let has_lag = partitions.iter().any(|it| it.stalled_since_ms.is_some());
+    let has_lag = partitions
+        .iter()
+        .any(|partition| partition.stalled_since_ms.is_some());
     if group.members.is_empty() && !has_lag {
         explanation.next_step = None;
     }
@@ -91,11 +94,11 @@ fn has_hidden_topics(view: &ClusterView<'_>, group: &GroupState) -> bool {
         }
         GroupDescription::Classic(_) | GroupDescription::Share(_) => return false,
     };
-    let sets = described.members.iter().flat_map(|it| {
+    let sets = described.members.iter().flat_map(|member| {
         [
-            &it.assignment.topic_partitions,
-            &it.target_assignment.topic_partitions,
-            &it.pending_revocation,
+            &member.assignment.topic_partitions,
+            &member.target_assignment.topic_partitions,
+            &member.pending_revocation,
         ]
     });
     sets.flatten()
@@ -107,10 +110,14 @@ fn add_blocked(explanation: &mut Explanation, view: &ClusterView<'_>, partitions
         .state
         .status
         .current()
-        .and_then(|it| it.transactions.as_ref())
+        .and_then(|status| status.transactions.as_ref())
         .into_iter()
-        .flat_map(|it| &it.open);
-    let blocking = open.filter(|it| partitions.iter().any(|partition| is_blocked(partition, &it.hold)));
+        .flat_map(|transactions| &transactions.open);
+    let blocking = open.filter(|transaction| {
+        partitions
+            .iter()
+            .any(|partition| is_blocked(partition, &transaction.hold))
+    });
     for it in blocking.take(CAUSES_MAX) {
         explanation.causes.push(finding(format!(
             "{}: read_committed consumers cannot pass offset {}, where a transaction is open; it ends {}",
@@ -125,9 +132,14 @@ fn add_blocked(explanation: &mut Explanation, view: &ClusterView<'_>, partitions
 }
 
 fn add_stalled(explanation: &mut Explanation, view: &ClusterView<'_>, partitions: &[&GroupPartition]) {
-    let stalled = partitions.iter().filter_map(|it| {
-        let waited = Some(view.now_ms - it.stalled_since_ms?).filter(|ms| STALLED_AFTER_MS <= *ms)?;
-        Some((&it.view, it.view.member.as_ref()?, it.view.lag?, waited))
+    let stalled = partitions.iter().filter_map(|partition| {
+        let waited = Some(view.now_ms - partition.stalled_since_ms?).filter(|ms| STALLED_AFTER_MS <= *ms)?;
+        Some((
+            &partition.view,
+            partition.view.member.as_ref()?,
+            partition.view.lag?,
+            waited,
+        ))
     });
     for (it, member, lag, waited) in stalled.take(CAUSES_MAX) {
         let (reading, next_step) = match it.position_lag {
@@ -144,7 +156,8 @@ fn add_stalled(explanation: &mut Explanation, view: &ClusterView<'_>, partitions
                 "check whether that consumer hangs on a record, or fails to commit",
             ),
         };
-        let (lag, waited) = (format::count(lag), format_duration(waited));
+        let lag = format::count(lag);
+        let waited = format_duration(waited);
         let text = format!(
             "{}-{}: member {member} has committed nothing for {waited}, and its lag is {lag}{reading}",
             it.topic, it.partition

@@ -13,8 +13,10 @@ use crate::ui::panels::{Card, loading, notice};
 
 /// Shows the groups whose names contain the parameter `search`.
 pub fn show(request: &PageRequest) -> Result<Page, PageError> {
-    let (view, params) = (request.view()?, &request.params);
-    let (search, sort) = (params.get("search").trim().to_lowercase(), params.get("sort"));
+    let view = request.view()?;
+    let params = &request.params;
+    let search = params.get("search").trim().to_lowercase();
+    let sort = params.get("sort");
     let fields = vec![
         params
             .field("search", "Name contains")
@@ -33,11 +35,11 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
             lag: visible_lag(&view, group),
         })
         .collect();
-    groups.sort_by_key(|it| {
+    groups.sort_by_key(|group| {
         Reverse(match sort {
-            "members" => Some(it.group.members.len() as i64),
-            "lag" => it.lag.records,
-            "time" => it.lag.behind.map(|it| it.millis),
+            "members" => Some(group.group.members.len() as i64),
+            "lag" => group.lag.records,
+            "time" => group.lag.behind.map(|behind| behind.millis),
             _ => None,
         })
     });

@@ -20,7 +20,7 @@ pub struct GroupLag<'a> {
 
 /// Returns the groups that the user may see, by name.
 pub fn visible_groups<'a>(view: &'a ClusterView<'_>) -> impl Iterator<Item = (&'a str, &'a GroupState)> {
-    let all = view.state.groups.iter().flat_map(|it| &it.by_name);
+    let all = view.state.groups.iter().flat_map(|groups| &groups.by_name);
     all.filter(|(name, _)| view.access.sees_group(name))
         .map(|(name, group)| (name.as_str(), group))
 }
@@ -78,11 +78,11 @@ pub fn records(lag: &LagSummary) -> Markup {
 
 /// Returns the lag in time.
 pub fn time_behind(behind: Option<TimeBehind>) -> Markup {
-    or_dash(behind.map(|it| {
+    or_dash(behind.map(|behind| {
         format!(
             "{}{}",
-            if it.is_lower_bound { "≥ " } else { "" },
-            format_duration(it.millis)
+            if behind.is_lower_bound { "≥ " } else { "" },
+            format_duration(behind.millis)
         )
     }))
 }

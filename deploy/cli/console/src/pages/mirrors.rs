@@ -54,10 +54,10 @@ fn card(request: &PageRequest, view: &ClusterView<'_>, mirror: &MirrorView) -> M
     let notices = problems
         .iter()
         .take(PROBLEMS_MAX)
-        .map(|it| notice(Tone::Bad, &view.access.redact(it)));
+        .map(|problem| notice(Tone::Bad, &view.access.redact(problem)));
     let topics: Vec<_> = mirror
         .topics()
-        .filter(|it| view.access.sees_topic(&it[0].topic))
+        .filter(|partitions| view.access.sees_topic(&partitions[0].topic))
         .collect();
     let row = |all: &&[MirroredPartition]| {
         let topic = [

@@ -82,9 +82,10 @@ pub async fn show(request: &PageRequest) -> Result<Page, PageError> {
     let shared = request.console.scans.get(&request.session.id, &query);
     let mut slot = shared.lock().await;
     // Opening a page starts again, but a tail goes on for the other pages that show it.
-    let known = slot
-        .take()
-        .filter(|_| request.is_refresh || query.mode == ScanMode::Tail);
+    if !request.is_refresh && query.mode != ScanMode::Tail {
+        *slot = None;
+    }
+    let known = slot.take();
     let step = async {
         let mut scan = match known {
             Some(scan) => scan,
@@ -151,12 +152,13 @@ fn with_results(mut page: Page, scan: &Scan, query: &RecordQuery, request: &Page
         _ => ("No record matches.", None),
     };
     let title = pluralize(records.len(), "record");
-    let list = match records.is_empty() {
-        true => Table::new(&[], text(empty)).rows([]),
-        false => Markup::of(&RecordList {
+    let list = if records.is_empty() {
+        Table::new(&[], text(empty)).rows([])
+    } else {
+        Markup::of(&RecordList {
             topic: &query.topic,
             records,
-        }),
+        })
     };
     let order = if let ScanMode::From(_) = query.mode {
         "oldest first"
@@ -172,9 +174,9 @@ fn with_results(mut page: Page, scan: &Scan, query: &RecordQuery, request: &Page
 
 fn progress(scan: &Scan) -> Markup {
     let cursors = || scan.selection.cursors.values();
-    let total = cursors().map(|it| it.end - it.start).sum();
+    let total = cursors().map(|cursor| cursor.end - cursor.start).sum();
     let done = cursors()
-        .map(|it| if it.is_open() { it.position } else { it.end } - it.start)
+        .map(|cursor| if cursor.is_open() { cursor.position } else { cursor.end } - cursor.start)
         .sum();
     Markup::of(&Progress {
         done,
@@ -243,7 +245,11 @@ fn footer(scan: &Scan, query: &RecordQuery, request: &PageRequest) -> Markup {
     if 0 < scan.skipped {
         summary += &format!("; skipped {} to keep up", format::count(scan.skipped));
     }
-    let has_more = scan.is_finished() && selection.cursors.values().any(|it| it.position < it.end);
+    let has_more = scan.is_finished()
+        && selection
+            .cursors
+            .values()
+            .any(|cursor| cursor.position < cursor.end);
     let next = match query.mode {
         ScanMode::From(_) if has_more && RESUMED_PARTITIONS_MAX < selection.cursors.len() => {
             summary += "; choose a partition to see more";
@@ -255,7 +261,7 @@ fn footer(scan: &Scan, query: &RecordQuery, request: &PageRequest) -> Markup {
                 selection
                     .cursors
                     .iter()
-                    .map(|(partition, it)| (*partition, it.position)),
+                    .map(|(partition, cursor)| (*partition, cursor.position)),
             );
             Some(Link::new(
                 "Next",

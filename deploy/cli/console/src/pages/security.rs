@@ -96,7 +96,7 @@ fn acls(view: &ClusterView<'_>, request: &PageRequest) -> Vec<Markup> {
             authorization
                 .acls
                 .iter()
-                .filter(|it| is_searched(request, &it.principal) || is_searched(request, &it.name)),
+                .filter(|acl| is_searched(request, &acl.principal) || is_searched(request, &acl.name)),
         );
         Table::new(&acl::format::HEADING, text("No ACLs.")).page(request.position("page"), &rows, |cells| {
             let (permission, operations) = cells[2].split_once(' ').unwrap_or_default();
@@ -141,7 +141,7 @@ fn users(view: &ClusterView<'_>, request: &PageRequest) -> Vec<Markup> {
                     explain_link(name, &format!("User:{name}")),
                     credentials
                         .keys()
-                        .map(|it| badge(Tone::Neutral, it.name()))
+                        .map(|mechanism| badge(Tone::Neutral, mechanism.name()))
                         .collect(),
                 ]
             },
@@ -178,17 +178,17 @@ pub async fn explain(request: &PageRequest) -> Result<Page, PageError> {
     let params = &request.params;
     let operations = Operation::ALL
         .iter()
-        .filter(|it| **it != Operation::All)
-        .map(|it| (operation_name(*it), operation_name(*it)));
+        .filter(|operation| **operation != Operation::All)
+        .map(|operation| (operation_name(*operation), operation_name(*operation)));
     let fields = vec![
         params
             .field("principal", "Principal")
             .placeholder("User:alice")
             .required(),
         params.field("operation", "Operation").options(operations),
-        params
-            .field("type", "Resource type")
-            .options(RESOURCE_TYPES.map(|it| (type_name(it), type_name(it)))),
+        params.field("type", "Resource type").options(
+            RESOURCE_TYPES.map(|resource_type| (type_name(resource_type), type_name(resource_type))),
+        ),
         params.field("name", "Resource name"),
         params.field("from", "Client address").placeholder("any"),
     ];
@@ -212,7 +212,7 @@ fn explain_line(params: &Params) -> Result<CommandLine, PageError> {
     );
     let line = match RESOURCE_TYPES
         .into_iter()
-        .find(|it| type_name(*it) == params.get("type"))
+        .find(|resource_type| type_name(*resource_type) == params.get("type"))
     {
         Some(ResourceType::Cluster) => line.flag("cluster"),
         Some(kind) => line.each(&type_name(kind), [params.get("name").trim()]),

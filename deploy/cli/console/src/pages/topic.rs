@@ -64,22 +64,19 @@ pub fn visible_topic(view: &ClusterView<'_>, name: &str) -> Result<Arc<TopicView
             format!("The console has not read the topics yet: {reason}"),
         ));
     }
-    let found = view
-        .state
-        .topic(name)
-        .filter(|_| view.access.sees_topic(name))
-        .cloned();
-    found.ok_or_else(|| {
-        PageError::new(
+    match view.state.topic(name) {
+        Some(topic) if view.access.sees_topic(name) => Ok(topic.clone()),
+        _ => Err(PageError::new(
             StatusCode::NOT_FOUND,
             "This topic does not exist, or you may not describe it.",
-        )
-    })
+        )),
+    }
 }
 
 /// Shows the topic of the parameter `name`.
 pub fn show(request: &PageRequest) -> Result<Page, PageError> {
-    let (view, name) = (request.view()?, request.params.get("name"));
+    let view = request.view()?;
+    let name = request.params.get("name");
     let topic = match visible_topic(&view, name) {
         Ok(topic) => topic,
         // The console may not have seen a new topic yet.
@@ -94,7 +91,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
         .state
         .offsets
         .topic(name)
-        .map(|it| points(&it.rate))
+        .map(|history| points(&history.rate))
         .unwrap_or_default();
     let chart = Chart {
         title: "Records",
@@ -126,8 +123,8 @@ fn problem(view: &ClusterView<'_>, name: &str) -> Option<Markup> {
         .state
         .status
         .current()
-        .and_then(|it| it.brokers.as_ref())
-        .filter(|_| view.access.sees_cluster())
+        .and_then(|status| status.brokers.as_ref())
+        && view.access.sees_cluster()
     {
         let subject = Subject::Topic(name.to_owned(), None);
         cli_admin::explain::coordinators::add_problems(&mut explanation, brokers, &subject);
@@ -144,7 +141,13 @@ fn totals(view: &ClusterView<'_>, topic: &TopicView) -> Markup {
         ("Partitions", text(format::count(topic.partitions.len()))),
         (
             "Replication factor",
-            or_dash(topic.partitions.iter().map(|it| it.replicas.len()).min()),
+            or_dash(
+                topic
+                    .partitions
+                    .iter()
+                    .map(|partition| partition.replicas.len())
+                    .min(),
+            ),
         ),
         ("Storage", topics::storage(view, topic)),
         (
@@ -173,39 +176,40 @@ fn groups(view: &ClusterView<'_>, topic: &str, request: &PageRequest) -> Markup 
         })
     });
     let mut groups: Vec<_> = reading.collect();
-    groups.sort_by_key(|it| std::cmp::Reverse(it.lag.records));
+    groups.sort_by_key(|group| std::cmp::Reverse(group.lag.records));
     let table =
         group_table(text("No group reads this topic.")).page(request.position("groups"), &groups, group_row);
     Card::new("groups", "Groups").around([table])
 }
 
 fn partitions(view: &ClusterView<'_>, topic: &TopicView, request: &PageRequest) -> Markup {
-    let row = |it: &PartitionView| {
+    let row = |partition: &PartitionView| {
         let end = view
             .state
             .offsets
-            .partition(&topic.name, it.partition)
-            .and_then(|it| it.high_watermark);
+            .partition(&topic.name, partition.partition)
+            .and_then(|history| history.high_watermark);
         vec![
             link(
-                it.partition.to_string(),
-                Href::records(&topic.name).with("partition", it.partition),
+                partition.partition.to_string(),
+                Href::records(&topic.name).with("partition", partition.partition),
             ),
-            it.leader.map_or_else(|| badge(Tone::Bad, "none"), text),
-            text(format_ids(&it.replicas)),
-            if it.in_sync.len() < it.replicas.len() {
-                badge(Tone::Warning, &format_ids(&it.in_sync))
+            partition.leader.map_or_else(|| badge(Tone::Bad, "none"), text),
+            text(format_ids(&partition.replicas)),
+            if partition.in_sync.len() < partition.replicas.len() {
+                badge(Tone::Warning, &format_ids(&partition.in_sync))
             } else {
-                text(format_ids(&it.in_sync))
+                text(format_ids(&partition.in_sync))
             },
             or_dash(
-                it.eligible_leaders
+                partition
+                    .eligible_leaders
                     .as_deref()
                     .filter(|ids| !ids.is_empty())
                     .map(format_ids),
             ),
-            or_dash(Some(format_ids(&it.offline)).filter(|_| !it.offline.is_empty())),
-            or_dash(it.leader_epoch),
+            or_dash((!partition.offline.is_empty()).then(|| format_ids(&partition.offline))),
+            or_dash(partition.leader_epoch),
             or_dash(end.map(format::count)),
         ]
     };

@@ -29,20 +29,22 @@ struct Readers<'a> {
 
 /// Shows the topics whose names contain the parameter `search`.
 pub fn show(request: &PageRequest) -> Result<Page, PageError> {
-    let (view, params) = (request.view()?, &request.params);
+    let view = request.view()?;
+    let params = &request.params;
     let page = Page::live("/topics", "Topics").action("Create topic", Href::new("/change/topic"));
-    let (search, sort) = (params.get("search").trim().to_lowercase(), params.get("sort"));
+    let search = params.get("search").trim().to_lowercase();
+    let sort = params.get("sort");
     let readers = readers(&view);
     let mut topics: Vec<&TopicView> = view.state.topics().map(AsRef::as_ref).collect();
-    topics.retain(|it| it.name.to_lowercase().contains(&search) && view.access.sees_topic(&it.name));
+    topics.retain(|topic| topic.name.to_lowercase().contains(&search) && view.access.sees_topic(&topic.name));
     let readers_of = |topic: &TopicView| readers.get(topic.name.as_str()).copied().unwrap_or_default();
-    topics.sort_by_cached_key(|it| {
+    topics.sort_by_cached_key(|topic| {
         Reverse(match sort {
-            "partitions" => it.partitions.len() as i64,
-            "size" => size(&view, &it.name).unwrap_or(0) as i64,
-            "rate" => (rate(&view, &it.name).unwrap_or(0.0) * 1000.0) as i64,
-            "lag" => readers_of(it).lag.records.unwrap_or(-1),
-            _ => -i64::from(INTERNAL_TOPICS.contains(&it.name.as_str())),
+            "partitions" => topic.partitions.len() as i64,
+            "size" => size(&view, &topic.name).unwrap_or(0) as i64,
+            "rate" => (rate(&view, &topic.name).unwrap_or(0.0) * 1000.0) as i64,
+            "lag" => readers_of(topic).lag.records.unwrap_or(-1),
+            _ => -i64::from(INTERNAL_TOPICS.contains(&topic.name.as_str())),
         })
     });
     let empty = text(if search.is_empty() {
@@ -90,12 +92,11 @@ fn readers<'a>(view: &'a ClusterView<'_>) -> BTreeMap<&'a str, Readers<'a>> {
     let mut by_topic: BTreeMap<&str, Readers<'_>> = BTreeMap::new();
     for (name, group) in visible_groups(view) {
         for (topic, partitions) in group.topics() {
-            let (readers, lag) = (
-                by_topic.entry(topic).or_default(),
-                LagSummary::of(partitions.iter(), view.now_ms),
-            );
+            let readers = by_topic.entry(topic).or_default();
+            let lag = LagSummary::of(partitions.iter(), view.now_ms);
             if readers.count == 0 || readers.lag.records < lag.records {
-                (readers.slowest, readers.lag) = (name, lag);
+                readers.slowest = name;
+                readers.lag = lag;
             }
             readers.count += 1;
         }
@@ -122,8 +123,11 @@ fn row(view: &ClusterView<'_>, topic: &TopicView, readers: Readers<'_>) -> Vec<M
 /// Returns the state of a topic's worst partition.
 pub fn state_badge(topic: &TopicView) -> Markup {
     match &topic.partitions {
-        all if all.iter().any(|it| it.leader.is_none()) => badge(Tone::Bad, "no leader"),
-        all if all.iter().any(|it| it.in_sync.len() < it.replicas.len()) => {
+        all if all.iter().any(|partition| partition.leader.is_none()) => badge(Tone::Bad, "no leader"),
+        all if all
+            .iter()
+            .any(|partition| partition.in_sync.len() < partition.replicas.len()) =>
+        {
             badge(Tone::Warning, "under-replicated")
         }
         _ => badge(Tone::Good, "in sync"),

@@ -38,19 +38,19 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
     let open: Vec<_> = found
         .open
         .iter()
-        .filter(|it| may_read(&it.hold.at.topic))
+        .filter(|transaction| may_read(&transaction.hold.at.topic))
         .collect();
     let unexplained = found
         .unexplained
         .iter()
-        .filter(|it| may_read(&it.at.topic))
+        .filter(|hold| may_read(&hold.at.topic))
         .take(GROUPS_MAX)
-        .map(|it| {
+        .map(|hold| {
             notice(
                 Tone::Warning,
                 &format!(
                     "{} is blocked from offset {} by an unknown producer: {}",
-                    it.at, it.start_offset, it.why
+                    hold.at, hold.start_offset, hold.why
                 ),
             )
         });
@@ -68,7 +68,9 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
         "open for {} or more, or hanging",
         format_duration(LONG_RUNNING_MS)
     );
-    let table = table.page(request.position("page"), &open, |it| row(&view, it));
+    let table = table.page(request.position("page"), &open, |transaction| {
+        row(&view, transaction)
+    });
     Ok(page
         .with(unexplained)
         .with([Card::new("transactions", "Open transactions")

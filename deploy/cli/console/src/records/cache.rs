@@ -22,7 +22,8 @@ pub struct ScanCache(Mutex<VecDeque<((String, RecordQuery), SharedScan)>>);
 impl ScanCache {
     /// Returns the scan of a query, which is new if there was none.
     pub fn get(&self, session_id: &str, query: &RecordQuery) -> SharedScan {
-        let (mut scans, key) = (self.0.lock(), (session_id.to_owned(), query.clone()));
+        let mut scans = self.0.lock();
+        let key = (session_id.to_owned(), query.clone());
         let known = scans
             .iter()
             .position(|(other, _)| *other == key)

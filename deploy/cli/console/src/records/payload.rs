@@ -85,8 +85,11 @@ fn is_json(text: &str) -> bool {
 
 /// Changes only the whitespace between tokens. Parsing the JSON would reorder keys and round large numbers.
 fn indent_json(json: &str) -> String {
-    let (mut out, mut depth) = (String::with_capacity(2 * json.len()), 0_usize);
-    let (mut is_in_string, mut is_escaped, mut is_just_opened) = (false, false, false);
+    let mut out = String::with_capacity(2 * json.len());
+    let mut depth = 0_usize;
+    let mut is_in_string = false;
+    let mut is_escaped = false;
+    let mut is_just_opened = false;
     let new_line = |out: &mut String, depth: usize| {
         out.push('\n');
         out.extend(std::iter::repeat_n("  ", depth.min(INDENT_LEVELS_MAX)));
@@ -94,9 +97,11 @@ fn indent_json(json: &str) -> String {
     for ch in json.chars() {
         if is_in_string {
             out.push(ch);
-            (is_in_string, is_escaped) = (is_escaped || ch != '"', !is_escaped && ch == '\\');
+            is_in_string = is_escaped || ch != '"';
+            is_escaped = !is_escaped && ch == '\\';
         } else if !ch.is_ascii_whitespace() {
-            let (opens, closes) = (matches!(ch, '{' | '['), matches!(ch, '}' | ']'));
+            let opens = matches!(ch, '{' | '[');
+            let closes = matches!(ch, '}' | ']');
             depth = depth.saturating_sub(usize::from(closes));
             // An empty object or array stays on its line.
             if is_just_opened != closes {
@@ -108,7 +113,9 @@ fn indent_json(json: &str) -> String {
                 ':' => out.push(' '),
                 _ => {}
             }
-            (is_in_string, is_just_opened, depth) = (ch == '"', opens, depth + usize::from(opens));
+            is_in_string = ch == '"';
+            is_just_opened = opens;
+            depth += usize::from(opens);
         }
     }
     out
@@ -204,7 +211,7 @@ mod tests {
 
         #[test]
         fn any_payload_is_cut_at_its_limit(text in "\\PC{0,40}", bytes: Vec<u8>, limit in 0_usize..40) {
-            for payload in [text.as_bytes(), &bytes].map(|it| Payload::new(Some(it), limit)) {
+            for payload in [text.as_bytes(), &bytes].map(|raw| Payload::new(Some(raw), limit)) {
                 prop_assert!(payload.bytes.len() <= limit);
                 prop_assert!(payload.preview(10).chars().count() <= 11);
                 prop_assert!(!payload.formatted().chars().any(|ch| ch.is_control() && ch != '\n'));

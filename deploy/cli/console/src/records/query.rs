@@ -1,4 +1,4 @@
-//! The records that a user has asked for.
+//! The records that a user has requested.
 
 use std::collections::BTreeMap;
 
@@ -62,12 +62,15 @@ impl RecordFilter {
     }
 
     fn matches_header(&self, record: &Record<'_>) -> bool {
-        let (mut headers, named) = (record.headers, self.header.split_once('='));
+        let mut headers = record.headers;
+        let named = self.header.split_once('=');
         self.header.is_empty()
-            || headers.any(|it| {
-                contains(Some(it.key), &self.header)
-                    || contains(it.value, &self.header)
-                    || named.is_some_and(|(name, text)| it.key == name.as_bytes() && contains(it.value, text))
+            || headers.any(|header| {
+                contains(Some(header.key), &self.header)
+                    || contains(header.value, &self.header)
+                    || named.is_some_and(|(name, text)| {
+                        header.key == name.as_bytes() && contains(header.value, text)
+                    })
             })
     }
 }

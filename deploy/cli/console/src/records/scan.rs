@@ -86,8 +86,9 @@ impl Scan {
 
     /// Adds a cursor for each wanted partition that has none.
     async fn add_cursors(&mut self) -> Result<(), CliError> {
-        let is_wanted = |it: &i32| {
-            self.query.partition.is_none_or(|only| only == *it) && !self.selection.cursors.contains_key(it)
+        let is_wanted = |partition: &i32| {
+            self.query.partition.is_none_or(|only| only == *partition)
+                && !self.selection.cursors.contains_key(partition)
         };
         let partitions: Vec<i32> = self.topic.leaders.keys().copied().filter(is_wanted).collect();
         let spec = match self.query.mode {
@@ -134,7 +135,7 @@ impl Scan {
             .selection
             .cursors
             .iter()
-            .filter(|(partition, it)| it.is_open() && !self.problems.contains_key(partition));
+            .filter(|(partition, cursor)| cursor.is_open() && !self.problems.contains_key(partition));
         open.map(|(partition, cursor)| (*partition, cursor))
     }
 
@@ -184,7 +185,7 @@ impl Scan {
                 scan.selection
                     .cursors
                     .values()
-                    .map(|it| it.position)
+                    .map(|cursor| cursor.position)
                     .collect::<Vec<_>>(),
                 scan.blocked.clone(),
             )
@@ -199,12 +200,12 @@ impl Scan {
         self.empty_fetches += 1;
         tokio::time::sleep(EMPTY_FETCH_BACKOFF).await;
         if EMPTY_FETCHES_MAX <= self.empty_fetches {
-            let reason = |(partition, it): (i32, &Cursor)| {
+            let reason = |(partition, cursor): (i32, &Cursor)| {
                 (
                     partition,
                     format!(
                         "{}-{partition}: the leader returns no record at offset {}",
-                        self.topic.name, it.position
+                        self.topic.name, cursor.position
                     ),
                 )
             };
@@ -228,7 +229,8 @@ impl Scan {
             self.problems
                 .insert(partition, no_leader_message(&self.topic.name, partition));
         }
-        let (topic, round) = (&self.topic, self.selection.round as usize);
+        let topic = &self.topic;
+        let round = self.selection.round as usize;
         let send = async |leader, client: &mut Client| {
             let mut request = fetch_request(topic, &by_leader[&Some(leader)], isolation, LIMITS);
             // Only the first partitions are served when the response fills up, so they take turns in a tail.
@@ -241,26 +243,37 @@ impl Scan {
         let leaders: BTreeSet<i32> = by_leader.keys().flatten().copied().collect();
         for (leader, result) in self.brokers.call_each(leaders, send).await {
             match result {
-                Ok(topics) => topics.iter().flat_map(|it| &it.partitions).for_each(|data| {
-                    if let Err(error) = self.read_partition(data, isolation) {
-                        self.problems.insert(data.partition_index, error.to_string());
-                    }
-                }),
-                Err(reason) => self
-                    .problems
-                    .extend(by_leader[&Some(leader)].keys().map(|it| (*it, reason.clone()))),
+                Ok(topics) => topics
+                    .iter()
+                    .flat_map(|topic| &topic.partitions)
+                    .for_each(|data| {
+                        if let Err(error) = self.read_partition(data, isolation) {
+                            self.problems.insert(data.partition_index, error.to_string());
+                        }
+                    }),
+                Err(reason) => self.problems.extend(
+                    by_leader[&Some(leader)]
+                        .keys()
+                        .map(|partition| (*partition, reason.clone())),
+                ),
             }
         }
     }
 
     fn read_partition(&mut self, data: &PartitionData, isolation: IsolationLevel) -> Result<(), CliError> {
-        let (partition, is_stable) = (data.partition_index, isolation == IsolationLevel::ReadCommitted);
+        let partition = data.partition_index;
+        let is_stable = isolation == IsolationLevel::ReadCommitted;
         let what = format!("{}-{partition}", self.topic.name);
         if self.is_tail() && data.error_code == wire::ErrorCode::OFFSET_OUT_OF_RANGE {
             self.selection.cursors.remove(&partition);
         }
         check_error(data.error_code, None, &what)?;
-        let Some(position) = self.selection.cursors.get(&partition).map(|it| it.position) else {
+        let Some(position) = self
+            .selection
+            .cursors
+            .get(&partition)
+            .map(|cursor| cursor.position)
+        else {
             return Ok(());
         };
         let is_blocked = (0..=position).contains(&data.last_stable_offset)
@@ -271,7 +284,8 @@ impl Scan {
         if !is_stable && !is_blocked {
             return Ok(());
         }
-        let (mut aborted, mut is_empty) = (AbortedTransactions::from_response(data), true);
+        let mut aborted = AbortedTransactions::from_response(data);
+        let mut is_empty = true;
         for batch in Batches::new(data.records.bytes().cloned().unwrap_or_default()) {
             let corrupt =
                 |error| CliError::Failed(format!("{what} cannot be read after offset {position}: {error}"));

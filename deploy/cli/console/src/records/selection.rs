@@ -132,9 +132,8 @@ impl Selection {
         let mut stream = batch
             .stream(SCANNED_BYTES_MAX as usize)?
             .with_max_record_size(RECORD_BYTES_MAX);
-        while let Some(next) = stream
-            .next_with_bytes()
-            .filter(|_| !header.attributes.is_control())
+        while let Some(next) = stream.next_with_bytes()
+            && !header.attributes.is_control()
         {
             let (record, bytes) = next?;
             let offset = header.base_offset.saturating_add(record.offset_delta.into());
@@ -148,7 +147,11 @@ impl Selection {
                 self.insert(key, |limit| selected(&record, key, timestamp, transaction, limit));
             }
         }
-        if let Some(cursor) = self.cursors.get_mut(&partition).filter(|it| !it.is_stopped) {
+        if let Some(cursor) = self
+            .cursors
+            .get_mut(&partition)
+            .filter(|cursor| !cursor.is_stopped)
+        {
             cursor.position = cursor
                 .position
                 .max(header.last_offset().saturating_add(1))
@@ -162,7 +165,7 @@ impl Selection {
         let cursor = self
             .cursors
             .get_mut(&partition)
-            .filter(|it| !it.is_stopped && (it.position..it.end).contains(&offset))?;
+            .filter(|cursor| !cursor.is_stopped && (cursor.position..cursor.end).contains(&offset))?;
         cursor.time_ms = cursor.time_ms.max(timestamp);
         let key = (self.round, cursor.time_ms, partition, offset);
         let is_full = matches!(self.mode, ScanMode::From(_)) && self.records.len() == self.count;
@@ -174,11 +177,15 @@ impl Selection {
     fn insert(&mut self, key: SortKey, record: impl FnOnce(usize) -> SelectedRecord) {
         if self.records.len() == self.count {
             if let ScanMode::From(_) = self.mode {
-                let displaced = self.records.pop_last().map(|(_, it)| (it.partition, it.offset));
+                let displaced = self
+                    .records
+                    .pop_last()
+                    .map(|(_, record)| (record.partition, record.offset));
                 if let Some((cursor, offset)) =
                     displaced.and_then(|(index, offset)| Some((self.cursors.get_mut(&index)?, offset)))
                 {
-                    (cursor.position, cursor.is_stopped) = (offset, true);
+                    cursor.position = offset;
+                    cursor.is_stopped = true;
                 }
             } else if self
                 .records
@@ -211,7 +218,7 @@ fn selected(
         headers: record
             .headers
             .take(HEADERS_MAX)
-            .map(|it| (header(Some(it.key)), header(it.value)))
+            .map(|entry| (header(Some(entry.key)), header(entry.value)))
             .collect(),
         header_count: record.headers.count(),
         transaction,
@@ -261,7 +268,7 @@ mod tests {
         selection
             .records()
             .iter()
-            .map(|it| (it.partition, it.offset))
+            .map(|record| (record.partition, record.offset))
             .collect()
     }
 
@@ -286,7 +293,7 @@ mod tests {
             while next.iter().zip(&logs).any(|(at, log)| *at < log.len() as i64) {
                 let page = read_page(&logs, &next, ScanMode::From(OffsetSpec::Earliest), count);
                 shown.extend(positions(&page));
-                let after: Vec<i64> = page.cursors.values().map(|it| it.position).collect();
+                let after: Vec<i64> = page.cursors.values().map(|cursor| cursor.position).collect();
                 prop_assert_ne!(std::mem::replace(&mut next, after.clone()), after);
             }
             shown.sort_by_key(|(partition, _)| *partition);

@@ -137,7 +137,7 @@ impl Chart<'_> {
 
     fn value_text(&self, value: Option<f64>) -> String {
         value
-            .filter(|it| !it.is_nan())
+            .filter(|value| !value.is_nan())
             .map_or_else(|| "–".to_owned(), self.format)
     }
 
@@ -182,7 +182,9 @@ fn round_up(value: f64) -> f64 {
 
 /// Returns the SVG paths of a line and of the area below it.
 fn paths(points: impl Iterator<Item = (f64, f64)>) -> (String, String) {
-    let (points, mut stroke, mut area) = (Vec::from_iter(points), String::new(), String::new());
+    let points = Vec::from_iter(points);
+    let mut stroke = String::new();
+    let mut area = String::new();
     for run in points.split(|(_, y)| y.is_nan()).filter(|run| !run.is_empty()) {
         let line = Vec::from_iter(run.iter().map(|(x, y)| format!("{x:.1},{y:.1}"))).join("L");
         // The segment of length zero makes a single point visible.
@@ -201,7 +203,7 @@ mod tests {
         let points = vec![(1000, 0.0), (1015, 20.0), (1030, f32::NAN), (1060, 30.0)];
         let chart = Chart {
             title: "",
-            format: |it| format!("<{it}>"),
+            format: |value| format!("<{value}>"),
             combine: Combine::Max,
             empty: "nothing",
             lines: vec![("lag", points)],

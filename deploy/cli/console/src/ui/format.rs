@@ -66,7 +66,11 @@ pub fn time_of_day(ms: i64) -> String {
 }
 
 fn format_time(ms: i64, pattern: &str) -> String {
-    let at = DateTime::from_timestamp_millis(ms).filter(|_| 0 <= ms);
+    let at = if 0 <= ms {
+        DateTime::from_timestamp_millis(ms)
+    } else {
+        None
+    };
     at.map_or_else(
         || format!("{ms} ms"),
         |at| at.naive_utc().format(pattern).to_string(),

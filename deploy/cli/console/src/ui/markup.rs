@@ -34,7 +34,15 @@ impl fmt::Display for Markup {
 /// Joins the parts with spaces.
 impl FromIterator<Markup> for Markup {
     fn from_iter<T: IntoIterator<Item = Markup>>(parts: T) -> Self {
-        Self(Vec::from_iter(parts.into_iter().map(|it| it.0).filter(|it| !it.is_empty())).join(" "))
+        Self(
+            Vec::from_iter(
+                parts
+                    .into_iter()
+                    .map(|part| part.0)
+                    .filter(|html| !html.is_empty()),
+            )
+            .join(" "),
+        )
     }
 }
 
@@ -187,7 +195,7 @@ mod tests {
             link(name, Href::group(name)),
             prose(name),
         ];
-        for html in all.map(|it| it.to_string()) {
+        for html in all.map(|part| part.to_string()) {
             assert!(
                 !html.contains("<img") && !html.contains("<b>") && !html.contains('\u{202e}'),
                 "{html}"

@@ -11,7 +11,7 @@ use super::href::Href;
 use super::markup::{Link, Markup, Tone};
 use super::panels::notice;
 
-/// How often a live page asks the console for its content.
+/// The interval at which a live page requests its content from the console.
 pub const LIVE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The content of a page.

@@ -63,10 +63,8 @@ impl Table {
     pub fn sortable(mut self, here: &Href, current: &str, keys: &[(usize, &str)]) -> Self {
         for (index, key) in keys {
             let column = &mut self.columns[*index];
-            (column.sort, column.is_sorted) = (
-                Some(here.clone().with("page", "").with("sort", key)),
-                *key == current,
-            );
+            column.sort = Some(here.clone().with("page", "").with("sort", key));
+            column.is_sorted = *key == current;
         }
         self
     }

@@ -3,9 +3,10 @@
 /// Quotes a word so that a shell takes it literally.
 pub fn shell_quote(word: &str) -> String {
     let is_plain = |ch: char| ch.is_alphanumeric() || "/._-+@:,".contains(ch);
-    match !word.is_empty() && word.chars().all(is_plain) {
-        true => word.to_owned(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
+    if !word.is_empty() && word.chars().all(is_plain) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
     }
 }
 
@@ -25,9 +26,10 @@ pub(super) fn escape_json(json: &str) -> String {
 fn replace_controls(text: &str, escape: impl Fn(char) -> String) -> String {
     let mut escaped = String::with_capacity(text.len());
     for ch in text.chars() {
-        match is_control(ch) {
-            true => escaped.push_str(&escape(ch)),
-            false => escaped.push(ch),
+        if is_control(ch) {
+            escaped.push_str(&escape(ch))
+        } else {
+            escaped.push(ch)
         }
     }
     escaped

@@ -124,9 +124,10 @@ fn add_next_steps(pki: &PkiDir, created: &[Subject], changed: &SyncChanges, outp
             "Copy each node's folder to its host, and make it readable only by that node: {}.",
             join_names(nodes.iter().copied())
         ));
-        let listeners = match nodes.iter().any(|node| node.role() == Some(Role::Broker)) {
-            true => ", and use SSL:// for the broker listeners",
-            false => "",
+        let listeners = if nodes.iter().any(|node| node.role() == Some(Role::Broker)) {
+            ", and use SSL:// for the broker listeners"
+        } else {
+            ""
         };
         output.add_next_step(format!(
             "Append each node's tls.properties to its server.properties{listeners}."

@@ -57,9 +57,10 @@ pub fn run(args: &ListCertificatesArgs, style: Style) -> Result<(), CliError> {
         .map(|row| row.name.as_str())
         .collect();
     if args.check && !expiring.is_empty() {
-        let command = match expiring.iter().any(|name| name.starts_with(CA_DIR)) {
-            true => "exchange",
-            false => "renew",
+        let command = if expiring.iter().any(|name| name.starts_with(CA_DIR)) {
+            "exchange"
+        } else {
+            "renew"
         };
         return Err(CliError::Failed(format!(
             "certificates expire soon: {}; run `millrace certificates {command} {}`",

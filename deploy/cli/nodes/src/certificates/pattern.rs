@@ -69,7 +69,8 @@ fn expand_braces(text: &str) -> Result<Vec<String>, String> {
     let (range, after) = rest.split_once('}').ok_or_else(invalid)?;
     let (first, last) = range.split_once("..").ok_or_else(invalid)?;
     let number = |digits: &str| digits.parse::<u32>().map_err(|_| invalid());
-    let (low, high) = (number(first)?, number(last)?);
+    let low = number(first)?;
+    let high = number(last)?;
     if high < low || after.contains(['{', '}']) {
         return Err(invalid());
     }

@@ -172,7 +172,10 @@ impl PkiDir {
             .issued
             .iter()
             .any(|issued| self.is_signed_by_next_ca(&issued.certificate));
-        self.next_ca.as_ref().filter(|_| started).unwrap_or(&self.ca)
+        match &self.next_ca {
+            Some(next_ca) if started => next_ca,
+            _ => &self.ca,
+        }
     }
 
     /// Issues a key and certificate with the current signer, replacing existing ones.

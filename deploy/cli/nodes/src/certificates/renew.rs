@@ -83,9 +83,12 @@ fn select_for_renewal(
             args.dir.display()
         )));
     }
-    let is_chosen = |issued: &&IssuedCertificate| match args.names.is_empty() {
-        true => args.all || expires_within(issued.certificate.not_after, now, args.within),
-        false => args.names.contains(&issued.subject),
+    let is_chosen = |issued: &&IssuedCertificate| {
+        if args.names.is_empty() {
+            args.all || expires_within(issued.certificate.not_after, now, args.within)
+        } else {
+            args.names.contains(&issued.subject)
+        }
     };
     let chosen: Vec<IssuedCertificate> = pki.issued.iter().filter(is_chosen).cloned().collect();
     match chosen.iter().find(|issued| !pki.has_signed(&issued.certificate)) {

@@ -21,10 +21,11 @@ impl SubjectAltName {
     /// Returns a message if `text` is neither a host name nor an address.
     pub fn expand(text: &str) -> Result<Vec<Self>, String> {
         let item: Self = text.parse()?;
-        let is_local = item == Self::Dns("localhost".to_owned());
-        let also = [IpAddr::from(Ipv4Addr::LOCALHOST), Ipv6Addr::LOCALHOST.into()].map(Self::Ip);
-        let also = also.into_iter().filter(|_| is_local);
-        Ok(std::iter::once(item).chain(also).collect())
+        if item != Self::Dns("localhost".to_owned()) {
+            return Ok(vec![item]);
+        }
+        let [v4, v6] = [IpAddr::from(Ipv4Addr::LOCALHOST), Ipv6Addr::LOCALHOST.into()].map(Self::Ip);
+        Ok(vec![item, v4, v6])
     }
 }
 

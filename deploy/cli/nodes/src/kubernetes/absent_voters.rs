@@ -36,7 +36,7 @@ pub async fn watch(
 }
 
 /// Returns the absent voters, and removes those that were absent before too. One check is not enough, because a new
-/// leader has not heard from any voter.
+/// leader has no response from any voter.
 async fn remove_absent(
     api: &impl KubeApi,
     set: &str,

@@ -21,9 +21,10 @@ const ADDRESS_TYPES: [&str; 5] = [
 /// Returns the desired replica count of a StatefulSet, or 0 if it is deleted.
 pub async fn replicas_of(api: &impl KubeApi, name: &str) -> Result<i32, ApiError> {
     let set = api.get("statefulsets", name).await?.unwrap_or_default();
-    let replicas = set["spec"]["replicas"]
-        .as_i64()
-        .filter(|_| set["metadata"]["deletionTimestamp"].is_null());
+    if !set["metadata"]["deletionTimestamp"].is_null() {
+        return Ok(0);
+    }
+    let replicas = set["spec"]["replicas"].as_i64();
     Ok(replicas
         .and_then(|replicas| replicas.try_into().ok())
         .unwrap_or(0))

@@ -107,10 +107,8 @@ impl InClusterClient {
 
     fn load() -> Result<Self, String> {
         let variable = |name: &str| host::env_var(name).ok_or(format!("{name} is not set"));
-        let (host, port) = (
-            variable("KUBERNETES_SERVICE_HOST")?,
-            variable("KUBERNETES_SERVICE_PORT")?,
-        );
+        let host = variable("KUBERNETES_SERVICE_HOST")?;
+        let port = variable("KUBERNETES_SERVICE_PORT")?;
         let trust = format!(
             "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={SERVICE_ACCOUNT_DIR}/ca.crt"
         );
@@ -230,12 +228,13 @@ impl KubeApi for InClusterClient {
 
     async fn write(&self, kind: &str, object: &Value) -> Result<(), ApiError> {
         let metadata = &object["metadata"];
-        let (method, suffix) = match metadata["resourceVersion"].is_null() {
-            true => (Method::POST, String::new()),
-            false => (
+        let (method, suffix) = if metadata["resourceVersion"].is_null() {
+            (Method::POST, String::new())
+        } else {
+            (
                 Method::PUT,
                 name_path(metadata["name"].as_str().unwrap_or_default()),
-            ),
+            )
         };
         let namespace = metadata["namespace"].as_str().unwrap_or(&self.namespace);
         self.request(method, namespace, kind, &suffix, object.to_string())

@@ -14,7 +14,8 @@ pub struct BlockedReason(pub Mutex<Option<String>>);
 
 impl HealthSource for BlockedReason {
     fn metrics(&self) -> Result<String, String> {
-        let (name, value) = ("millrace_scale_down_blocked", u8::from(self.0.lock().is_some()));
+        let name = "millrace_scale_down_blocked";
+        let value = u8::from(self.0.lock().is_some());
         Ok(format!(
             "# HELP {name} 1 if a scale-down removes this pod and its broker cannot be drained.\n\
              # TYPE {name} gauge\n{name} {value}\n"
@@ -31,7 +32,8 @@ impl HealthSource for BlockedReason {
 
 /// Returns a warning Event for the StatefulSet, which outlives the pod.
 pub fn event(set: &Value, pod: &str, reason: &str, now: WallMs) -> Value {
-    let (set, time) = (&set["metadata"], format_timestamp(now));
+    let set = &set["metadata"];
+    let time = format_timestamp(now);
     json!({
         "metadata": { "name": format!("{pod}.{:x}", now.0) },
         "involvedObject": {

@@ -14,7 +14,7 @@ pub const MECHANISM: ScramMechanism = ScramMechanism::Sha512;
 
 /// Returns the admin password, which the chart passes in a variable.
 pub fn admin_password() -> Result<String, CliError> {
-    let password = host::env_var("ADMIN_PASSWORD").filter(|it| !it.is_empty());
+    let password = host::env_var("ADMIN_PASSWORD").filter(|password| !password.is_empty());
     password
         .ok_or_else(|| CliError::Usage(vec!["ADMIN_PASSWORD is empty; check the admin Secret".to_owned()]))
 }
@@ -27,7 +27,8 @@ pub fn initial_credential(user: &str, password: &str, previous_file: &str) -> St
         .find_map(|field| STANDARD.decode(field.strip_prefix("salt=")?).ok())
         .unwrap_or_else(|| sasl::generate_salt(&OsEntropy).to_vec());
     let salted = STANDARD.encode(sasl::salted_password(MECHANISM, password, &salt, ITERATIONS_MIN));
-    let (mechanism, salt) = (MECHANISM.name(), STANDARD.encode(salt));
+    let mechanism = MECHANISM.name();
+    let salt = STANDARD.encode(salt);
     render_property(
         INITIAL_CREDENTIALS,
         &format!("{mechanism}=[name=\"{user}\",salt={salt},saltedpassword={salted}]"),

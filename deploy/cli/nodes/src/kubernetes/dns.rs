@@ -56,7 +56,7 @@ async fn resolve(name: &str) -> Result<Vec<IpAddr>, String> {
     // With the final dot, the resolver skips the pod's own entry in /etc/hosts.
     let absolute = format!("{}.", name.trim_end_matches('.'));
     match net::resolve(&absolute, 0, LOOKUP_TIMEOUT).await {
-        Ok(found) => Ok(found.iter().map(|it| it.ip()).collect()),
+        Ok(found) => Ok(found.iter().map(|address| address.ip()).collect()),
         Err(error) => Err(format!("{name} does not resolve: {error}")),
     }
 }
@@ -85,7 +85,7 @@ async fn until_steady(
     let mut streak = 0;
     while streak < needed {
         let problem = match lookup().await {
-            Ok(found) => (found.iter().find(|it| !own.contains(it)))
+            Ok(found) => (found.iter().find(|address| !own.contains(address)))
                 .map(|other| format!("the pod's name still resolves to {other}")),
             Err(reason) => Some(reason),
         };

@@ -23,9 +23,10 @@ pub fn check_keys(keys: &[(String, String)]) -> Result<(), CliError> {
         .collect();
     let mut errors = NodeConfig::resolve(None, &[], &literal).err().unwrap_or_default();
     errors.retain(|error| !matches!(error.kind, ConfigErrorKind::Missing | ConfigErrorKind::Conflict));
-    match errors.is_empty() {
-        true => Ok(()),
-        false => Err(CliError::Usage(errors.iter().map(ToString::to_string).collect())),
+    if errors.is_empty() {
+        Ok(())
+    } else {
+        Err(CliError::Usage(errors.iter().map(ToString::to_string).collect()))
     }
 }
 
@@ -35,7 +36,12 @@ pub async fn wait_for_brokers(at: &BootstrapArgs, count: i32) -> Result<(), CliE
     loop {
         let reason = match fetch_state(at).await {
             Ok(state) => {
-                let is_down = |id: &i32| state.brokers.get(id).is_none_or(|it| it.conn_config.is_none());
+                let is_down = |id: &i32| {
+                    state
+                        .brokers
+                        .get(id)
+                        .is_none_or(|broker| broker.conn_config.is_none())
+                };
                 let Some(id) = (0..count).find(is_down) else {
                     return Ok(());
                 };
@@ -59,8 +65,10 @@ pub async fn rebalance(args: &BalanceArgs) -> Result<(), CliError> {
     // A replica that is still being copied does not count, so that an interrupted Job continues.
     let replicas_on = |id| {
         let all = state.partitions.values();
-        all.filter(|it| !it.is_diskless && it.target.contains(id) && !it.adding_replicas.contains(id))
-            .count()
+        all.filter(|placement| {
+            !placement.is_diskless && placement.target.contains(id) && !placement.adding_replicas.contains(id)
+        })
+        .count()
     };
     if has_underloaded(&open.map(|(id, _)| replicas_on(id)).collect::<Vec<_>>()) {
         return balance::run(args, Style::Text).await;
@@ -96,7 +104,7 @@ mod tests {
         let check = |key: &str, value: &str| {
             let keys = [("process.roles", "broker"), ("node.id", "0"), (key, value)];
             check_keys(&keys.map(|(key, value)| (key.to_owned(), value.to_owned())))
-                .map_err(|it| it.to_string())
+                .map_err(|error| error.to_string())
         };
         assert!(
             check("log.retention.hourz", "1")

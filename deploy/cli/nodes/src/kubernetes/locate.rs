@@ -86,7 +86,8 @@ fn write_file(args: &LocateArgs, mut lines: Vec<String>) -> Result<(), CliError>
             before.as_deref().unwrap_or_default(),
         ));
     }
-    let (text, path) = (lines.join("\n"), args.to.display().to_string());
+    let text = lines.join("\n");
+    let path = args.to.display().to_string();
     // Skip an unchanged file, so that a node can start on a full disk.
     if before.as_ref() == Some(&text) {
         return Ok(());

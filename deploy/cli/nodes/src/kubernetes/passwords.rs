@@ -44,7 +44,9 @@ pub async fn apply(
     )?;
     let mut client = Client::connect(&config.with_brokers(vec![brokers.clone()])).await?;
     // An earlier password must not stay valid with the other mechanism.
-    let credentials = ScramMechanism::ALL.map(|it| (it, ITERATIONS_MIN)).into();
+    let credentials = ScramMechanism::ALL
+        .map(|mechanism| (mechanism, ITERATIONS_MIN))
+        .into();
     for (user, password) in desired {
         if !applied.contains_key(user) {
             users::set(&mut client, user, &credentials, password).await?;

@@ -201,7 +201,8 @@ impl Pod<'_> {
 
     /// Retries until the node has left the cluster, and reports a failure that persists.
     async fn leave(&self, api: &impl KubeApi, replicas: i32) {
-        let (mut retry, mut failures) = (Retry::every(POLL_INTERVAL), 0);
+        let mut retry = Retry::every(POLL_INTERVAL);
+        let mut failures = 0;
         loop {
             let mut attempt = std::pin::pin!(self.try_leave(replicas));
             let early = tokio::time::timeout(ACCEPTED_AFTER, &mut attempt).await;

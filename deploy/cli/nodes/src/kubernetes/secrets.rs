@@ -129,7 +129,8 @@ pub async fn reconcile_users(
         protocol: &args.client_protocol,
         ca: &secret_entry(tls_secret, "ca.crt").unwrap_or_default(),
     };
-    let (mut passwords, mut errors) = (Passwords::new(), Vec::new());
+    let mut passwords = Passwords::new();
+    let mut errors = Vec::new();
     for user in &args.user {
         match secrets.ensure_user(user, &listener).await {
             Ok(password) => drop(passwords.insert(user.user.clone(), password)),
@@ -139,8 +140,8 @@ pub async fn reconcile_users(
     if let Some(admin) = &args.admin {
         match secrets.read("admin").await {
             Ok(Some(secret)) if secret["metadata"]["annotations"][SETS_PASSWORD] == "true" => {
-                let password = secret_entry(&secret, "password").filter(|it| !it.is_empty());
-                passwords.extend(password.map(|it| (admin.clone(), Secret::new(it))));
+                let password = secret_entry(&secret, "password").filter(|password| !password.is_empty());
+                passwords.extend(password.map(|password| (admin.clone(), Secret::new(password))));
             }
             other => errors.extend(other.err()),
         }
@@ -168,8 +169,9 @@ impl<A: KubeApi> Secrets<'_, A> {
             if subject.role().is_some() {
                 return Err("this name is reserved for the certificate of a node".to_owned());
             }
-            if !existing.is_ok_and(|(it, _)| {
-                it.subject == format!("CN={subject}") && !self.needs_renewal(&it, &ca.certificate)
+            if !existing.is_ok_and(|(certificate, _)| {
+                certificate.subject == format!("CN={subject}")
+                    && !self.needs_renewal(&certificate, &ca.certificate)
             }) {
                 for (key, text) in split_pem(&ca.issue(&subject, &[], self.now, self.args.valid)?) {
                     set_secret_entry(&mut secret, key, text);

@@ -35,10 +35,8 @@ pub struct SignalArgs {
 /// Waits for the given time and sends the signal.
 pub async fn run(args: &SignalArgs, interrupt: &mut Interrupt) -> Result<(), CliError> {
     let node_pidfd = |process: Process| {
-        let (handle, launch) = (
-            foreign_nodes::open_pidfd(process.pid()).ok()?,
-            process.launch_spec()?,
-        );
+        let handle = foreign_nodes::open_pidfd(process.pid()).ok()?;
+        let launch = process.launch_spec()?;
         let has = |name: &str, value: &str| launch.env.contains(&(name.into(), value.into()));
         let is_node = PROGRAMS.iter().any(|program| launch.program.ends_with(program));
         (is_node && has("NAMESPACE", &args.namespace) && has("POD", &args.pod)).then_some(handle)

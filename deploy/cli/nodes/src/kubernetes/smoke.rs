@@ -63,8 +63,9 @@ async fn millrace(args: &TestArgs, line: &str, input: &str) -> Result<Vec<u8>, C
         stdin.write_all(input.as_bytes()).await.map_err(failed)?;
     }
     let output = child.wait_with_output().await.map_err(failed)?;
-    match output.status.success() {
-        true => Ok(output.stdout),
-        false => Err(CliError::Failed(format!("`millrace {line}` failed"))),
+    if output.status.success() {
+        Ok(output.stdout)
+    } else {
+        Err(CliError::Failed(format!("`millrace {line}` failed")))
     }
 }

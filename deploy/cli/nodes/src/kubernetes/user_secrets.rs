@@ -42,7 +42,7 @@ pub struct ClientListener<'a> {
 
 /// Sets the entries of a user's Secret and returns the password. A password that the Secret already has is kept.
 pub fn fill(secret: &mut Value, user: &str, listener: &ClientListener<'_>) -> String {
-    let password = (secret_entry(secret, "password").filter(|it| !it.is_empty()))
+    let password = (secret_entry(secret, "password").filter(|password| !password.is_empty()))
         .unwrap_or_else(|| password::generate(&OsEntropy).reveal().to_owned());
     let jaas = jaas_config(user, &password);
     let [key, chain] = ["tls.key", "tls.crt"].map(|key| secret_entry(secret, key));

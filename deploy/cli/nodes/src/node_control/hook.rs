@@ -21,9 +21,10 @@ pub struct Hook {
 impl Hook {
     /// Resolves `program` as a file path or a name on the `PATH`.
     pub fn from_program(program: &Path) -> Result<Self, CliError> {
-        let path = host::env_var("PATH")
-            .filter(|_| program.components().count() == 1)
-            .unwrap_or_default();
+        let path = match host::env_var("PATH") {
+            Some(path) if program.components().count() == 1 => path,
+            _ => String::new(),
+        };
         let dirs = [PathBuf::from(".")]
             .into_iter()
             .chain(std::env::split_paths(&path));

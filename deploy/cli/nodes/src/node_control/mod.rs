@@ -40,9 +40,10 @@ pub struct NodeControlArgs {
 impl NodeControlArgs {
     /// Returns the connection configuration from the options, or from the directory of a `millrace up`.
     pub fn conn_config(&self, bootstrap: &BootstrapArgs) -> Result<ConnectionConfig, CliError> {
-        match self.hook.is_some() || self.pods {
-            true => bootstrap.conn_config(),
-            false => processes::conn_config(self.dir.as_deref(), bootstrap),
+        if self.hook.is_some() || self.pods {
+            bootstrap.conn_config()
+        } else {
+            processes::conn_config(self.dir.as_deref(), bootstrap)
         }
     }
 }

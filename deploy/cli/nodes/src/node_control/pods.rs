@@ -73,7 +73,8 @@ impl Pods {
         if fault == FaultKind::Term {
             return Ok(());
         }
-        let (clock, own_pod) = (OsClock::new(), self.pod(&self.own_pod).await?);
+        let clock = OsClock::new();
+        let own_pod = self.pod(&self.own_pod).await?;
         let at = clock.wall().0 + AGENT_START_TIMEOUT_MS;
         for node in nodes {
             let pause = (fault == FaultKind::Pause).then_some(self.pause_max);
@@ -140,11 +141,9 @@ impl Pods {
 /// deleted with it.
 fn agent_manifest(own_pod: &Value, pod: &Value, at_ms: i64, pause: Option<Duration>) -> Value {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let (name, spec, container) = (
-        text(&pod["metadata"]["name"]),
-        &pod["spec"],
-        &pod["spec"]["containers"][0],
-    );
+    let name = text(&pod["metadata"]["name"]);
+    let spec = &pod["spec"];
+    let container = &spec["containers"][0];
     let mut arguments = vec![
         format!("--namespace={}", text(&pod["metadata"]["namespace"])),
         format!("--pod={name}"),

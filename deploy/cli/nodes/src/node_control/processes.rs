@@ -63,7 +63,7 @@ pub fn conn_config(dir: Option<&Path>, options: &BootstrapArgs) -> Result<Connec
         };
         conn_config.brokers = found
             .iter()
-            .filter_map(|(_, it)| first(it.properties.get("advertised.listeners")?))
+            .filter_map(|(_, process)| first(process.properties.get("advertised.listeners")?))
             .collect();
     }
     Ok(conn_config)
@@ -121,8 +121,11 @@ impl Processes {
         cluster_id: &str,
         mut requested: impl Iterator<Item = ClusterNode>,
     ) -> Result<Self, CliError> {
-        let is_in_cluster = |(_, it): &(ClusterNode, NodeProcess)| {
-            it.properties.get("cluster.id").is_some_and(|id| id == cluster_id)
+        let is_in_cluster = |(_, process): &(ClusterNode, NodeProcess)| {
+            process
+                .properties
+                .get("cluster.id")
+                .is_some_and(|id| id == cluster_id)
         };
         let mut found: BTreeMap<ClusterNode, NodeProcess> =
             find_processes(dir).into_iter().filter(is_in_cluster).collect();
@@ -158,7 +161,10 @@ impl Processes {
                 .signal(signal)
                 .map_err(|error| CliError::io(&format!("cannot send a signal to {node}"), &error))?;
         }
-        for node in nodes.iter().filter(|_| fault != FaultKind::Pause) {
+        if fault == FaultKind::Pause {
+            return Ok(());
+        }
+        for node in nodes {
             self.0[node]
                 .wait_exit()
                 .await
@@ -235,10 +241,8 @@ impl NodeProcess {
     /// The new process outlives this command and does not receive its Ctrl-C.
     async fn restart(&mut self) -> io::Result<()> {
         self.wait_exit().await?;
-        let (launch, log) = (
-            &self.launch,
-            OsDisk.open(&self.dir.join(plan::LOG_FILE), OpenMode::CreateOrWrite)?,
-        );
+        let launch = &self.launch;
+        let log = OsDisk.open(&self.dir.join(plan::LOG_FILE), OpenMode::CreateOrWrite)?;
         let child = Command::new(&launch.program)
             .args(&launch.args)
             .env_clear()

@@ -40,7 +40,8 @@ enum Mode {
 /// # Errors
 /// The broker is unknown, or no controller is active.
 pub async fn run(args: &MaintenanceArgs, style: Style) -> Result<(), CliError> {
-    let (broker, is_on) = (args.id, args.mode == Mode::On);
+    let broker = args.id;
+    let is_on = args.mode == Mode::On;
     let controllers = args.at.quorum().await?.addresses();
     set_maintenance(&controllers, MaintenanceRequest { broker, is_on }).await?;
     let image = ClusterView::fetch(&controllers).await?.image;

@@ -51,7 +51,8 @@ async fn show_plan(args: &PlanArgs, style: Style) -> Result<(), CliError> {
         .filter(|node| args.selects(*node))
         .collect();
     let planner = Planner::new(&view, args);
-    let (steps, warnings) = (planner.steps(&nodes), plan::warnings(&view, &nodes));
+    let steps = planner.steps(&nodes);
+    let warnings = plan::warnings(&view, &nodes);
     let denials = nodes.iter().filter_map(|node| {
         Some(format!(
             "{node} cannot restart: {}",
@@ -61,7 +62,7 @@ async fn show_plan(args: &PlanArgs, style: Style) -> Result<(), CliError> {
     let blocked: Vec<String> = view
         .obstacles()
         .into_iter()
-        .map(|it| it.text)
+        .map(|obstacle| obstacle.text)
         .chain(denials)
         .collect();
     if style == Style::Json {
@@ -93,7 +94,11 @@ async fn show_plan(args: &PlanArgs, style: Style) -> Result<(), CliError> {
 
 async fn check(at: &ControllerArgs, style: Style) -> Result<(), CliError> {
     let view = ClusterView::fetch(&at.quorum().await?.addresses()).await?;
-    let blocked: Vec<String> = view.obstacles().into_iter().map(|it| it.text).collect();
+    let blocked: Vec<String> = view
+        .obstacles()
+        .into_iter()
+        .map(|obstacle| obstacle.text)
+        .collect();
     match style {
         Style::Json => print_json(&json!({ "blocked": blocked })),
         Style::Text if blocked.is_empty() => print("every node is up and in sync"),

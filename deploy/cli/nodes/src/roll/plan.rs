@@ -76,7 +76,7 @@ impl<'a> Planner<'a> {
                 .lookup()
                 .assigned_to(broker)
                 .filter_map(|id| image.partition(id))
-                .all(|it| !it.replicas.iter().any(|id| batch.contains(id)))
+                .all(|partition| !partition.replicas.iter().any(|id| batch.contains(id)))
         };
         let is_one_rack = || {
             let racks: BTreeSet<_> = image.brokers.keys().filter_map(|id| self.rack(*id)).collect();

@@ -44,6 +44,10 @@ pub async fn restore_preferred_leaders(controllers: &ConnectionConfig) -> Result
     .map_err(failed)?;
     match reply.refusal {
         Some(refusal) => Err(failed(refusal.message)),
-        None => Ok(reply.elections.iter().filter(|it| it.refused.is_none()).count()),
+        None => Ok(reply
+            .elections
+            .iter()
+            .filter(|election| election.refused.is_none())
+            .count()),
     }
 }

@@ -44,9 +44,10 @@ struct NodeProgress {
 
 impl NodeProgress {
     fn node(&self) -> ClusterNode {
-        match self.is_controller {
-            true => controller_node(self.id),
-            false => broker_node(self.id),
+        if self.is_controller {
+            controller_node(self.id)
+        } else {
+            broker_node(self.id)
         }
     }
 }

@@ -184,26 +184,24 @@ impl<'a> RollRunner<'a> {
             .controllers
             .brokers
             .clone_from(&view.controller_addresses);
-        let (started, mut pending) = (
-            self.progress.nodes_in(Stage::Started),
-            self.progress.nodes_in(Stage::Pending),
-        );
+        let started = self.progress.nodes_in(Stage::Started);
+        let mut pending = self.progress.nodes_in(Stage::Pending);
         pending.retain(|node| view.hosts.contains_key(node));
         // An earlier run may have died between taking a lease and recording it.
         view.image
             .restarts
             .leases
             .retain(|node, lease| !(pending.contains(node) && lease.tool == self.leases.tool));
-        let is_own = |it: &Obstacle| it.node.is_some_and(|node| started.contains(&node));
+        let is_own = |obstacle: &Obstacle| obstacle.node.is_some_and(|node| started.contains(&node));
         let relevant = view
             .obstacles()
             .into_iter()
-            .filter(|it| is_own(it) || !pending.is_empty());
-        let obstacles = relevant.map(|it| Obstacle {
-            is_failure: it.is_failure && !is_own(&it),
-            ..it
+            .filter(|obstacle| is_own(obstacle) || !pending.is_empty());
+        let obstacles = relevant.map(|obstacle| Obstacle {
+            is_failure: obstacle.is_failure && !is_own(&obstacle),
+            ..obstacle
         });
-        if let Some(obstacle) = obstacles.min_by_key(|it| !it.is_failure) {
+        if let Some(obstacle) = obstacles.min_by_key(|obstacle| !obstacle.is_failure) {
             return Ok(Err(obstacle));
         }
         self.progress.advance(&started, Stage::Done, &self.args.state)?;

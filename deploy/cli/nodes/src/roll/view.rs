@@ -70,21 +70,22 @@ impl ClusterView {
                     .iter()
                     .any(|(_, own)| own.id == voter.id && own.term == active.term && own.leader.is_some())
         };
-        let voters = active.voters.iter().map(|it| {
+        let voters = active.voters.iter().map(|voter| {
             (
-                controller_node(it.id),
-                split_host_port(&it.address).map(|(host, _)| host),
-                is_following(it),
+                controller_node(voter.id),
+                split_host_port(&voter.address).map(|(host, _)| host),
+                is_following(voter),
             )
         });
-        let brokers = image.brokers.iter().map(|(id, it)| {
+        let brokers = image.brokers.iter().map(|(id, broker)| {
             (
                 broker_node(id.0),
-                it.endpoints.first().map(|it| it.host.as_str()),
-                it.is_active() && !active.doubted.contains(&id.0),
+                broker.endpoints.first().map(|endpoint| endpoint.host.as_str()),
+                broker.is_active() && !active.doubted.contains(&id.0),
             )
         });
-        let (mut hosts, mut down) = (BTreeMap::new(), BTreeSet::new());
+        let mut hosts = BTreeMap::new();
+        let mut down = BTreeSet::new();
         for (node, host, is_up) in voters.chain(brokers) {
             hosts.insert(node, host.unwrap_or_default().to_owned());
             down.extend((!is_up).then_some(node));

@@ -97,7 +97,8 @@ pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
     let tls_notes = tls_setup::prepare(&plan, &OsClock::new())?;
     user::prepare(&mut plan, &OsEntropy)?;
     for node in &plan.nodes {
-        let (path, text) = (node.config_path(), plan.properties(node));
+        let path = node.config_path();
+        let text = plan.properties(node);
         let write = || match &plan.password {
             // The controllers' configuration contains the password.
             Some(_) => replace_private_file(&path, text.as_bytes()),
@@ -125,8 +126,8 @@ fn with_remembered_options(args: &UpArgs, dir: &Path) -> UpArgs {
     // `load_and_check_cluster` reports an unreadable file.
     let cluster = read_cluster(&OsDisk, dir).ok().flatten();
     UpArgs {
-        tiered: args.tiered || cluster.as_ref().is_some_and(|it| it.is_tiered),
-        diskless: args.diskless || cluster.is_some_and(|it| it.is_diskless),
+        tiered: args.tiered || cluster.as_ref().is_some_and(|cluster| cluster.is_tiered),
+        diskless: args.diskless || cluster.is_some_and(|cluster| cluster.is_diskless),
         ..args.clone()
     }
 }
@@ -135,7 +136,8 @@ fn print_warnings(plan: &ClusterPlan, warnings: &[ConfigWarning], was_started: b
     warnings
         .iter()
         .for_each(|warning| eprint(&format!("warning: {warning}")));
-    let (mut ignored, mut unsatisfiable) = (Vec::new(), plan.unsatisfiable_settings(&host::env_vars()));
+    let mut ignored = Vec::new();
+    let mut unsatisfiable = plan.unsatisfiable_settings(&host::env_vars());
     if was_started {
         ignored = plan.ignored_overrides();
         // Do not also warn about the value of a setting that is ignored.
@@ -335,7 +337,8 @@ fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<ClusterFile>, CliE
 
 /// Returns the cluster to start. Records a resize before it begins, so that the next start finishes an interrupted one.
 fn cluster_for(existing: Option<ClusterFile>, dir: &Path, args: &UpArgs) -> Result<ClusterFile, CliError> {
-    let (controllers, is_tiered) = (args.controllers, args.tiered);
+    let controllers = args.controllers;
+    let is_tiered = args.tiered;
     let cluster = match existing {
         Some(existing) if args.diskless && !existing.is_diskless => {
             return Err(CliError::Usage(vec![format!(

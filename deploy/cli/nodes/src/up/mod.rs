@@ -130,7 +130,8 @@ async fn supervise(layout: &Layout, nodes: &mut Supervisor, signals: &mut Interr
 }
 
 fn report_exit(exited: &NodeExit) {
-    let (name, status) = (&exited.name, &exited.status);
+    let name = &exited.name;
+    let status = &exited.status;
     match &exited.log {
         Some(log) => eprint(&format!(
             "{name} exited unexpectedly: {status}; last lines of {}:",
@@ -226,10 +227,12 @@ fn serving_lines(plan: &ClusterPlan, program: &str, topics: &[String]) -> Vec<St
     };
     let at = format!("{at}{}", plan.certificate_args());
     let replication_factor = plan.replication_factor();
-    let first_try = match topics.iter().any(|topic| topic == TOPIC) {
-        true => format!("topic describe {TOPIC}"),
-        false if plan.is_diskless => format!("topic create {TOPIC} --partitions 12"),
-        false => format!("topic create {TOPIC} --partitions 12 --replication-factor {replication_factor}"),
+    let first_try = if topics.iter().any(|topic| topic == TOPIC) {
+        format!("topic describe {TOPIC}")
+    } else if plan.is_diskless {
+        format!("topic create {TOPIC} --partitions 12")
+    } else {
+        format!("topic create {TOPIC} --partitions 12 --replication-factor {replication_factor}")
     };
     let mut lines = vec![String::new(), format!("Serving. Bootstrap address: {bootstrap}")];
     if let Some(path) = plan.client_properties() {
@@ -249,9 +252,10 @@ fn serving_lines(plan: &ClusterPlan, program: &str, topics: &[String]) -> Vec<St
         format!("  {program} status{at}"),
     ]);
     if let Some(store) = &plan.object_store {
-        lines.extend(match plan.is_diskless {
-            true => tiered::diskless_lines(store),
-            false => tiered::example_lines(store, program, &at),
+        lines.extend(if plan.is_diskless {
+            tiered::diskless_lines(store)
+        } else {
+            tiered::example_lines(store, program, &at)
         });
     }
     lines
@@ -265,7 +269,8 @@ fn acl_example_lines(plan: &ClusterPlan, program: &str) -> Vec<String> {
         first.split(',').next().unwrap_or_default(),
         plan.certificate_args()
     );
-    let (name, with) = (password::USER_NAME, plan.password_args());
+    let name = password::USER_NAME;
+    let with = plan.password_args();
     vec![
         String::new(),
         format!(
@@ -280,7 +285,8 @@ fn acl_example_lines(plan: &ClusterPlan, program: &str) -> Vec<String> {
 
 /// Replaces the ACL example, which would not work if the password was changed elsewhere.
 fn auth_failure_lines(plan: &ClusterPlan, error: &CliError) -> Vec<String> {
-    let (name, mechanism) = (password::USER_NAME, password::MECHANISM);
+    let name = password::USER_NAME;
+    let mechanism = password::MECHANISM;
     let path = plan.user_properties().unwrap_or_default();
     vec![
         String::new(),

@@ -90,7 +90,8 @@ impl Supervisor {
             // Open the pidfd before waiting for the child: its pid cannot be reused until then.
             let pidfd = foreign_nodes::open_pidfd(pid)
                 .map_err(|error| CliError::io(&format!("cannot monitor {}", node.name()), &error))?;
-            let (name, exit_tx) = (node.name(), exit_tx.clone());
+            let name = node.name();
+            let exit_tx = exit_tx.clone();
             eprint(&format!("started {name} at {} (process {pid})", node.address));
             running.insert(
                 name.clone(),
@@ -176,7 +177,8 @@ impl Supervisor {
 
     /// Returns a reason if too few controllers are running for brokers to transfer leadership.
     pub fn no_quorum_reason(&self) -> Option<String> {
-        let (running, started) = (self.running_with_role(Role::Controller).len(), self.controllers);
+        let running = self.running_with_role(Role::Controller).len();
+        let started = self.controllers;
         match running {
             0 => Some("no controller is running".to_owned()),
             _ if started < 2 * running => None,

@@ -155,7 +155,8 @@ impl ClusterPlan {
     /// # Errors
     /// Returns one message if the ports do not fit.
     pub fn new(args: &UpArgs, dir: PathBuf, cluster_id: String) -> Result<Self, Vec<String>> {
-        let (brokers, controllers) = (u16::from(args.brokers), u16::from(args.controllers));
+        let brokers = u16::from(args.brokers);
+        let controllers = u16::from(args.controllers);
         // Each node needs a listener port and a metrics port. A secure broker also needs a SASL port.
         let nodes = brokers + controllers;
         let sasl_ports = if args.secure { brokers } else { 0 };
@@ -275,7 +276,8 @@ impl ClusterPlan {
             .map(|voter| format!("{}@{}", voter.id, voter.address))
             .collect();
         let replication_factor = self.replication_factor().to_string();
-        let (id, dir) = (node.id.to_string(), node.data_dir().display().to_string());
+        let id = node.id.to_string();
+        let dir = node.data_dir().display().to_string();
         let mut pairs = vec![
             ("process.roles", node.role.as_str().to_owned()),
             ("node.id", id),
@@ -387,7 +389,8 @@ impl ClusterPlan {
         let min_isr_key = FIRST_START_KEYS[0];
         let lower = || {
             let value = self.min_isr();
-            let (at, with) = (self.addresses(Role::Broker), self.certificate_args());
+            let at = self.addresses(Role::Broker);
+            let with = self.certificate_args();
             format!("`millrace config set brokers {min_isr_key}={value} --bootstrap {at}{with}`")
         };
         let every = "a write with acks=all needs every replica and waits while one is down";

@@ -58,7 +58,11 @@ async fn stop(nodes: &mut Supervisor, signals: &mut Interrupt, role: Role) -> Ve
     let running = nodes.running_with_role(role).join(", ");
     eprint(&format!("stopping {}s: {running}", role.as_str()));
     nodes.signal(role, Signal::TERM);
-    let no_quorum = nodes.no_quorum_reason().filter(|_| role == Role::Broker);
+    let no_quorum = if role == Role::Broker {
+        nodes.no_quorum_reason()
+    } else {
+        None
+    };
     if let Some(reason) = &no_quorum {
         eprint(&format!(
             "{reason}, so the brokers cannot transfer leadership; they stop without a controlled \

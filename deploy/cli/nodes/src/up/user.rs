@@ -35,11 +35,12 @@ pub fn prepare(plan: &mut ClusterPlan, entropy: &dyn Entropy) -> Result<(), CliE
     };
     let failed = |reason: String| CliError::Usage(vec![format!("{}: {reason}", path.display())]);
     let file_exists = OsDisk.exists(&path).map_err(|error| failed(error.to_string()))?;
-    let existing = match file_exists {
-        true => Some(password_from_user_file(plan).ok_or_else(|| {
+    let existing = if file_exists {
+        Some(password_from_user_file(plan).ok_or_else(|| {
             failed("the file contains no password; fix its sasl.jaas.config, or remove the file".to_owned())
-        })?),
-        false => password_from_controller(plan),
+        })?)
+    } else {
+        password_from_controller(plan)
     };
     plan.password = Some(existing.unwrap_or_else(|| generate(entropy)));
     let folder = path

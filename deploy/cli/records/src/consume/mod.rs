@@ -91,9 +91,10 @@ async fn connect(
     for partition in &args.partitions {
         topic.check_partition(*partition)?;
     }
-    let requested: Vec<i32> = match args.partitions.is_empty() {
-        true => topic.leaders.keys().copied().collect(),
-        false => args.partitions.clone(),
+    let requested: Vec<i32> = if args.partitions.is_empty() {
+        topic.leaders.keys().copied().collect()
+    } else {
+        args.partitions.clone()
     };
     let mut fetcher = Fetcher::new(cluster, topic, args, Rc::clone(read_timeout));
     let Some(group) = &args.group else {
@@ -197,7 +198,8 @@ async fn heartbeat_loop(
     consumed: &ConsumedOffsets,
 ) -> Result<GenerationEnd, CliError> {
     // The first heartbeat acknowledges the new assignment, so it is due at once.
-    let (mut heartbeat, mut commit) = (pin!(sleep(Duration::ZERO)), ticker(COMMIT_INTERVAL));
+    let mut heartbeat = pin!(sleep(Duration::ZERO));
+    let mut commit = ticker(COMMIT_INTERVAL);
     loop {
         let outcome = tokio::select! {
             _ = commit.tick() => member.commit(consumed.clone().into_inner()).await?,

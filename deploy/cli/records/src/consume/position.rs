@@ -54,7 +54,8 @@ impl PartitionPosition {
 
     /// Records a transient fetch failure.
     pub fn back_off(&mut self, reason: String) {
-        (self.last_error, self.awaits_metadata) = (Some(reason), true);
+        self.last_error = Some(reason);
+        self.awaits_metadata = true;
     }
 
     /// Validates the position against the partition's offset range. Returns a warning if the position had to move.
@@ -66,7 +67,9 @@ impl PartitionPosition {
             resolved: at,
         } = range;
         let requested = self.position.unwrap_or(at);
-        (self.needs_offsets, self.last_error, self.awaits_metadata) = (false, None, false);
+        self.needs_offsets = false;
+        self.last_error = None;
+        self.awaits_metadata = false;
         self.is_past_end = end < requested && spec == OffsetSpec::Offset(requested);
         self.is_validated = !self.is_past_end;
         self.end = Some(self.end.map_or(readable_end, |before| before.min(readable_end)));
@@ -97,7 +100,8 @@ impl PartitionPosition {
         is_first: bool,
     ) -> Vec<Result<Batch, String>> {
         let bytes = data.records.bytes().cloned().unwrap_or_default();
-        let (mut found, mut next) = (Vec::new(), offset);
+        let mut found = Vec::new();
+        let mut next = offset;
         for batch in Batches::new(bytes) {
             found.push(match batch {
                 Ok(batch) if data.high_watermark <= batch.header.base_offset => break,

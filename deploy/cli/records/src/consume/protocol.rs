@@ -80,11 +80,14 @@ pub fn range_assign(
         if member_count == 0 {
             continue;
         }
-        let (per_member, extra) = (count / member_count, count % member_count);
+        let per_member = count / member_count;
+        let extra = count % member_count;
         let mut next = 0;
         for (index, member) in (0_i32..).zip(subscribers) {
             let end = next + per_member + i32::from(index < extra);
-            if let Some(assignment) = assignments.get_mut(member).filter(|_| next < end) {
+            if let Some(assignment) = assignments.get_mut(member)
+                && next < end
+            {
                 assignment.insert(topic.clone(), (next..end).collect());
             }
             next = end;

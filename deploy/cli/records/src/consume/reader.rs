@@ -134,9 +134,10 @@ impl Fetcher {
     /// # Errors
     /// Lists the corrupt partitions.
     pub fn check_no_corruption(&self) -> Result<(), CliError> {
-        match self.corruption_errors.is_empty() {
-            true => Ok(()),
-            false => Err(CliError::Failed(self.corruption_errors.join("\n"))),
+        if self.corruption_errors.is_empty() {
+            Ok(())
+        } else {
+            Err(CliError::Failed(self.corruption_errors.join("\n")))
         }
     }
 
@@ -232,10 +233,8 @@ impl Fetcher {
             .iter_mut()
             .filter(|(_, state)| !state.awaits_metadata && !state.is_corrupt)
         {
-            match (
-                self.topic.leader(*partition),
-                state.position.filter(|_| !state.needs_offsets),
-            ) {
+            let position = if state.needs_offsets { None } else { state.position };
+            match (self.topic.leader(*partition), position) {
                 (None, _) => state.back_off(no_leader_message(&self.topic.name, *partition)),
                 (Some(leader), _) if self.in_flight.contains_key(&leader) => {}
                 (Some(leader), None) => by_leader
@@ -253,8 +252,11 @@ impl Fetcher {
             }
         }
         for (leader, in_flight) in by_leader {
-            let (client, name, start) = (self.cluster.checkout(leader), self.topic.name.clone(), self.start);
-            let (lookups, isolation) = (in_flight.offset_lookups.clone(), self.isolation);
+            let client = self.cluster.checkout(leader);
+            let name = self.topic.name.clone();
+            let start = self.start;
+            let lookups = in_flight.offset_lookups.clone();
+            let isolation = self.isolation;
             let request = (!in_flight.fetch_offsets.is_empty())
                 .then(|| fetch_request(&self.topic, &in_flight.fetch_offsets, isolation, FETCH_LIMITS));
             let task = async move {
@@ -311,7 +313,8 @@ impl Fetcher {
     }
 
     fn reset_positions(&mut self, ranges: OffsetResults<PartitionOffsets>) -> Result<(), CliError> {
-        let (start, name) = (self.start, self.topic.name.clone());
+        let start = self.start;
+        let name = self.topic.name.clone();
         let mut warnings = Vec::new();
         for (partition, range) in ranges {
             if let Ok(range) = &range
@@ -362,7 +365,8 @@ impl Fetcher {
                 continue;
             };
             let what = || format!("{}-{partition}", self.topic.name);
-            (state.last_error, state.awaits_metadata) = (None, false);
+            state.last_error = None;
+            state.awaits_metadata = false;
             match data.error_code {
                 ErrorCode::NONE => {
                     let batches = state.parse_batches(data, *offset, first == Some(index));

@@ -81,7 +81,8 @@ impl ReadTimeout {
                 let reason = wait_reason
                     .as_ref()
                     .map_or_else(String::new, |what| format!("; last status: {what}"));
-                let (limit, read) = (limit.as_secs_f64(), pluralize(self.printed(), "record"));
+                let limit = limit.as_secs_f64();
+                let read = pluralize(self.printed(), "record");
                 Err(CliError::Failed(format!(
                     "no record received for {limit} s; {read} read{reason}"
                 )))

@@ -40,7 +40,8 @@ impl ProducerBatch {
     pub fn split(&self) -> Option<[Self; 2]> {
         let middle = Some(self.lines.len() / 2).filter(|middle| 0 < *middle)?;
         let whole = Batch::parse(&self.batch).ok()?;
-        let (header, body) = (&whole.header, whole.body(2 * BATCH_BYTES_MAX).ok()?);
+        let header = &whole.header;
+        let body = whole.body(2 * BATCH_BYTES_MAX).ok()?;
         let codec = Codec::from_id(header.attributes.codec_id())?;
         let mut records = whole.records(&body).flatten();
         Some([0..middle, middle..self.lines.len()].map(|part| {

@@ -36,16 +36,15 @@ pub fn for_each_line<'a>(
             let mut input = decoding_reader(input, configured)?;
             // A lone carriage return ends a line only if the input has no line feed at all. Otherwise it is data.
             let first = read_until(b'\n', &mut input)?;
-            match first.ends_with(b"\n") {
-                true => (Box::new(Cursor::new(first).chain(input)), b'\n'),
-                false => {
-                    if first.contains(&b'\r') {
-                        eprint(&format!(
-                            "the input has no line feed, so it is split at carriage returns; {RAW_HINT}"
-                        ));
-                    }
-                    (Box::new(Cursor::new(first)), b'\r')
+            if first.ends_with(b"\n") {
+                (Box::new(Cursor::new(first).chain(input)), b'\n')
+            } else {
+                if first.contains(&b'\r') {
+                    eprint(&format!(
+                        "the input has no line feed, so it is split at carriage returns; {RAW_HINT}"
+                    ));
                 }
+                (Box::new(Cursor::new(first)), b'\r')
             }
         }
     };

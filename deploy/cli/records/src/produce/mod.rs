@@ -69,8 +69,10 @@ async fn send_stdin(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
     let (mut lines, reading) = start_stdin_reader(args)?;
     let mut accumulator = Accumulator::new(args, &topic, producer);
     let mut sender = Sender::new(cluster, topic, args);
-    let (mut pending, mut ended) = (Vec::new(), false);
-    let (mut records, mut bytes) = (0_u64, 0_u64);
+    let mut pending = Vec::new();
+    let mut ended = false;
+    let mut records = 0_u64;
+    let mut bytes = 0_u64;
     while !(ended && pending.is_empty()) {
         if pending.is_empty() {
             match args.throughput {
@@ -152,10 +154,14 @@ fn start_stdin_reader(args: &ProduceArgs) -> Result<(mpsc::Receiver<Vec<u8>>, Re
     let reading = task::spawn_thread("stdin", move || {
         let mut number = 1_u64;
         let ended = input::for_each_line(std::io::stdin().lock(), format, |line| {
-            let warning = blank.take_if(|_| line.trim_ascii().is_empty());
-            if let Some(warning) =
-                warning.or_else(|| non_utf8.take_if(|_| line.contains(&0) || str::from_utf8(&line).is_err()))
-            {
+            let warning = if blank.is_some() && line.trim_ascii().is_empty() {
+                blank.take()
+            } else if non_utf8.is_some() && (line.contains(&0) || str::from_utf8(&line).is_err()) {
+                non_utf8.take()
+            } else {
+                None
+            };
+            if let Some(warning) = warning {
                 eprint(&format!("warning: line {number} {warning}"));
             }
             number += 1;

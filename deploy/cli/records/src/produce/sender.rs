@@ -97,9 +97,10 @@ impl Sender {
         timeout(self.request_timeout, self.send_with_retries())
             .await
             .unwrap_or(Ok(()))?;
-        match self.pending.is_empty() {
-            true => Ok(()),
-            false => Err(timeout_error(self.delivery_timeout, &self.diagnose().await)),
+        if self.pending.is_empty() {
+            Ok(())
+        } else {
+            Err(timeout_error(self.delivery_timeout, &self.diagnose().await))
         }
     }
 
@@ -125,10 +126,8 @@ impl Sender {
 
     /// Explains why batches are still pending, naming the missing brokers if possible.
     async fn diagnose(&mut self) -> String {
-        let (name, partition) = (
-            &self.topic.name,
-            self.pending.keys().next().copied().unwrap_or(-1),
-        );
+        let name = &self.topic.name;
+        let partition = self.pending.keys().next().copied().unwrap_or(-1);
         let Some(reason) = self.last_error.clone() else {
             return format!(
                 "the leader of {name}-{partition} has not responded and may still write the records it \
@@ -158,12 +157,14 @@ impl Sender {
         }
         let mut tasks = FuturesUnordered::new();
         for (&leader, led) in &by_leader {
-            let (client, request) = (self.cluster.checkout(leader), self.request(led));
+            let client = self.cluster.checkout(leader);
+            let request = self.request(led);
             let task = async move {
                 let mut client = client.await?;
-                let response = match request.acks == Acks::None.wire_value() {
-                    true => client.send_oneway(13, &request).await.map(|()| None)?,
-                    false => Some(client.call(13, &request).await?.1),
+                let response = if request.acks == Acks::None.wire_value() {
+                    client.send_oneway(13, &request).await.map(|()| None)?
+                } else {
+                    Some(client.call(13, &request).await?.1)
                 };
                 Ok::<_, CliError>((client, response))
             };
@@ -231,7 +232,8 @@ impl Sender {
                 .for_each(|partition| self.complete_batch(*partition, None));
             return Ok(None);
         };
-        let (mut reason, mut too_large) = (None, Vec::new());
+        let mut reason = None;
+        let mut too_large = Vec::new();
         for &partition in partitions {
             let what = format!("{}-{partition}", self.topic.name);
             let mut results = response
@@ -299,7 +301,8 @@ impl Sender {
 
     /// Returns `None` on failure: a principal that may write may lack permission to describe configurations.
     async fn fetch_size_limit(&mut self, code: ErrorCode) -> Option<usize> {
-        let (names, keys) = ([self.topic.name.clone()], [size_limit_key(code)]);
+        let names = [self.topic.name.clone()];
+        let keys = [size_limit_key(code)];
         let configs = describe::topic_configs(self.cluster.any(), &names, Some(&keys))
             .await
             .ok()?;
@@ -307,16 +310,12 @@ impl Sender {
     }
 
     fn too_large_error(&self, partition: i32, code: ErrorCode, limit: Option<usize>) -> CliError {
-        let (name, key, batch) = (
-            &self.topic.name,
-            size_limit_key(code),
-            &self.pending[&partition][0],
-        );
-        let (line, size, sent) = (
-            batch.lines[0],
-            pluralize(batch.uncompressed_bytes, "byte"),
-            batch.batch.len(),
-        );
+        let name = &self.topic.name;
+        let key = size_limit_key(code);
+        let batch = &self.pending[&partition][0];
+        let line = batch.lines[0];
+        let size = pluralize(batch.uncompressed_bytes, "byte");
+        let sent = batch.batch.len();
         let limit = limit.map_or_else(|| "less".to_owned(), |limit| limit.to_string());
         CliError::Failed(format!(
             "{name}-{partition}: {code}: line {line} has {size} ({sent} bytes as a batch), but {key} is \

@@ -69,13 +69,14 @@ pub async fn produce(conn_config: &ConnectionConfig, args: &ProduceArgs) -> Resu
         check_against_configs(&mut cluster, args, &batch).await?;
         let is_blocking = args.acks == Acks::All || topic.leader(batch.partition).is_none();
         let unavailable = unavailable::diagnose(&mut cluster, &topic.name, batch.partition).await;
-        return unavailable
-            .filter(|_| is_blocking)
-            .map_or(Ok(record), |reason| Err(CliError::Failed(reason)));
+        return match unavailable {
+            Some(reason) if is_blocking => Err(CliError::Failed(reason)),
+            _ => Ok(record),
+        };
     }
     let mut sender = Sender::new(cluster, topic, args);
     sender.send(vec![batch]).await?;
-    record.offset = sender.written.values().find_map(|it| it.first_offset);
+    record.offset = sender.written.values().find_map(|written| written.first_offset);
     Ok(record)
 }
 
@@ -87,7 +88,7 @@ fn choose_partition(args: &ProduceArgs, topic: &TopicLeaders) -> i32 {
             .leaders
             .keys()
             .copied()
-            .find(|it| topic.leader(*it).is_some())
+            .find(|partition| topic.leader(*partition).is_some())
     };
     args.partition
         .or(args.key.as_ref().map(by_key))
@@ -96,10 +97,8 @@ fn choose_partition(args: &ProduceArgs, topic: &TopicLeaders) -> i32 {
 }
 
 fn build_batch(args: &ProduceArgs, partition: i32, producer: Option<IdempotentProducer>) -> ProducerBatch {
-    let (key, value) = (
-        args.key.as_deref().map(str::as_bytes),
-        args.value.as_deref().map(str::as_bytes),
-    );
+    let key = args.key.as_deref().map(str::as_bytes);
+    let value = args.value.as_deref().map(str::as_bytes);
     let headers: Vec<_> = args
         .headers
         .iter()
@@ -117,7 +116,7 @@ fn build_batch(args: &ProduceArgs, partition: i32, producer: Option<IdempotentPr
     ProducerBatch {
         partition,
         lines: vec![1],
-        uncompressed_bytes: key.iter().chain(&value).map(|it| it.len()).sum(),
+        uncompressed_bytes: key.iter().chain(&value).map(|bytes| bytes.len()).sum(),
         batch: builder.build(),
     }
 }
@@ -149,7 +148,8 @@ async fn check_against_configs(
     args: &ProduceArgs,
     batch: &ProducerBatch,
 ) -> Result<(), CliError> {
-    let (topic, keys) = (&args.topic, [MAX_MESSAGE_BYTES, CLEANUP_POLICY]);
+    let topic = &args.topic;
+    let keys = [MAX_MESSAGE_BYTES, CLEANUP_POLICY];
     let configs = describe::topic_configs(cluster.any(), std::slice::from_ref(topic), Some(&keys)).await;
     let configs = configs.unwrap_or_default();
     let value = |key: &str| configs.get(topic)?.get(key)?.value.as_deref();
@@ -160,7 +160,7 @@ async fn check_against_configs(
     }
     match (
         batch.batch.len(),
-        value(MAX_MESSAGE_BYTES).and_then(|it| it.parse::<usize>().ok()),
+        value(MAX_MESSAGE_BYTES).and_then(|text| text.parse::<usize>().ok()),
     ) {
         (size, Some(limit)) if limit < size => Err(CliError::Failed(format!(
             "{topic}: the record has {size} bytes as a batch, but {MAX_MESSAGE_BYTES} is {limit}"

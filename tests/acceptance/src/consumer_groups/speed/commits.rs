@@ -35,10 +35,10 @@ pub(super) fn compare() -> Result<String> {
     let both = measure_both(without_timers, measure)?;
     let rates = both
         .each_ref()
-        .map(|rounds| median(rounds.iter().map(|it| it.per_second)));
+        .map(|rounds| median(rounds.iter().map(|round| round.per_second)));
     let cpu = both
         .each_ref()
-        .map(|rounds| median(rounds.iter().map(|it| it.cpu_micros_each)));
+        .map(|rounds| median(rounds.iter().map(|round| round.cpu_micros_each)));
     let rows = [
         format!("{MEMBERS} members commit {PARTITIONS_PER_MEMBER} offsets in each request"),
         row("requests per second", rates, Goal::AtLeast(2.0)),
@@ -67,7 +67,7 @@ fn measure(cluster: &mut Cluster) -> Result<Vec<CommitRate>> {
     let rounds = rounds.collect::<Result<_>>()?;
 
     let stored = Connection::open(&bootstrap)?.committed(GROUP, TOPIC, partitions)?;
-    let stored: i64 = stored.iter().map(|it| it.offset).sum();
+    let stored: i64 = stored.iter().map(|commit| commit.offset).sum();
     let expected = commit_count(&committers) * i64::from(PARTITIONS_PER_MEMBER);
     ensure!(
         stored == expected,
@@ -79,17 +79,19 @@ fn measure(cluster: &mut Cluster) -> Result<Vec<CommitRate>> {
 fn commit_for(cluster: &Cluster, committers: &mut [Committer], time: Duration) -> Result<CommitRate> {
     let (count_before, cpu_before, started) =
         (commit_count(committers), broker_cpu(cluster)?, Instant::now());
-    let commit = |it: &mut Committer| {
+    let commit = |committer: &mut Committer| {
         while started.elapsed() < time {
-            it.offset += 1;
-            it.member.commit(&mut it.connection, TOPIC, it.offset)?;
+            committer.offset += 1;
+            committer
+                .member
+                .commit(&mut committer.connection, TOPIC, committer.offset)?;
         }
         anyhow::Ok(())
     };
     std::thread::scope(|scope| {
         let threads: Vec<_> = committers
             .iter_mut()
-            .map(|it| scope.spawn(move || commit(it)))
+            .map(|committer| scope.spawn(move || commit(committer)))
             .collect();
         threads
             .into_iter()
@@ -103,5 +105,5 @@ fn commit_for(cluster: &Cluster, committers: &mut [Committer], time: Duration) -
 }
 
 fn commit_count(committers: &[Committer]) -> i64 {
-    committers.iter().map(|it| it.offset).sum()
+    committers.iter().map(|committer| committer.offset).sum()
 }

@@ -32,10 +32,10 @@ pub(super) fn compare() -> Result<String> {
     let both = measure_both(builder, measure)?;
     let load = both
         .each_ref()
-        .map(|rounds| median(rounds.iter().map(|it| millis(it.load))));
+        .map(|rounds| median(rounds.iter().map(|round| millis(round.load))));
     let total = both
         .each_ref()
-        .map(|rounds| median(rounds.iter().map(|it| millis(it.since_kill))));
+        .map(|rounds| median(rounds.iter().map(|round| millis(round.since_kill))));
     let rows = [
         format!(
             "{} offsets of {GROUPS} groups load in {:.0} ms (goal at most {GOAL_MS}: {})",
@@ -133,7 +133,7 @@ fn expect_offsets(coordinator: &mut Connection, index: i64) -> Result<()> {
     let committed = coordinator.committed(&group_id(index), TOPIC, PARTITIONS)?;
     let correct = committed
         .iter()
-        .filter(|it| it.error == 0 && it.offset == index)
+        .filter(|commit| commit.error == 0 && commit.offset == index)
         .count();
     ensure!(
         i32::try_from(correct)? == PARTITIONS,

@@ -130,20 +130,28 @@ impl LargeGroup {
     }
 
     pub(super) fn into_members(self) -> Vec<ConsumerMember> {
-        self.members.into_iter().map(|it| it.member).collect()
+        self.members
+            .into_iter()
+            .map(|scheduled| scheduled.member)
+            .collect()
     }
 
     /// Sends the heartbeats that are due, on all connections in parallel.
     fn send_heartbeats(&mut self, pace: Pace) -> Result<()> {
         let now = Instant::now();
-        let is_due = |it: &&mut ScheduledMember| pace == Pace::BackToBack || it.next_heartbeat <= now;
+        let is_due =
+            |scheduled: &&mut ScheduledMember| pace == Pace::BackToBack || scheduled.next_heartbeat <= now;
         let mut due: Vec<_> = self.members.iter_mut().filter(is_due).collect();
         let per_connection = due.len().div_ceil(CONNECTIONS).max(1);
         std::thread::scope(|scope| {
             let shares = due.chunks_mut(per_connection).zip(&mut self.connections);
             let threads: Vec<_> = shares
                 .map(|(members, connection)| {
-                    scope.spawn(move || members.iter_mut().try_for_each(|it| it.heartbeat(connection)))
+                    scope.spawn(move || {
+                        members
+                            .iter_mut()
+                            .try_for_each(|scheduled| scheduled.heartbeat(connection))
+                    })
                 })
                 .collect();
             threads
@@ -153,13 +161,13 @@ impl LargeGroup {
     }
 
     fn expect_reconciled(&self) -> Result<()> {
-        let members = || self.members.iter().map(|it| &it.member);
+        let members = || self.members.iter().map(|scheduled| &scheduled.member);
         let epoch = members()
             .map(ConsumerMember::epoch)
             .max()
             .context("the group is empty")?;
         let behind = members()
-            .filter(|it| it.epoch() < epoch || it.must_acknowledge())
+            .filter(|member| member.epoch() < epoch || member.must_acknowledge())
             .count();
         ensure!(behind == 0, "{behind} members have not reconciled epoch {epoch}");
         let owned: usize = members().map(ConsumerMember::partition_count).sum();
@@ -169,7 +177,9 @@ impl LargeGroup {
             self.partition_count
         );
         let share = self.partition_count / self.members.len();
-        let short = members().filter(|it| it.partition_count() < share).count();
+        let short = members()
+            .filter(|member| member.partition_count() < share)
+            .count();
         ensure!(
             short == 0,
             "{short} members own fewer than {share} partitions in epoch {epoch}"

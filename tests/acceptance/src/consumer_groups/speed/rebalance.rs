@@ -37,9 +37,10 @@ pub(super) fn compare() -> Result<String> {
     )];
     for (index, (_, pace, joins)) in PACES.into_iter().enumerate() {
         let costs = both.each_ref().map(|costs| &costs[index]);
-        let time = costs.map(|costs| median(costs.iter().map(|it| millis(it.time))));
-        let cpu = costs.map(|costs| millis(costs.iter().map(|it| it.cpu).sum()) / joins as f64);
-        let moved = costs.map(|costs| costs.iter().map(|it| it.moved).sum::<usize>() as f64 / joins as f64);
+        let time = costs.map(|costs| median(costs.iter().map(|cost| millis(cost.time))));
+        let cpu = costs.map(|costs| millis(costs.iter().map(|cost| cost.cpu).sum()) / joins as f64);
+        let moved =
+            costs.map(|costs| costs.iter().map(|cost| cost.moved).sum::<usize>() as f64 / joins as f64);
         rows.push(row(&format!("{pace}, ms until stable"), time, Goal::AtMost(0.5)));
         rows.push(row(&format!("{pace}, ms of broker CPU"), cpu, Goal::AtMost(0.5)));
         rows.push(row(

@@ -61,7 +61,7 @@ pub fn aborts_on_policy_change() -> Result<String> {
     )?;
     wait_for_log_line(&cluster, broker(1), &["settings changed", "Some(100)"])?;
     millrace(&bootstrap, &format!("config set topic:users {COMPACT}"))?;
-    wait::until("a cleaning is under way", TIMEOUT, || {
+    wait::until("a compaction pass is running", TIMEOUT, || {
         ensure!(0.0 < metric(&cluster, broker(1), CLEANER_IO_METRIC)?);
         Ok(())
     })?;
@@ -100,7 +100,7 @@ pub fn respects_configured_limits() -> Result<String> {
     wait_for_records(&bootstrap, ("users", 1), &latest_per_key(&written))?;
     let log = cluster.log(broker(1))?;
     let cleanings = log.lines().filter(|line| line.contains("log cleaned"));
-    let keys = cleanings.filter_map(|line| line.split(' ').find_map(|it| it.strip_prefix("keys=")));
+    let keys = cleanings.filter_map(|line| line.split(' ').find_map(|field| field.strip_prefix("keys=")));
     let keys: Vec<u32> = keys.map(str::parse).collect::<Result<_, _>>()?;
     // Half of one thread's share of the buffer, at 20 or more bytes per key.
     ensure!(

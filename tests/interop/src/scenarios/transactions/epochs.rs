@@ -105,7 +105,7 @@ pub fn exhaustion_rotates_producer_id(setup: EpochSetup) -> Result<String> {
     let mut new = vec![commit(old[0].clone())?];
     ensure!(
         commit(old[0].clone())? == new[0],
-        "a retry of the commit is told another id"
+        "a retry of the commit returns another id"
     );
     commit(old[1].clone())?;
     let bump_epoch = || {
@@ -118,7 +118,7 @@ pub fn exhaustion_rotates_producer_id(setup: EpochSetup) -> Result<String> {
     new.push(bump_epoch()?);
     ensure!(
         bump_epoch()? == new[1],
-        "a retry of InitProducerId is told another id"
+        "a retry of InitProducerId returns another id"
     );
     for (name, txn_version) in &WRITERS[2..] {
         new.push(TxnProducer::start(&bootstrap, name, *txn_version)?.identity);
@@ -126,7 +126,7 @@ pub fn exhaustion_rotates_producer_id(setup: EpochSetup) -> Result<String> {
     cluster.restart(broker(1))?;
     ensure!(
         commit(old[0].clone())? == new[0],
-        "a retry of the commit after a kill is told another id"
+        "a retry of the commit after a kill returns another id"
     );
 
     for ((old, new), (_, txn_version)) in old.iter().zip(new).zip(WRITERS) {
@@ -163,7 +163,10 @@ fn bump_epochs(producers: &[TxnProducer]) -> Result<()> {
         Ok(())
     };
     std::thread::scope(|scope| {
-        let threads: Vec<_> = producers.iter().map(|it| scope.spawn(|| one(it))).collect();
+        let threads: Vec<_> = producers
+            .iter()
+            .map(|producer| scope.spawn(|| one(producer)))
+            .collect();
         threads
             .into_iter()
             .try_for_each(|thread| thread.join().ok().context("it panicked")?)

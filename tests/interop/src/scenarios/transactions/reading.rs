@@ -38,7 +38,9 @@ fn fetch_summary(address: &str, offset: i64, wait_ms: i32) -> Result<FetchSummar
         last_stable_offset: response.last_stable_offset,
         high_watermark: response.high_watermark,
         records: decode_records(response.records.bytes().map_or(&[], |bytes| bytes))?.len(),
-        aborted: aborted.map(|it| (it.producer_id, it.first_offset)).collect(),
+        aborted: aborted
+            .map(|transaction| (transaction.producer_id, transaction.first_offset))
+            .collect(),
     })
 }
 
@@ -139,7 +141,7 @@ pub fn stops_at_open_transaction() -> Result<String> {
 fn indexes(dir: &Path) -> Result<Vec<PathBuf>> {
     let files = fs::read_dir(dir)?.flatten().map(|file| file.path());
     Ok(files
-        .filter(|path| path.extension().is_some_and(|it| it == "txnindex"))
+        .filter(|path| path.extension().is_some_and(|extension| extension == "txnindex"))
         .collect())
 }
 

@@ -64,7 +64,7 @@ pub fn drill(older: &Path) -> Result<String> {
         cli.run("features upgrade --feature millrace.version=2")?;
         ensure!(
             quota(&cluster, false)? == 0 && quota(&cluster, true)? == 0,
-            "a quota was refused"
+            "a quota was rejected"
         );
         cli.run("features downgrade --feature millrace.version=0")?;
         roll(&mut cluster, &back, Some(older))?;
@@ -74,7 +74,7 @@ pub fn drill(older: &Path) -> Result<String> {
         output.push(cli.run("features upgrade")?);
         ensure!(
             quota(&cluster, false)? == 0,
-            "a quota was refused after it was finalised"
+            "a quota was rejected after it was finalised"
         );
         output.push(cli.expect_exit(
             "features downgrade --feature millrace.version=0",

@@ -36,7 +36,7 @@ pub enum RebalanceCause {
         assignment_epoch: i32,
         delay_ms: Option<i64>,
     },
-    /// A member was told to revoke partitions and has not confirmed it.
+    /// A member was instructed to revoke partitions and has not confirmed it.
     NotRevoked {
         #[serde(flatten)]
         awaited: AwaitedMember,
@@ -177,7 +177,7 @@ fn member_cause(member: &consumer_group_describe::Member, assignment_epoch: i32)
             assignment_epoch,
         }
     } else {
-        // Without the tagged fields, a member that is revoking looks the same as one that has not heard yet.
+        // Without the tagged fields, a member that is revoking looks the same as one that has not been notified yet.
         RebalanceCause::EpochBehind {
             awaited,
             member_epoch,

@@ -1,6 +1,6 @@
 //! Puts a group's state and the causes of a rebalance into words. Does no I/O.
 
-use cli_client::groups::{GroupDescription, format_partitions};
+use cli_client::groups::{GroupDescription, PartitionSet, format_partitions};
 use cli_io::terminal::shell_quote;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::times::format_duration;
@@ -71,16 +71,7 @@ pub fn cause(cause: &RebalanceCause) -> String {
                 &format!("has not revoked {}{since}", format_partitions(partitions)),
             )
         }
-        RebalanceCause::StaticMemberLeft { awaited, partitions } => {
-            let kept = match partitions.is_empty() {
-                true => String::new(),
-                false => format!(
-                    ", and nobody reads {} until it returns",
-                    format_partitions(partitions)
-                ),
-            };
-            about(awaited, &format!("has left as a static member (epoch -2){kept}"))
-        }
+        RebalanceCause::StaticMemberLeft { awaited, partitions } => static_member_left(awaited, partitions),
         RebalanceCause::NoHeartbeat {
             awaited,
             member_epoch,
@@ -143,6 +134,18 @@ pub fn next_step(cause: &RebalanceCause) -> Option<String> {
         | RebalanceCause::NotSynced { .. }
         | RebalanceCause::AwaitsPartitions { .. } => None,
     }
+}
+
+fn static_member_left(awaited: &AwaitedMember, partitions: &PartitionSet) -> String {
+    let kept = if partitions.is_empty() {
+        String::new()
+    } else {
+        format!(
+            ", and nobody reads {} until it returns",
+            format_partitions(partitions)
+        )
+    };
+    about(awaited, &format!("has left as a static member (epoch -2){kept}"))
 }
 
 fn assignment_pending((group_epoch, assignment_epoch): (i32, i32), delay_ms: Option<i64>) -> String {

@@ -58,20 +58,22 @@ fn sentence(
         RecordState::Available => "waits for a member to fetch it".to_owned(),
         RecordState::Archiving => "waits to be written to the dead-letter topic".to_owned(),
         RecordState::Acquired { member, lock_left_ms } => {
-            let known = group.members.iter().find(|it| it.member_id == *member);
+            let known = group
+                .members
+                .iter()
+                .find(|described| described.member_id == *member);
             let client = known.map_or_else(
                 || "no longer in the group".to_owned(),
-                |it| format!("client {} at {}", it.client_id, it.client_host),
+                |described| format!("client {} at {}", described.client_id, described.client_host),
             );
             let left = format_duration(*lock_left_ms);
             format!("is acquired by member {member} ({client}), whose lock ends in {left}")
         }
     };
-    let stall = match in_flight.is_window_full {
-        true => {
-            "; no new record is delivered until it is done, because share.partition.max.record.locks is reached"
-        }
-        false => "",
+    let stall = if in_flight.is_window_full {
+        "; no new record is delivered until it is done, because share.partition.max.record.locks is reached"
+    } else {
+        ""
     };
     let SharePartition { topic, partition, .. } = partition;
     let OldestRecord {

@@ -4,7 +4,7 @@ use cli_client::streams_groups::{task_lags, task_names};
 use serde::Serialize;
 use wire::messages::streams_group_describe::DescribedGroup;
 
-/// The status codes of a heartbeat response with which Millrace says why a group is not ready.
+/// The status codes of a heartbeat response with which Millrace reports why a group is not ready.
 const MISSING_SOURCE_TOPICS: i8 = 1;
 const INCORRECTLY_PARTITIONED_TOPICS: i8 = 2;
 

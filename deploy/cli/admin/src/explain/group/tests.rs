@@ -1,4 +1,4 @@
-//! Explanations of made-up group descriptions.
+//! Explanations of fake group descriptions.
 
 use wire::messages::consumer_group_describe::{Assignment, DescribedGroup, Member, TopicPartitions};
 use wire::messages::describe_groups;
@@ -51,7 +51,7 @@ fn explain(description: &GroupDescription) -> (Vec<String>, Option<String>) {
     };
     add_description(&mut explanation, "g", description);
     (
-        explanation.causes.into_iter().map(|it| it.text).collect(),
+        explanation.causes.into_iter().map(|cause| cause.text).collect(),
         explanation.next_step,
     )
 }

@@ -41,9 +41,10 @@ impl Destination {
     /// The path cannot take a backup.
     pub fn new(path: &Path, keep: Option<NonZeroUsize>) -> Result<Destination, CliError> {
         let usage = |reason: &str| Err(CliError::Usage(vec![format!("{}: {reason}", path.display())]));
-        let kind = match is_standard_stream(path) {
-            true => None,
-            false => Some(host::path_kind(path).map_err(|error| io_error(path, &error))?),
+        let kind = if is_standard_stream(path) {
+            None
+        } else {
+            Some(host::path_kind(path).map_err(|error| io_error(path, &error))?)
         };
         match kind {
             Some(PathKind::Directory) => Ok(Destination::Directory(path.to_owned(), keep)),

@@ -58,9 +58,10 @@ async fn fetch_from_active(quorum: &Quorum, elapsed: Duration) -> Result<Backup,
     let fetched = async {
         let status = confirm_leadership(address, &quorum.conn_config, elapsed).await?;
         let backup = fetch_snapshot(address, &quorum.conn_config, &status.cluster_id).await?;
-        match status.committed_end <= backup.position.next_offset.0 {
-            true => Ok(backup),
-            false => Err("the controller restarted, and has not caught up".to_owned()),
+        if status.committed_end <= backup.position.next_offset.0 {
+            Ok(backup)
+        } else {
+            Err("the controller restarted, and has not caught up".to_owned())
         }
     };
     fetched
@@ -117,7 +118,8 @@ async fn fetch_snapshot(
         client.follow(request).await
     };
     let mut events = controllers::call(address, config.clone(), IDLE_TIMEOUT, send).await?;
-    let (mut founding_id, mut records) = (String::new(), Vec::new());
+    let mut founding_id = String::new();
+    let mut records = Vec::new();
     let created_ms = OsClock::new().wall().0;
     let position = loop {
         match next_event(&mut events).await? {

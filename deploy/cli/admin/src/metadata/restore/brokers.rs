@@ -16,7 +16,7 @@ use metadata::image::Image;
 use millrace_proto::v1::rollback_client::RollbackClient;
 use millrace_proto::v1::{AcceptRequest, CollectRequest, Inventory, RefusalKind};
 
-/// The time for a call, besides any wait that the request asks for.
+/// The time for a call, besides any wait that the request specifies.
 const RPC_TIMEOUT: Duration = Duration::from_secs(30);
 /// The controllers' limit for the inventories of all brokers.
 const INVENTORIES_BYTES_MAX: usize = 1024 * 1024 * 1024;

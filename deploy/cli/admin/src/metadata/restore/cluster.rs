@@ -52,15 +52,12 @@ async fn execute(command: &ClusterCommand, style: Style) -> Result<(), CliError>
     let copy = store_copy::download(&store, async { tokio::time::sleep(args.observe).await }).await?;
     restore(&args.options, Some(copy), style).await?;
     if style == Style::Text {
-        print(match args.options.execute {
-            true => {
-                "Diskless partitions get leaders once every registered broker has started. Remove a broker that will not \
+        print(if args.options.execute {
+            "Diskless partitions get leaders once every registered broker has started. Remove a broker that will not \
                  return with `millrace broker drain ID`, and check the cluster with `millrace status`."
-            }
-            false => {
-                "An idle cluster writes nothing to the store, so make sure that every old node has stopped. Then add \
+        } else {
+            "An idle cluster writes nothing to the store, so make sure that every old node has stopped. Then add \
                  --execute, and start the brokers once the controllers are restored."
-            }
         });
     }
     Ok(())

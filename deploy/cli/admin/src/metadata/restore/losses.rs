@@ -64,20 +64,22 @@ pub fn expected_brokers(image: &Image, inventories: &[Inventory]) -> BTreeSet<Br
 impl Losses {
     /// Compares the inventories with the metadata.
     pub fn new(image: &Image, inventories: &[Inventory]) -> Losses {
-        let reported: Vec<i32> = inventories.iter().map(|it| it.broker.0).collect();
-        let diverged = inventories.iter().filter(|it| has_diverged(image, &it.lineage));
+        let reported: Vec<i32> = inventories.iter().map(|inventory| inventory.broker.0).collect();
+        let diverged = inventories
+            .iter()
+            .filter(|inventory| has_diverged(image, &inventory.lineage));
         let expected = expected_brokers(image, inventories).into_iter().map(|id| id.0);
         let unreadable = inventories
             .iter()
-            .filter(|it| may_have_unlisted_topics(image, it));
+            .filter(|inventory| may_have_unlisted_topics(image, inventory));
         let lost = newest_lost_image(image, inventories);
         let is_nothing_lost = !inventories
             .iter()
-            .any(|it| followed_lost_history(image, &it.lineage));
+            .any(|inventory| followed_lost_history(image, &inventory.lineage));
         Losses {
-            diverged: diverged.map(|it| it.broker.0).collect(),
+            diverged: diverged.map(|inventory| inventory.broker.0).collect(),
             missing: expected.filter(|id| !reported.contains(id)).collect(),
-            unreadable: unreadable.map(|it| it.broker.0).collect(),
+            unreadable: unreadable.map(|inventory| inventory.broker.0).collect(),
             topics: unknown_topics(image, inventories, lost),
             changes: lost
                 .map(|lost| lost_changes(image, lost))
@@ -125,7 +127,7 @@ impl Losses {
             Some([]) => lines.push("No broker has seen metadata that the controllers lack.".to_owned()),
             Some(changes) => {
                 lines.push("These later changes are not in the metadata (users and other secrets are not compared):".to_owned());
-                lines.extend(changes.iter().take(LISTED_CHANGES_MAX).map(|it| format!("  {}", escape_control(it))));
+                lines.extend(changes.iter().take(LISTED_CHANGES_MAX).map(|change| format!("  {}", escape_control(change))));
                 let rest = changes.len().saturating_sub(LISTED_CHANGES_MAX);
                 lines.extend((0 < rest).then(|| format!("  and {}; --json lists all", pluralize(rest, "more change"))));
             }
@@ -154,9 +156,9 @@ fn unknown_topics(image: &Image, inventories: &[Inventory], lost: Option<&Image>
             .logs
             .found
             .iter()
-            .filter(|it| image.partition(it.partition).is_none());
+            .filter(|log| image.partition(log.partition).is_none());
         // A broker that follows this history deletes or sets aside such a log by itself.
-        for stored in unknown.filter(|it| it.is_stray || is_ahead) {
+        for stored in unknown.filter(|log| log.is_stray || is_ahead) {
             let (partitions, brokers, is_served) = found
                 .entry((&stored.topic_name, stored.partition.topic))
                 .or_default();
@@ -176,7 +178,7 @@ fn unknown_topics(image: &Image, inventories: &[Inventory], lost: Option<&Image>
             has_config: [Some(image), lost]
                 .into_iter()
                 .flatten()
-                .any(|it| it.topics.contains_key(&id)),
+                .any(|image| image.topics.contains_key(&id)),
         });
     topics.collect()
 }

@@ -85,9 +85,10 @@ impl RestoreOptions {
     }
 
     fn adopts(&self, topic: &UnknownTopic) -> bool {
-        match topic.is_set_aside {
-            true => self.adopt_set_aside.contains(&topic.name),
-            false => !self.no_adopt,
+        if topic.is_set_aside {
+            self.adopt_set_aside.contains(&topic.name)
+        } else {
+            !self.no_adopt
         }
     }
 }
@@ -111,7 +112,8 @@ async fn restore(
             print(line);
         }
     };
-    let (config, addresses) = (args.bootstrap.conn_config()?, flatten_lists(&args.controllers));
+    let config = args.bootstrap.conn_config()?;
+    let addresses = flatten_lists(&args.controllers);
     let mut older = match backup {
         Some(backup) => {
             OlderMetadata::from_backup(backup, config.with_brokers(addresses), args.timeout, &say).await?
@@ -154,7 +156,8 @@ async fn restore(
     }
     if style == Style::Json {
         let mut value = older.to_json();
-        (value["brokers"], value["executed"]) = (json!(losses), json!(args.execute));
+        value["brokers"] = json!(losses);
+        value["executed"] = json!(args.execute);
         value["paused_retention"] = json!(at_stake);
         print_json(&value);
     }
@@ -173,25 +176,27 @@ fn check_selection(args: &RestoreOptions, losses: &Losses) -> Result<(), CliErro
 }
 
 fn check_none_missing(losses: &Losses) -> Result<(), CliError> {
-    match losses.missing.is_empty() {
-        true => Ok(()),
-        false => Err(CliError::Failed(format!(
+    if losses.missing.is_empty() {
+        Ok(())
+    } else {
+        Err(CliError::Failed(format!(
             "the brokers are still rejected, because these have not reported: {}. Start them, and run \
              `millrace metadata restore --execute` without a file. If they are lost, add --without-missing-brokers",
             format_ids(&losses.missing)
-        ))),
+        )))
     }
 }
 
 fn check_none_unreadable(losses: &Losses) -> Result<(), CliError> {
-    match losses.unreadable.is_empty() {
-        true => Ok(()),
-        false => Err(CliError::Failed(format!(
+    if losses.unreadable.is_empty() {
+        Ok(())
+    } else {
+        Err(CliError::Failed(format!(
             "the brokers are still rejected, because these cannot read all of their logs: {}. Repair their disks, restart them, \
              and run `millrace metadata restore --execute` without a file. If the disks are lost, \
              add --without-missing-brokers",
             format_ids(&losses.unreadable)
-        ))),
+        )))
     }
 }
 
@@ -241,13 +246,14 @@ fn report(
     let mut problems = Vec::new();
     for topic in losses.topics.iter().filter(|topic| args.adopts(topic)) {
         let name = escape_control(&topic.name);
-        match image.topics.contains_key(&topic.id) {
-            true => say(&format!("Adopted {name}.")),
-            false => problems.push(format!(
+        if image.topics.contains_key(&topic.id) {
+            say(&format!("Adopted {name}."))
+        } else {
+            problems.push(format!(
                 "{name} ({}) stays set aside, because another topic has its name; delete that topic, and run this command \
                  with --adopt-set-aside {name}",
                 topic.id
-            )),
+            ))
         }
     }
     if !brokers::is_serving(image, &reporters(losses)) {
@@ -255,9 +261,10 @@ fn report(
             "The rollback is accepted, and the election still waits for brokers in {}; `millrace explain` names the next step.",
             pluralize(image.rollback.deferred.len(), "partition")
         );
-        match losses.missing.is_empty() {
-            true => problems.push(waiting),
-            false => say(&waiting),
+        if losses.missing.is_empty() {
+            problems.push(waiting)
+        } else {
+            say(&waiting)
         }
     } else if !losses.reported.is_empty() {
         say(&format!(
@@ -268,8 +275,9 @@ fn report(
     if image.rollback.is_retention_paused() {
         say("Retention is paused; `millrace metadata resume-retention` shows what it would delete.");
     }
-    match problems.is_empty() {
-        true => Ok(()),
-        false => Err(CliError::Failed(problems.join("\n"))),
+    if problems.is_empty() {
+        Ok(())
+    } else {
+        Err(CliError::Failed(problems.join("\n")))
     }
 }

@@ -112,10 +112,8 @@ impl OlderMetadata {
     /// # Errors
     /// Fails if the controller does not respond.
     pub async fn compare(&mut self, timeout: Duration) -> Result<(Vec<Inventory>, Losses), CliError> {
-        let (collector, expected) = (
-            (&self.collector, &self.controllers),
-            expected_brokers(&self.image, &[]),
-        );
+        let collector = (&self.collector, &self.controllers);
+        let expected = expected_brokers(&self.image, &[]);
         let inventories = brokers::collect(collector, &self.cluster_id, &expected, timeout).await?;
         if self.backup.is_none() {
             // Brokers that follow these controllers have moved on meanwhile, and must not seem to be ahead.
@@ -123,7 +121,7 @@ impl OlderMetadata {
         }
         let decoded: Result<Vec<_>, _> = inventories
             .iter()
-            .map(|it| it.decode_for(&self.founding_id))
+            .map(|inventory| inventory.decode_for(&self.founding_id))
             .collect();
         let decoded = decoded
             .map_err(|problem| CliError::Failed(format!("a broker's report is invalid: {problem}")))?;
@@ -174,7 +172,8 @@ impl OlderMetadata {
                 "Restored the controllers ({voters}); controller {} is active.",
                 active.state.id
             ));
-            (backup.active, self.collector) = (Some(active.state.id), active.address);
+            backup.active = Some(active.state.id);
+            self.collector = active.address;
         }
         Ok(())
     }
@@ -183,7 +182,7 @@ impl OlderMetadata {
     pub fn to_json(&self) -> Value {
         self.backup.as_ref().map_or_else(
             || json!({}),
-            |it| json!({ "backup": it.summary, "age_ms": it.age_ms, "voters": it.plan.voter_ids(), "active": it.active }),
+            |backup| json!({ "backup": backup.summary, "age_ms": backup.age_ms, "voters": backup.plan.voter_ids(), "active": backup.active }),
         )
     }
 }

@@ -91,9 +91,10 @@ impl SeedPlan {
         };
         let rejections = join_all(plan.targets.iter().map(validate)).await;
         let rejections: Vec<String> = rejections.into_iter().flatten().collect();
-        match rejections.is_empty() {
-            true => Ok(plan),
-            false => Err(failed(rejections)),
+        if rejections.is_empty() {
+            Ok(plan)
+        } else {
+            Err(failed(rejections))
         }
     }
 
@@ -120,7 +121,9 @@ impl SeedPlan {
         let mut progress = join_all(self.targets.iter().map(|target| self.advance(target))).await;
         let mut retry = Retry::every(RETRY_BACKOFF).with_timeout(timeout);
         loop {
-            let (mut active, mut reasons, mut is_rejected) = (None, Vec::new(), false);
+            let mut active = None;
+            let mut reasons = Vec::new();
+            let mut is_rejected = false;
             for (target, progress) in self.targets.iter().zip(progress) {
                 is_rejected |= matches!(progress, Progress::Rejected(_));
                 match progress {

@@ -14,12 +14,12 @@ use crate::metadata::backup_file::{BackupSummary, is_standard_stream, list_backu
 /// # Errors
 /// Fails if the file is not a backup that this release can replay.
 pub fn load(path: &Path) -> Result<(Backup, Image), CliError> {
-    let name = match is_standard_stream(path) {
-        true => "standard input".to_owned(),
-        false if host::path_kind(path).is_ok_and(|kind| kind == PathKind::Directory) => {
-            return Err(CliError::Usage(describe_directory(path)));
-        }
-        false => path.display().to_string(),
+    let name = if is_standard_stream(path) {
+        "standard input".to_owned()
+    } else if host::path_kind(path).is_ok_and(|kind| kind == PathKind::Directory) {
+        return Err(CliError::Usage(describe_directory(path)));
+    } else {
+        path.display().to_string()
     };
     let unusable = |reason: String| CliError::Failed(format!("{name}: {reason}"));
     let backup = read_backup(path).map_err(unusable)?;

@@ -54,16 +54,17 @@ pub async fn download(
 
 /// Compares the store ID, as the brokers do. The founding ID changes with every restore.
 fn check_identity(identity: &StoreIdentity, image: &Image) -> Result<(), String> {
-    match image
+    if image
         .remote
         .store
         .is_some_and(|store| store.id == identity.store_id)
     {
-        true => Ok(()),
-        false => Err(format!(
+        Ok(())
+    } else {
+        Err(format!(
             "it was written for another store than this one, which belongs to cluster {}",
             escape_control(&identity.cluster_id)
-        )),
+        ))
     }
 }
 

@@ -47,7 +47,8 @@ pub async fn inspect(address: &Address, config: &ConnectionConfig) -> Result<Ins
 /// # Errors
 /// One line per problem.
 pub async fn discover(config: &ConnectionConfig) -> Result<Targets, Vec<String>> {
-    let (mut responses, mut pending) = (Responses::new(), config.brokers.clone());
+    let mut responses = Responses::new();
+    let mut pending = config.brokers.clone();
     while !pending.is_empty() {
         let query = async |address: Address| {
             let response = inspect(&address, config).await;
@@ -75,7 +76,8 @@ fn unqueried_addresses(responses: &Responses) -> Vec<Address> {
 }
 
 fn select_targets(responses: &Responses, given: &[Address]) -> Result<Targets, Vec<String>> {
-    let (mut problems, mut all) = (Vec::new(), Vec::<Target>::new());
+    let mut problems = Vec::new();
+    let mut all = Vec::<Target>::new();
     for (address, response) in responses {
         let Ok(state) = response.clone() else { continue };
         match all.iter().find(|known| known.state.id == state.id) {
@@ -115,15 +117,16 @@ fn select_targets(responses: &Responses, given: &[Address]) -> Result<Targets, V
     let unlisted = given
         .iter()
         .map(Address::to_string)
-        .filter(|given| !listed.values().any(|it| it == given));
+        .filter(|given| !listed.values().any(|address| address == given));
     problems.extend(unlisted.filter_map(|address| Some(format!("{address}: {}", failure(&address)?))));
     problems.extend(find_separate_quorums(&all));
     if problems.is_empty() && voters.is_empty() {
         problems.push("the controllers have not formed a quorum yet; start all of them".to_owned());
     }
-    match problems.is_empty() {
-        true => Ok(Targets { all, voters }),
-        false => Err(problems),
+    if problems.is_empty() {
+        Ok(Targets { all, voters })
+    } else {
+        Err(problems)
     }
 }
 

@@ -55,12 +55,12 @@ impl Comparison {
         loop {
             tokio::try_join!(source.fill(), local.fill())?;
             let firsts = [&source.fetched, &local.fetched]
-                .map(|it| it.front().map(|(batch, _)| batch.header.base_offset));
+                .map(|batches| batches.front().map(|(batch, _)| batch.header.base_offset));
             let Some(offset) = firsts.into_iter().flatten().min() else {
                 return Ok(());
             };
             let [theirs, ours] = [&mut source.fetched, &mut local.fetched]
-                .map(|it| it.pop_front_if(|(batch, _)| batch.header.base_offset == offset));
+                .map(|batches| batches.pop_front_if(|(batch, _)| batch.header.base_offset == offset));
             self.compare_batches(theirs.as_ref(), ours.as_ref())
                 .map_err(|error| CliError::Failed(format!("offset {offset}: {error}")))?;
         }
@@ -78,15 +78,20 @@ impl Comparison {
             self.equal += user_records(&source.header);
             return Ok(());
         }
-        let (mut source, local) = (digests(theirs)?, digests(ours)?);
+        let mut source = digests(theirs)?;
+        let local = digests(ours)?;
         let is_marker = theirs
             .or(ours)
             .is_some_and(|(batch, _)| batch.header.attributes.is_control());
         let mut pairs: BTreeMap<_, _> = local
             .into_iter()
-            .map(|(offset, it)| (offset, (source.remove(&offset), Some(it))))
+            .map(|(offset, record)| (offset, (source.remove(&offset), Some(record))))
             .collect();
-        pairs.extend(source.into_iter().map(|(offset, it)| (offset, (Some(it), None))));
+        pairs.extend(
+            source
+                .into_iter()
+                .map(|(offset, record)| (offset, (Some(record), None))),
+        );
         for (offset, (source, local)) in pairs {
             let Some(record) = source.or(local) else { continue };
             if let Some(key) = record.key {
@@ -98,12 +103,11 @@ impl Comparison {
                 }
                 None if self.is_compacted => {
                     self.one_sided += 1;
-                    self.unexplained.extend(
-                        record
-                            .key
-                            .filter(|_| !record.is_tombstone)
-                            .map(|key| (key, (offset, local.is_some()))),
-                    );
+                    if let Some(key) = record.key
+                        && !record.is_tombstone
+                    {
+                        self.unexplained.insert(key, (offset, local.is_some()));
+                    }
                 }
                 _ => self.add_difference(offset),
             }
@@ -148,17 +152,19 @@ fn digests(read: Option<&ReadBatch>) -> Result<BTreeMap<i64, Digest>, BatchError
     let Some((batch, is_aborted)) = read else {
         return Ok(digests);
     };
-    let (header, body) = (&batch.header, batch.body(DECOMPRESSED_BYTES_MAX)?);
+    let header = &batch.header;
+    let body = batch.body(DECOMPRESSED_BYTES_MAX)?;
     for record in batch.records(&body) {
         let record = record?;
         let timestamp = timestamp_of(header, &record);
-        let headers: Vec<_> = record.headers.map(|it| (it.key, it.value)).collect();
+        let headers: Vec<_> = record.headers.map(|header| (header.key, header.value)).collect();
         let digest = Digest {
             content: hash((timestamp, record.key, record.value, headers, is_aborted)),
-            key: record
-                .key
-                .filter(|_| !is_aborted && !header.attributes.is_control())
-                .map(hash),
+            key: if *is_aborted || header.attributes.is_control() {
+                None
+            } else {
+                record.key.map(hash)
+            },
             is_tombstone: record.value.is_none(),
         };
         digests.insert(
@@ -187,7 +193,7 @@ mod tests {
 
     fn differences(is_compacted: bool, source: &[Record], local: &[Record]) -> Vec<i64> {
         let batch_at = |records: &[Record], offset| {
-            let (_, key, value) = records.iter().find(|it| it.0 == offset)?;
+            let (_, key, value) = records.iter().find(|record| record.0 == offset)?;
             let mut builder = BatchBuilder::new(Codec::None).base_offset(offset);
             builder.append(7, Some(key.as_bytes()), value.map(str::as_bytes), &[]);
             Some((Batch::parse(&builder.build()).unwrap(), false))

@@ -53,10 +53,11 @@ struct Side {
 pub(super) async fn run(args: &VerifyArgs, style: Style) -> Result<(), CliError> {
     let mut brokers = connect(&args.mirror.bootstrap).await?;
     let view = mirrors::describe_one(&mut brokers, &args.mirror.name, true).await?;
-    let (source, only) = (args.source.conn_config(&view.source)?, flatten_lists(&args.topic));
+    let source = args.source.conn_config(&view.source)?;
+    let only = flatten_lists(&args.topic);
     if let Some(name) = only
         .iter()
-        .find(|name| view.partitions.iter().all(|it| it.topic != **name))
+        .find(|name| view.partitions.iter().all(|partition| partition.topic != **name))
     {
         return Err(CliError::Usage(vec![format!(
             "mirror {} has no topic {name}",
@@ -70,12 +71,10 @@ pub(super) async fn run(args: &VerifyArgs, style: Style) -> Result<(), CliError>
     let selected: Vec<_> = view
         .partitions
         .iter()
-        .filter(|it| only.is_empty() || only.contains(&it.topic))
+        .filter(|partition| only.is_empty() || only.contains(&partition.topic))
         .collect();
-    let (queue, local) = (
-        RefCell::new(selected.iter().copied()),
-        brokers.cluster.conn_config(),
-    );
+    let queue = RefCell::new(selected.iter().copied());
+    let local = brokers.cluster.conn_config();
     let next = || queue.borrow_mut().next();
     let work = try_join_all((0..WORKERS.min(selected.len())).map(|_| verify_all(&source, local, &next)));
     let progress = || {
@@ -179,22 +178,24 @@ async fn verify(
     .await?;
     let is_compacted = configs
         .values()
-        .flat_map(|it| it.values())
-        .any(|it| it.value.as_ref().is_some_and(|it| it.contains("compact")));
-    let (mut comparison, mut compared) = (Comparison::new(is_compacted), None::<Range<i64>>);
+        .flat_map(|entries| entries.values())
+        .any(|entry| {
+            entry
+                .value
+                .as_ref()
+                .is_some_and(|policy| policy.contains("compact"))
+        });
+    let mut comparison = Comparison::new(is_compacted);
+    let mut compared = None::<Range<i64>>;
     let mut is_source_ahead = false;
     for _ in 0..ROUNDS_MAX {
-        let (theirs, ours) = (
-            source.offsets(topic, partition).await.map_err(at_source)?,
-            local.offsets(topic, partition).await?,
-        );
+        let theirs = source.offsets(topic, partition).await.map_err(at_source)?;
+        let ours = local.offsets(topic, partition).await?;
         let first = theirs.start.max(ours.start);
         let range = compared.get_or_insert(first..first);
-        let (from, stable, end) = (
-            range.end,
-            theirs.readable_end.min(ours.readable_end),
-            theirs.end.min(ours.end),
-        );
+        let from = range.end;
+        let stable = theirs.readable_end.min(ours.readable_end);
+        let end = theirs.end.min(ours.end);
         // Only a `read_committed` fetch lists the aborted transactions, and it ends at the last stable offset.
         for (offsets, isolation) in [
             (from..stable, IsolationLevel::ReadCommitted),
@@ -204,7 +205,8 @@ async fn verify(
                 [&mut *source, &mut *local].map(|side| side.reader(partition, offsets.clone(), isolation));
             comparison.compare(&mut readers).await?;
         }
-        (range.end, is_source_ahead) = (end.max(from), ours.end < theirs.end);
+        range.end = end.max(from);
+        is_source_ahead = ours.end < theirs.end;
         if !comparison.has_unexplained_records() {
             break;
         }
@@ -224,13 +226,14 @@ async fn verify(
 
 impl Side {
     async fn offsets(&mut self, name: &str, partition: i32) -> Result<PartitionOffsets, CliError> {
-        let topic = match self.topic.take().filter(|it| it.name == name) {
+        let topic = match self.topic.take().filter(|topic| topic.name == name) {
             Some(topic) => topic,
             None => self.cluster.topic(name).await?,
         };
         let topic = self.topic.insert(topic);
         topic.check_partition(partition)?;
-        let (spec, isolation) = (OffsetSpec::Earliest, IsolationLevel::ReadCommitted);
+        let spec = OffsetSpec::Earliest;
+        let isolation = IsolationLevel::ReadCommitted;
         Ok(
             offsets::resolve_with_isolation(&mut self.cluster, topic, &[partition], spec, isolation).await?
                 [&partition],
@@ -244,30 +247,30 @@ impl Side {
 }
 
 fn render(results: &[Verified]) -> Vec<String> {
-    let different = results.iter().filter(|it| !it.differences.is_empty());
-    let describe = |it: &Verified| {
-        let ranges: Vec<String> = it
+    let different = results.iter().filter(|result| !result.differences.is_empty());
+    let describe = |result: &Verified| {
+        let ranges: Vec<String> = result
             .differences
             .iter()
             .map(|range| format!("{} to {}", range.start, range.end - 1))
             .collect();
         format!(
             "{}-{} differs at offsets {}",
-            it.topic,
-            it.partition,
+            result.topic,
+            result.partition,
             ranges.join(", ")
         )
     };
     let mut lines: Vec<String> = different.map(describe).collect();
     let sum = |count: fn(&Verified) -> u64| results.iter().map(count).sum::<u64>();
-    let compacted = Some(sum(|it| it.compacted))
-        .filter(|it| 0 < *it)
+    let compacted = Some(sum(|result| result.compacted))
+        .filter(|count| 0 < *count)
         .map(|count| format!("; compaction has removed {count} more on one side"));
     lines.push(format!(
         "{} of {} are equal, with {}{}",
         results.len() - lines.len(),
         pluralize(results.len(), "partition"),
-        pluralize(sum(|it| it.records), "record"),
+        pluralize(sum(|result| result.records), "record"),
         compacted.unwrap_or_default()
     ));
     lines

@@ -89,7 +89,7 @@ mod tests {
             Some(
                 parse(&format!("{total} records sent, …\n{steady}"))?
                     .iter()
-                    .map(|it| it.value)
+                    .map(|measurement| measurement.value)
                     .collect(),
             )
         };

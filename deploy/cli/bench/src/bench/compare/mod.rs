@@ -1,8 +1,8 @@
 //! `millrace bench compare`: runs the same loads on Apache Kafka, Millrace and the benchmark floor on this machine.
 //!
 //! Both clusters keep running, but only one is under load at a time, in a different order each round. Each is warmed up until
-//! its figures are steady, and no scenario inherits dirty pages from the previous one. The output states all of this, so
-//! that a reader can judge the results.
+//! its measurements are steady, and no scenario inherits dirty pages from the previous one. The output states all of
+//! this, so that a reader can judge the results.
 
 pub mod cells;
 mod java_producer;
@@ -39,13 +39,14 @@ pub async fn run(args: &CompareArgs, style: Style) -> Result<(), CliError> {
         dir: here.join(&args.dir),
         port: args.port,
     };
-    let chosen: Vec<Scenario> = match args.cells.is_empty() {
-        true => SCENARIOS.to_vec(),
-        false => SCENARIOS
+    let chosen: Vec<Scenario> = if args.cells.is_empty() {
+        SCENARIOS.to_vec()
+    } else {
+        SCENARIOS
             .iter()
             .filter(|scenario| args.cells.iter().any(|cell| cell.contains(scenario)))
             .copied()
-            .collect(),
+            .collect()
     };
     let mut comparison = Comparison::new(&chosen, &args.shape, args.rounds);
     let mut outcome = Ok(());

@@ -211,7 +211,8 @@ impl Comparison {
 impl ScenarioResult {
     fn lines(&self) -> Vec<String> {
         let brokers = pluralize(self.scenario.setup.nodes, "broker");
-        let (name, partitions) = (self.scenario.name, self.scenario.partitions());
+        let name = self.scenario.name;
+        let partitions = self.scenario.partitions();
         let title = match self.scenario.mode {
             LoadMode::Restart => format!("{name}: {brokers}"),
             LoadMode::Idle => {

@@ -51,7 +51,8 @@ pub async fn run(
     for topic in &topics {
         produce_one_per_partition(&cluster.conn_config, topic, record_size).await?;
     }
-    let (clock, mut measurements) = (OsClock::new(), Vec::new());
+    let clock = OsClock::new();
+    let mut measurements = Vec::new();
     for (name, signal) in [
         (CLEAN_RESTART_METRIC, Signal::TERM),
         ("s to start after a kill", Signal::KILL),

@@ -164,11 +164,13 @@ impl<'a> RoundRunner<'a> {
             }
             _ => None,
         };
-        let (target, clock) = (Target { cluster, large_topic }, OsClock::new());
+        let target = Target { cluster, large_topic };
+        let clock = OsClock::new();
         let deadline = clock.now().after(Duration::from_secs(self.args.warm_up_limit));
-        let earliest_end = match cluster.system == System::Kafka && std::mem::take(&mut self.is_kafka_new) {
-            true => clock.now().after(JVM_WARM_UP_MIN),
-            false => clock.now(),
+        let earliest_end = if cluster.system == System::Kafka && std::mem::take(&mut self.is_kafka_new) {
+            clock.now().after(JVM_WARM_UP_MIN)
+        } else {
+            clock.now()
         };
         let mut warm_up = WarmUp::new(cluster.system);
         let last = loop {
@@ -182,7 +184,7 @@ impl<'a> RoundRunner<'a> {
         let rate = last
             .measurements()
             .iter()
-            .find(|it| it.name == RECORDS_ACKNOWLEDGED);
+            .find(|measurement| measurement.name == RECORDS_ACKNOWLEDGED);
         if let (Some(rate), LoadMode::Full, System::Kafka) = (rate, scenario.mode, cluster.system) {
             self.half_rates
                 .insert(scenario.record_size, (rate.value as u64 / 2).max(1));
@@ -224,10 +226,8 @@ impl<'a> RoundRunner<'a> {
     }
 
     async fn measure_floor(&self, scenario: &Scenario) -> Result<ScenarioRun, CliError> {
-        let (load, files) = (
-            self.load(scenario),
-            (scenario.partitions(), i16::from(scenario.setup.nodes)),
-        );
+        let load = self.load(scenario);
+        let files = (scenario.partitions(), i16::from(scenario.setup.nodes));
         rustix::fs::sync();
         let result = floor::run(&self.env.dir, files, &load).await?;
         Ok(ScenarioRun::new(

@@ -127,7 +127,8 @@ impl MetricComparison {
 
     /// Returns the factor by which Millrace's median beats Apache Kafka's. Below 1 means that it is worse.
     pub fn speedup(&self) -> Option<f64> {
-        let (ours, theirs) = (median(&self.millrace)?, median(&self.kafka)?);
+        let ours = median(&self.millrace)?;
+        let theirs = median(&self.kafka)?;
         let (good, bad) = match self.better {
             Better::Higher => (ours, theirs),
             Better::Lower => (theirs, ours),

@@ -250,15 +250,14 @@ impl BenchEnv {
             .output()
             .await
             .map_err(|error| CliError::io("java", &error))?;
-        match output.status.success() {
-            true => Ok(()),
-            false => {
-                let text = String::from_utf8_lossy(&output.stderr).into_owned();
-                Err(CliError::Failed(format!(
-                    "cannot format the storage of {}: {text}",
-                    node.name()
-                )))
-            }
+        if output.status.success() {
+            Ok(())
+        } else {
+            let text = String::from_utf8_lossy(&output.stderr).into_owned();
+            Err(CliError::Failed(format!(
+                "cannot format the storage of {}: {text}",
+                node.name()
+            )))
         }
     }
 
@@ -300,10 +299,14 @@ impl RunningCluster {
         let nodes = || self.plan.nodes.iter().zip(&self.children);
         let brokers = || nodes().filter(|(node, _)| node.role == Role::Broker);
         let process = |(_, child): (&Node, &Child)| child.id().map(Process::from_pid);
-        let endpoints = brokers().filter(|_| self.system == System::Millrace);
+        let metrics_endpoints = if self.system == System::Millrace {
+            brokers().map(|(node, _)| node.metrics.clone()).collect()
+        } else {
+            Vec::new()
+        };
         Monitors {
             brokers: UsageSource::Processes(brokers().filter_map(process).collect()),
-            metrics_endpoints: endpoints.map(|(node, _)| node.metrics.clone()).collect(),
+            metrics_endpoints,
             all_processes: nodes().filter_map(process).collect(),
         }
     }

@@ -33,8 +33,8 @@ impl WarmUp {
         let value = |name| {
             measurements
                 .iter()
-                .find(|it| it.name == name)
-                .map_or(0.0, |it| it.value)
+                .find(|measurement| measurement.name == name)
+                .map_or(0.0, |measurement| measurement.value)
         };
         self.records_per_second.push(value(RECORDS_ACKNOWLEDGED));
         self.cpu_per_million.push(value(BROKERS_CPU));
@@ -62,9 +62,10 @@ impl WarmUp {
                 .collect::<Vec<_>>()
                 .join("  ")
         };
-        let verdict = match self.is_steady() {
-            true => "steady",
-            false => "still improving; raise --warm-up-limit",
+        let verdict = if self.is_steady() {
+            "steady"
+        } else {
+            "still improving; raise --warm-up-limit"
         };
         [
             format!("warm-up of {}: {verdict}", self.system.name()),
@@ -99,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_system_is_steady_once_three_runs_improve_neither_figure() {
+    fn a_system_is_steady_once_three_runs_improve_neither_measurement() {
         assert!(!is_steady(&[50.0; 3], &[9.0; 3]));
         assert!(is_steady(
             &[4.0, 50.0, 52.0, 41.0, 50.0],

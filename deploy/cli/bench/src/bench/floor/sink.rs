@@ -87,7 +87,9 @@ impl PartitionFiles {
 fn serve(mut stream: TcpStream, mut files: PartitionFiles) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let response = empty_response()?;
-    let (mut buffer, mut buffered, mut responses) = (vec![0; BUFFER_BYTES], 0, Vec::new());
+    let mut buffer = vec![0; BUFFER_BYTES];
+    let mut buffered = 0;
+    let mut responses = Vec::new();
     // Read large requests one at a time, so that each is still in the CPU cache when it is written.
     let mut read_limit = 4096;
     loop {

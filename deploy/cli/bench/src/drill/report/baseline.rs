@@ -34,9 +34,10 @@ impl Baseline {
                 baseline.drill
             ));
         }
-        match baseline.summary.is_empty() {
-            true => Err("the baseline drill was stopped before it measured anything".to_owned()),
-            false => Ok(baseline),
+        if baseline.summary.is_empty() {
+            Err("the baseline drill was stopped before it measured anything".to_owned())
+        } else {
+            Ok(baseline)
         }
     }
 }

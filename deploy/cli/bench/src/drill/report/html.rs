@@ -13,10 +13,8 @@ circle{fill:currentColor}polyline{fill:none;stroke:currentColor}.mark{stroke:cur
 
 /// Renders the whole page.
 pub fn page(report: &Report) -> String {
-    let (heading, cluster) = (
-        escape_html(&report.heading()),
-        escape_html(&report.setting.cluster_id),
-    );
+    let heading = escape_html(&report.heading());
+    let cluster = escape_html(&report.setting.cluster_id);
     let failures: String = report
         .failures
         .iter()
@@ -53,7 +51,13 @@ fn class(phase: Phase) -> String {
 
 fn legend(phases: impl Iterator<Item = Phase>) -> String {
     let entries: String = phases
-        .map(|it| format!(r#"<span><b class="{}">●</b> {}</span> "#, class(it), it.label()))
+        .map(|phase| {
+            format!(
+                r#"<span><b class="{}">●</b> {}</span> "#,
+                class(phase),
+                phase.label()
+            )
+        })
         .collect();
     format!(r#"<p class="legend">{entries}</p>"#)
 }
@@ -67,7 +71,7 @@ fn overview(report: &Report) -> String {
     let highest = report
         .summary
         .values()
-        .map(|it| it.worst_ms)
+        .map(|spread| spread.worst_ms)
         .chain(report.setting.goal_ms)
         .max();
     let x = Axis::covering(1.0, report.steps.len() as f64, 1.0);
@@ -100,23 +104,19 @@ fn overview(report: &Report) -> String {
 
 /// Renders one step: the throughput around the fault and the timeline of events.
 fn section(number: usize, step: &StepResult) -> String {
-    let points = step.timeline.iter().map(|it| {
+    let points = step.timeline.iter().map(|sample| {
         (
-            it.at_ms as f64 / 1000.0,
-            it.records as f64,
-            format!("{} records", it.records),
+            sample.at_ms as f64 / 1000.0,
+            sample.records as f64,
+            format!("{} records", sample.records),
         )
     });
     let points: Vec<_> = points.collect();
-    let (first, last) = (
-        points.first().map_or(0.0, |it| it.0),
-        points.last().map_or(0.0, |it| it.0),
-    );
-    let highest = points.iter().map(|it| it.1).fold(0.0, f64::max);
-    let (x, y) = (
-        Axis::covering(first, last, 0.1),
-        Axis::covering(0.0, highest, 1.0),
-    );
+    let first = points.first().map_or(0.0, |point| point.0);
+    let last = points.last().map_or(0.0, |point| point.0);
+    let highest = points.iter().map(|point| point.1).fold(0.0, f64::max);
+    let x = Axis::covering(first, last, 0.1);
+    let y = Axis::covering(0.0, highest, 1.0);
     let mut plot = Plot::new(
         (x, "seconds since the fault"),
         (y, "records acknowledged in a tenth of a second"),
@@ -133,7 +133,13 @@ fn section(number: usize, step: &StepResult) -> String {
     let events: String = step
         .events
         .iter()
-        .map(|it| format!("<li>{}: {}</li>", format_seconds(it.at_ms), escape_html(&it.what)))
+        .map(|event| {
+            format!(
+                "<li>{}: {}</li>",
+                format_seconds(event.at_ms),
+                escape_html(&event.what)
+            )
+        })
         .collect();
     format!(
         "<h2>Step {number}, round {}: {}</h2>{}{}<ul>{events}</ul>\n",

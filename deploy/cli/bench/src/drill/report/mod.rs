@@ -35,7 +35,7 @@ impl HtmlOutput {
         };
         let folder = path
             .parent()
-            .filter(|it| *it != Path::new(""))
+            .filter(|parent| *parent != Path::new(""))
             .unwrap_or(Path::new("."));
         match (path == Path::new("-"), style) {
             (true, Style::Json) => invalid("the HTML report and --json cannot both go to standard output"),
@@ -64,9 +64,10 @@ impl Report {
             let written = replace_file(&OsDisk, &path, html::page(self).as_bytes());
             written.map_err(|error| CliError::io(&path.display().to_string(), &error))?;
         }
-        match self.failures.is_empty() {
-            true => Ok(()),
-            false => Err(CliError::Failed(self.failures.join("\n"))),
+        if self.failures.is_empty() {
+            Ok(())
+        } else {
+            Err(CliError::Failed(self.failures.join("\n")))
         }
     }
 }

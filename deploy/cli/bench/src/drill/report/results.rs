@@ -135,7 +135,11 @@ impl Report {
             ))
         };
         let summary: BTreeMap<Phase, Spread> = Phase::ALL.into_iter().filter_map(spread).collect();
-        let gap = summary.get(&Phase::Gap).filter(|_| stopped.is_none());
+        let gap = if stopped.is_none() {
+            summary.get(&Phase::Gap)
+        } else {
+            None
+        };
         let mut report = Self {
             goal_met: params.goal_ms.zip(gap).map(|(goal, gap)| gap.worst_ms <= goal),
             setting: params,
@@ -185,14 +189,13 @@ impl Report {
             out_of_order,
             foreign,
         } = self.records;
-        match self.records.is_intact() {
-            true => format!(
-                "{acknowledged} records were acknowledged, and all are present exactly once and in order"
-            ),
-            false => format!(
+        if self.records.is_intact() {
+            format!("{acknowledged} records were acknowledged, and all are present exactly once and in order")
+        } else {
+            format!(
                 "of {acknowledged} acknowledged records, {lost} are LOST, {doubled} duplicated and \
                  {out_of_order} out of order; {foreign} records were read but never sent"
-            ),
+            )
         }
     }
 
@@ -206,12 +209,15 @@ impl Report {
                 if is_met { "met" } else { "MISSED" }
             )
         });
-        let row = |(phase, it): (&Phase, &Spread)| {
-            let goal = goal.clone().filter(|_| *phase == Phase::Gap).unwrap_or_default();
+        let row = |(phase, spread): (&Phase, &Spread)| {
+            let goal = match &goal {
+                Some(goal) if *phase == Phase::Gap => goal.clone(),
+                _ => String::new(),
+            };
             vec![
                 phase.label().to_owned(),
-                format_seconds(it.median_ms),
-                format_seconds(it.worst_ms),
+                format_seconds(spread.median_ms),
+                format_seconds(spread.worst_ms),
                 goal,
             ]
         };

@@ -82,7 +82,7 @@ pub async fn execute(conn_config: &ConnectionConfig, command: FormCommand) -> Re
             let resets = reset::reset(&mut Cluster::connect(conn_config).await?, &args, &mut warn).await?;
             let rows = resets
                 .iter()
-                .map(|it| reset::row(it).into_iter().map(text).collect());
+                .map(|offset_reset| reset::row(offset_reset).into_iter().map(text).collect());
             (
                 Table::new(&reset::HEADING, Markup::default())
                     .numeric(1..5)

@@ -23,7 +23,7 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(45);
 /// Shows a form and, once it is posted, its dry run.
 pub async fn preview(request: &PageRequest) -> Result<Page, PageError> {
     check_writable(request)?;
-    let form = FORMS.iter().find(|it| it.path == request.path);
+    let form = FORMS.iter().find(|form| form.path == request.path);
     let form =
         form.ok_or_else(|| PageError::new(StatusCode::NOT_FOUND, "The console has no such change."))?;
     let page = Page::new(form.section, form.title);
@@ -117,10 +117,11 @@ fn terminal_equivalent(request: &PageRequest, line: &CommandLine) -> Markup {
 }
 
 fn check_writable(request: &PageRequest) -> Result<(), PageError> {
-    match request.console.settings.is_read_only {
-        true => Err(PageError::forbidden(
+    if request.console.settings.is_read_only {
+        Err(PageError::forbidden(
             "This console was started with `--read-only`, so it makes no changes.",
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }

@@ -16,11 +16,15 @@ use problems::Assessment;
 
 /// Shows the overview.
 pub fn show(request: &PageRequest) -> Result<Page, PageError> {
-    let (view, page) = (request.view()?, Page::live("/", "Overview"));
+    let view = request.view()?;
+    let page = Page::live("/", "Overview");
     let Some(assessment) = Assessment::new(&view) else {
         return Ok(page.with([loading("Connecting to the cluster…")]));
     };
-    let problems = assessment.problems.iter().map(|it| diagnosis(it, &view.access));
+    let problems = assessment
+        .problems
+        .iter()
+        .map(|problem| diagnosis(problem, &view.access));
     let page = page
         .with([banner(
             assessment.health.into(),
@@ -33,12 +37,11 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
         let message = "The brokers, the quorum and the traffic need the Describe permission on the cluster.";
         return Ok(page.with([notice(Tone::Neutral, message)]));
     }
-    let no_history = view
-        .state
-        .metadata
-        .error
-        .as_ref()
-        .filter(|_| view.state.metadata.value.is_none());
+    let no_history = if view.state.metadata.value.is_none() {
+        view.state.metadata.error.as_ref()
+    } else {
+        None
+    };
     Ok(page
         .with(no_history.map(|error| {
             notice(
@@ -54,16 +57,16 @@ fn totals(view: &ClusterView<'_>) -> Markup {
     let topics: Vec<_> = view
         .state
         .topics()
-        .filter(|it| view.access.sees_topic(&it.name))
+        .filter(|topic| view.access.sees_topic(&topic.name))
         .collect();
     let brokers = nodes::brokers(&view.state);
     let serving = brokers
         .iter()
-        .filter(|it| !it.fenced && it.answers != Some(false))
+        .filter(|broker| !broker.fenced && broker.answers != Some(false))
         .count();
     let sizes = topics
         .iter()
-        .filter_map(|it| view.state.sizes.by_topic.get(&it.name));
+        .filter_map(|topic| view.state.sizes.by_topic.get(&topic.name));
     stats(vec![
         (
             "Brokers serving",
@@ -75,7 +78,7 @@ fn totals(view: &ClusterView<'_>) -> Markup {
         (
             "Partitions",
             text(format::count(
-                topics.iter().map(|it| it.partitions.len()).sum::<usize>(),
+                topics.iter().map(|topic| topic.partitions.len()).sum::<usize>(),
             )),
         ),
         (
@@ -95,7 +98,8 @@ fn totals(view: &ClusterView<'_>) -> Markup {
 }
 
 fn traffic(view: &ClusterView<'_>) -> Markup {
-    let (traffic, empty) = (&view.state.traffic, "No samples yet");
+    let traffic = &view.state.traffic;
+    let empty = "No samples yet";
     let charts = [
         Chart {
             title: "Throughput",

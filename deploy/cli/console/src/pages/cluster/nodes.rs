@@ -37,17 +37,24 @@ pub fn cards(view: &ClusterView<'_>, request: &PageRequest) -> Vec<Markup> {
 
 /// Returns the brokers by rack. The metadata knows that a broker is fenced sooner than the next status does.
 pub fn brokers(state: &ClusterState) -> Vec<BrokerView> {
-    let listed = state.status.value.as_ref().and_then(|it| it.brokers.clone());
+    let listed = state
+        .status
+        .value
+        .as_ref()
+        .and_then(|status| status.brokers.clone());
     let mut brokers = listed
         .or_else(|| state.image().map(from_image::brokers))
         .unwrap_or_default();
-    let has_responded = state.status.current().is_some_and(|it| it.broker_responded);
+    let has_responded = state
+        .status
+        .current()
+        .is_some_and(|status| status.broker_responded);
     for broker in &mut brokers {
         let registered = state
             .metadata
             .current()
-            .and_then(|it| it.image.brokers.get(&ids::BrokerId(broker.id)));
-        broker.fenced = registered.map_or(broker.fenced, |it| it.fenced);
+            .and_then(|metadata| metadata.image.brokers.get(&ids::BrokerId(broker.id)));
+        broker.fenced = registered.map_or(broker.fenced, |registration| registration.fenced);
         broker.answers = if has_responded {
             broker.answers
         } else {
@@ -59,7 +66,8 @@ pub fn brokers(state: &ClusterState) -> Vec<BrokerView> {
 }
 
 fn broker_table(view: &ClusterView<'_>, status: &StatusView, request: &PageRequest) -> Markup {
-    let (mut leaders, mut replicas) = (BTreeMap::<i32, usize>::new(), BTreeMap::<i32, usize>::new());
+    let mut leaders = BTreeMap::<i32, usize>::new();
+    let mut replicas = BTreeMap::<i32, usize>::new();
     for partition in view.state.topics().flat_map(|topic| &topic.partitions) {
         partition
             .leader
@@ -109,7 +117,7 @@ fn disk(status: &StatusView, broker: i32) -> Markup {
     match dirs.min_by_key(|dir| (dir.offline.is_none(), dir.usable_bytes)) {
         Some(dir) if dir.offline.is_some() => badge(Tone::Bad, "offline"),
         dir => dir
-            .and_then(|it| it.usable_bytes.zip(it.total_bytes))
+            .and_then(|dir| dir.usable_bytes.zip(dir.total_bytes))
             .map_or_else(
                 || muted("–"),
                 |(free, total)| {
@@ -124,21 +132,37 @@ fn disk(status: &StatusView, broker: i32) -> Markup {
 }
 
 fn quorum(quorum: Option<&QuorumView>) -> Markup {
-    let row = |it: &ControllerView| {
-        let state = match it.id.is_some() && it.id == quorum.and_then(|it| it.leader) {
-            _ if it.is_failed() => [badge(Tone::Bad, "unavailable"), muted(&it.state)]
+    let row = |controller: &ControllerView| {
+        let state = if controller.is_failed() {
+            [badge(Tone::Bad, "unavailable"), muted(&controller.state)]
                 .into_iter()
-                .collect(),
-            _ if it.quarantine.is_some() => badge(Tone::Bad, "read-only"),
-            true => badge(Tone::Good, "active"),
-            false => badge(if it.learns { Tone::Warning } else { Tone::Neutral }, &it.state),
+                .collect()
+        } else if controller.quarantine.is_some() {
+            badge(Tone::Bad, "read-only")
+        } else if controller.id.is_some() && controller.id == quorum.and_then(|quorum| quorum.leader) {
+            badge(Tone::Good, "active")
+        } else {
+            badge(
+                if controller.learns {
+                    Tone::Warning
+                } else {
+                    Tone::Neutral
+                },
+                &controller.state,
+            )
         };
-        let (name, address) = (
-            format!("Controller\u{a0}{}", it.name()),
-            it.address.as_deref().map(code).unwrap_or_default(),
-        );
-        let [end, lag] = [it.log_end, it.lag].map(|number| or_dash(number.map(format::count)));
-        vec![text(name), state, address, end, lag, or_dash(it.release.as_ref())]
+        let name = format!("Controller\u{a0}{}", controller.name());
+        let address = controller.address.as_deref().map(code).unwrap_or_default();
+        let [end, lag] =
+            [controller.log_end, controller.lag].map(|number| or_dash(number.map(format::count)));
+        vec![
+            text(name),
+            state,
+            address,
+            end,
+            lag,
+            or_dash(controller.release.as_ref()),
+        ]
     };
     let table = Table::new(
         &["controller", "state", "address", "log end", "lag", "release"],
@@ -146,12 +170,12 @@ fn quorum(quorum: Option<&QuorumView>) -> Markup {
     );
     let rows = quorum
         .iter()
-        .flat_map(|it| it.controllers.iter().chain(&it.observers))
+        .flat_map(|quorum| quorum.controllers.iter().chain(&quorum.observers))
         .map(row);
     let term = quorum
-        .and_then(|it| it.term)
+        .and_then(|quorum| quorum.term)
         .map_or_else(String::new, |term| format!(", term {term}"));
-    let note = quorum.map_or_else(String::new, |it| it.leader_text() + &term);
+    let note = quorum.map_or_else(String::new, |quorum| quorum.leader_text() + &term);
     Card::new("quorum", "Controller quorum")
         .note(&note)
         .around([table.numeric(3..5).rows(rows)])
@@ -159,19 +183,22 @@ fn quorum(quorum: Option<&QuorumView>) -> Markup {
 
 fn restarts(view: &ClusterView<'_>, quorum: Option<&QuorumView>) -> Markup {
     let sees_reasons = view.access.sees_everything(&view.state);
-    let leases = quorum.iter().flat_map(|it| &it.restarts).map(|it| {
-        let state = badge(Tone::Warning, if it.waiting { "waits" } else { "holds a lease" });
-        let reason = prose(if sees_reasons || !it.waiting {
-            &it.reason
+    let leases = quorum.iter().flat_map(|quorum| &quorum.restarts).map(|lease| {
+        let state = badge(
+            Tone::Warning,
+            if lease.waiting { "waits" } else { "holds a lease" },
+        );
+        let reason = prose(if sees_reasons || !lease.waiting {
+            &lease.reason
         } else {
             ""
         });
         vec![
-            text(format::sentence(&format!("{}\u{a0}{}", it.role, it.id))),
+            text(format::sentence(&format!("{}\u{a0}{}", lease.role, lease.id))),
             [state, reason].into_iter().collect(),
         ]
     });
-    let maintenance = quorum.iter().flat_map(|it| &it.maintenance_brokers);
+    let maintenance = quorum.iter().flat_map(|quorum| &quorum.maintenance_brokers);
     let maintenance = maintenance.map(|id| {
         vec![
             text(format!("Broker\u{a0}{id}")),
@@ -188,11 +215,14 @@ fn restarts(view: &ClusterView<'_>, quorum: Option<&QuorumView>) -> Markup {
 }
 
 fn reassignments(view: &ClusterView<'_>, status: &StatusView, request: &PageRequest) -> Markup {
-    let all = status.partitions.as_ref().and_then(|it| it.reassigning.as_ref());
+    let all = status
+        .partitions
+        .as_ref()
+        .and_then(|partitions| partitions.reassigning.as_ref());
     let visible: Vec<_> = all
         .into_iter()
         .flatten()
-        .filter(|it| view.access.sees_topic(&it.topic))
+        .filter(|reassignment| view.access.sees_topic(&reassignment.topic))
         .collect();
     let empty = text(if all.is_some() {
         "No partition is being moved."
@@ -202,11 +232,14 @@ fn reassignments(view: &ClusterView<'_>, status: &StatusView, request: &PageRequ
     let table = Table::new(&["partition", "adding", "removing"], empty).page(
         request.position("reassignments"),
         &visible,
-        |it| {
+        |reassignment| {
             vec![
-                link(format!("{}-{}", it.topic, it.partition), Href::topic(&it.topic)),
-                text(format_ids(&it.adding)),
-                text(format_ids(&it.removing)),
+                link(
+                    format!("{}-{}", reassignment.topic, reassignment.partition),
+                    Href::topic(&reassignment.topic),
+                ),
+                text(format_ids(&reassignment.adding)),
+                text(format_ids(&reassignment.removing)),
             ]
         },
     );

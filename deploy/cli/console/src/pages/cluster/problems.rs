@@ -25,12 +25,13 @@ pub struct Assessment {
 impl Assessment {
     /// Returns `None` before the first status has arrived.
     pub fn new(view: &ClusterView<'_>) -> Option<Self> {
-        let (state, status) = (&view.state, view.state.status.current());
+        let state = &view.state;
+        let status = view.state.status.current();
         if status.is_none() && state.status.error.is_none() {
             return None;
         }
-        let has_brokers = status.is_some_and(|it| it.broker_responded);
-        let quorum = status.and_then(|it| it.quorum.as_ref());
+        let has_brokers = status.is_some_and(|status| status.broker_responded);
+        let quorum = status.and_then(|status| status.quorum.as_ref());
         let partitions = state
             .metadata
             .value
@@ -40,10 +41,11 @@ impl Assessment {
         problems.extend(
             quorum
                 .map(explain_quorum)
-                .filter(|it| it.health != Health::Healthy),
+                .filter(|explanation| explanation.health != Health::Healthy),
         );
         problems.extend(state.metadata.value.iter().flat_map(explain_brokers));
-        let mut messages = status.map_or_else(Vec::new, |it| status_messages(it, partitions.is_some()));
+        let mut messages =
+            status.map_or_else(Vec::new, |status| status_messages(status, partitions.is_some()));
         let has_node_problems = !problems.is_empty() || !messages.is_empty();
         if !view.access.sees_everything(state) && !messages.is_empty() {
             let count = pluralize(messages.len(), "problem");
@@ -62,12 +64,14 @@ impl Assessment {
         }
         let partition_health = partitions
             .as_ref()
-            .map_or_else(|| status_health(view), |it| it.health);
+            .map_or_else(|| status_health(view), |explanation| explanation.health);
         let (health, title) = match partition_health {
             _ if !has_brokers => (Health::Down, "No broker responds"),
             Health::Down => (Health::Down, "Some partitions are unavailable"),
             Health::ReadOnly => (Health::ReadOnly, "Some partitions reject writes"),
-            _ if quorum.is_some_and(|it| it.leader.is_none()) => (Health::Down, "No controller is active"),
+            _ if quorum.is_some_and(|quorum| quorum.leader.is_none()) => {
+                (Health::Down, "No controller is active")
+            }
             Health::Healthy if !has_node_problems => (Health::Healthy, "Healthy"),
             _ => (Health::Degraded, "Degraded"),
         };
@@ -76,7 +80,7 @@ impl Assessment {
             health,
             has_brokers && state.metadata.error.is_none(),
         );
-        problems.extend(partitions.filter(|it| it.health != Health::Healthy));
+        problems.extend(partitions.filter(|explanation| explanation.health != Health::Healthy));
         Some(Self {
             health,
             title,
@@ -87,7 +91,7 @@ impl Assessment {
 }
 
 fn summary(partitions: Option<&Explanation>, health: Health, is_current: bool) -> String {
-    match partitions.map(|it| &it.state.text) {
+    match partitions.map(|explanation| &explanation.state.text) {
         None if health == Health::Healthy => "`millrace status` finds no problem.".to_owned(),
         None => "`millrace status` finds problems.".to_owned(),
         Some(text) if !is_current => format!("The last committed metadata has {text}."),
@@ -131,7 +135,7 @@ fn no_broker(view: &ClusterView<'_>) -> Explanation {
     );
     explanation.causes.extend(
         reason
-            .and_then(|it| it.lines().next())
+            .and_then(|reason| reason.lines().next())
             .map(|line| finding(line.to_owned())),
     );
     explanation
@@ -142,13 +146,17 @@ fn status_messages(status: &StatusView, has_metadata: bool) -> Vec<String> {
     if !has_metadata {
         return status.problems();
     }
-    let unknown = status.unknown.iter().filter(|_| status.broker_responded).cloned();
+    let unknown = if status.broker_responded {
+        status.unknown.clone()
+    } else {
+        Vec::new()
+    };
     let waiting = status
         .quorum
         .iter()
-        .flat_map(|it| &it.restarts)
-        .filter(|it| it.waiting)
-        .map(|it| it.describe());
+        .flat_map(|quorum| &quorum.restarts)
+        .filter(|lease| lease.waiting)
+        .map(|lease| lease.describe());
     let others = [
         status.following_problems(),
         status.resource_problems(),
@@ -164,7 +172,12 @@ fn status_messages(status: &StatusView, has_metadata: bool) -> Vec<String> {
 
 /// Returns the health of the partitions as the brokers report it.
 fn status_health(view: &ClusterView<'_>) -> Health {
-    match view.state.status.current().and_then(|it| it.partitions.as_ref()) {
+    match view
+        .state
+        .status
+        .current()
+        .and_then(|status| status.partitions.as_ref())
+    {
         Some(it) if !it.leaderless.is_empty() => Health::Down,
         Some(it) if it.under_min_in_sync.as_ref().is_some_and(|list| !list.is_empty()) => Health::ReadOnly,
         Some(it) if 0 < it.under_replicated => Health::Degraded,

@@ -50,11 +50,10 @@ pub async fn show(request: &PageRequest) -> Result<Page, PageError> {
 }
 
 async fn compare(request: &PageRequest) -> Result<Markup, PageError> {
-    let (params, monitor) = (&request.params, &request.console.monitor);
-    let (prefix, points) = (
-        path_param(params)?,
-        [point_param(params, "from")?, point_param(params, "to")?],
-    );
+    let params = &request.params;
+    let monitor = &request.console.monitor;
+    let prefix = path_param(params)?;
+    let points = [point_param(params, "from")?, point_param(params, "to")?];
     let retained = monitor
         .state
         .lock()
@@ -66,16 +65,19 @@ async fn compare(request: &PageRequest) -> Result<Markup, PageError> {
         Some(images) => images,
         None => within(REPLAY_TIMEOUT, from_controllers(monitor, points)).await?,
     };
-    let (before, after, view) = (before?, after?, request.view()?);
+    let before = before?;
+    let after = after?;
+    let view = request.view()?;
     let scope = Scope {
         access: &view.access,
         prefix: &prefix,
         limit: PARTITIONS_MAX,
     };
     let list = scope.changes(&before, &after, &Delta::between(&before, &after));
-    let body = match list.changes.is_empty() {
-        true => Table::new(&[], text("There are no differences, or none that you may see.")).rows([]),
-        false => list.render(),
+    let body = if list.changes.is_empty() {
+        Table::new(&[], text("There are no differences, or none that you may see.")).rows([])
+    } else {
+        list.render()
     };
     Ok(Card::new("diff", "Differences")
         .note(&format!("from {} to {}", points[0], points[1]))
@@ -92,7 +94,7 @@ fn from_timeline(
         metadata.timeline.is_complete()
             || steps
                 .iter()
-                .any(|step| point.compare_step(step).is_some_and(|it| it.is_le()))
+                .any(|step| point.compare_step(step).is_some_and(|order| order.is_le()))
     };
     points.iter().all(is_retained).then(|| {
         points.map(|point| {

@@ -55,7 +55,8 @@ struct FailoverView<'a> {
 
 /// Shows the changes under the parameter `path`, back from the parameter `to`.
 pub fn show(request: &PageRequest) -> Result<Page, PageError> {
-    let (view, params) = (request.view()?, &request.params);
+    let view = request.view()?;
+    let params = &request.params;
     let fields = vec![
         path_field(params),
         params.field("to", "Up to offset or time").placeholder("now"),
@@ -95,7 +96,7 @@ fn timeline(
         .steps
         .iter()
         .rev()
-        .skip_while(|step| to.compare_step(step).is_some_and(|it| it.is_gt()));
+        .skip_while(|step| to.compare_step(step).is_some_and(|order| order.is_gt()));
     // A step from nothing to a snapshot is where the history starts, not a change.
     let steps = steps.filter(|step| step.origin.is_some() || !step.before.is_empty());
     let mut visible = steps
@@ -109,9 +110,10 @@ fn timeline(
     let older = visible
         .next()
         .map(|(step, _)| Link::new("Older", request.here().with("to", last_offset(step))));
-    let summary = match older.is_some() || timeline.is_complete() {
-        true => String::new(),
-        false => "The console keeps only the latest changes. millrace metadata log shows all that the controllers retain.".to_owned(),
+    let summary = if older.is_some() || timeline.is_complete() {
+        String::new()
+    } else {
+        "The console keeps only the latest changes. millrace metadata log shows all that the controllers retain.".to_owned()
     };
     let pager = (older.is_some() || !summary.is_empty()).then(|| {
         Markup::of(&Pager {
@@ -119,9 +121,10 @@ fn timeline(
             links: Vec::from_iter(older),
         })
     });
-    let list = match entries.is_empty() {
-        true => Table::new(&[], text("There are no changes here, or none that you may see.")).rows([]),
-        false => Markup::of(&TimelineView { entries }),
+    let list = if entries.is_empty() {
+        Table::new(&[], text("There are no changes here, or none that you may see.")).rows([])
+    } else {
+        Markup::of(&TimelineView { entries })
     };
     Card::new("timeline", "Changes")
         .note("newest first")
@@ -134,7 +137,7 @@ fn last_offset(step: &Step) -> i64 {
 
 fn entry(view: &ClusterView<'_>, step: &Step, list: &ChangeList, prefix: &Path, to: HistoryPoint) -> Entry {
     let author = step.origin.as_deref().map(|origin| {
-        let reason = Some(view.access.redact(&origin.provenance.reason)).filter(|it| !it.is_empty());
+        let reason = Some(view.access.redact(&origin.provenance.reason)).filter(|reason| !reason.is_empty());
         format!(
             "by {}",
             OriginView {
@@ -156,7 +159,7 @@ fn entry(view: &ClusterView<'_>, step: &Step, list: &ChangeList, prefix: &Path, 
         offset: last_offset(step),
         time: step.origin.as_ref().map_or_else(
             || "a gap".to_owned(),
-            |it| format::time(it.provenance.wall_time_ms),
+            |origin| format::time(origin.provenance.wall_time_ms),
         ),
         summary: text(list.summary()),
         author: text(author.unwrap_or_else(|| "the individual changes are not retained".to_owned())),
@@ -191,10 +194,10 @@ fn failovers(view: &ClusterView<'_>, to: HistoryPoint) -> Option<Markup> {
         .all
         .iter()
         .rev()
-        .filter(|it| it.phases[0].time_ms <= until_ms);
+        .filter(|failover| failover.phases[0].time_ms <= until_ms);
     let shown: Vec<_> = earlier
         .take(FAILOVERS_SHOWN)
-        .map(|it| failover(view, it))
+        .map(|entry| failover(view, entry))
         .collect();
     (!shown.is_empty()).then(|| Card::new("failovers", "Latest failovers").around(shown))
 }

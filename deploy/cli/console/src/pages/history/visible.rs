@@ -50,7 +50,8 @@ impl Scope<'_> {
                 .map(|(id, topic)| (*id, topic.clone()))
                 .collect::<Vec<_>>()
         };
-        let (created, deleted) = (topics(&delta.topics_created), topics(&delta.topics_deleted));
+        let created = topics(&delta.topics_created);
+        let deleted = topics(&delta.topics_deleted);
         let is_truncated = self.limit < partitions.len().max(created.len()).max(deleted.len());
         let reduced = Delta {
             partitions: partitions
@@ -128,7 +129,8 @@ impl Scope<'_> {
 
 /// Comparing two images as text would otherwise format every ACL twice.
 fn without_common_acls(image: &Image, other: &Image) -> Image {
-    let (mut reduced, mut acls) = (image.clone(), Acls::default());
+    let mut reduced = image.clone();
+    let mut acls = Acls::default();
     for acl in image.security.acls.difference(&other.security.acls) {
         acls.insert(acl.clone());
     }

@@ -81,7 +81,8 @@ impl ClassicMember {
                 }
                 code => check_error(code, None, &format!("joining {}", link.group))?,
             }
-            (self.id, self.generation) = (response.member_id.clone(), response.generation_id);
+            self.id = response.member_id.clone();
+            self.generation = response.generation_id;
             if let Some(partitions) = self.sync_group(link, &response).await? {
                 link.finish_joining();
                 return Ok(partitions);
@@ -95,9 +96,10 @@ impl ClassicMember {
         link: &mut CoordinatorLink,
         joined: &JoinGroupResponse,
     ) -> Result<Option<Vec<i32>>, CliError> {
-        let assignments = match joined.leader == joined.member_id && !joined.skip_assignment {
-            true => Self::assign(link, &joined.members).await,
-            false => Ok(Vec::new()),
+        let assignments = if joined.leader == joined.member_id && !joined.skip_assignment {
+            Self::assign(link, &joined.members).await
+        } else {
+            Ok(Vec::new())
         };
         let Some(assignments) = link.retry_if_transient(JOINING, assignments).await? else {
             return Ok(None);

@@ -30,7 +30,7 @@ pub const LEAVING: &str = "leaving";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HeartbeatOutcome {
     Stable,
-    /// The member must give up its assignment and get a new one.
+    /// The member must discard its assignment and get a new one.
     Rebalancing,
     /// The member has lost its partitions, and must join as a new member.
     UnknownMember,

@@ -55,9 +55,10 @@ impl GroupMember {
         args: &ConsumeArgs,
         read_timeout: Rc<ReadTimeout>,
     ) -> Result<Self, CliError> {
-        let start_with = match args.exit_at_end {
-            true => StartWith::WholeTarget,
-            false => StartWith::AnyPartition,
+        let start_with = if args.exit_at_end {
+            StartWith::WholeTarget
+        } else {
+            StartWith::AnyPartition
         };
         let uses_consumer_protocol = match args.group_protocol {
             GroupProtocol::Auto => has_consumer_protocol(&mut cluster).await?,
@@ -67,9 +68,10 @@ impl GroupMember {
         Ok(Self {
             link: CoordinatorLink::new(cluster, group, &args.topic, read_timeout),
             requested: args.group_protocol,
-            membership: match uses_consumer_protocol {
-                true => Membership::Consumer(ConsumerMember::new(start_with)),
-                false => Membership::Classic(ClassicMember::new()),
+            membership: if uses_consumer_protocol {
+                Membership::Consumer(ConsumerMember::new(start_with))
+            } else {
+                Membership::Classic(ClassicMember::new())
             },
         })
     }
@@ -161,7 +163,8 @@ impl GroupMember {
         let known = loop {
             if let Membership::Consumer(member) = &self.membership {
                 for group in &mut request.groups {
-                    (group.member_id, group.member_epoch) = (Some(member.id.clone()), member.epoch);
+                    group.member_id = Some(member.id.clone());
+                    group.member_epoch = member.epoch;
                 }
             }
             let Some((version, response)) = self.link.call(MAX_TOPIC_NAME_VERSION, &request).await? else {

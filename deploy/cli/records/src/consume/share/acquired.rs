@@ -17,7 +17,7 @@ pub fn decode(topic: &str, data: &PartitionData) -> Result<Vec<ConsumerRecord>, 
     let is_acquired = |record: &ConsumerRecord| {
         data.acquired_records
             .iter()
-            .any(|it| (it.first_offset..=it.last_offset).contains(&record.offset))
+            .any(|acquired| (acquired.first_offset..=acquired.last_offset).contains(&record.offset))
     };
     let mut acquired = Vec::new();
     for batch in Batches::new(data.records.bytes().cloned().unwrap_or_default()) {
@@ -99,7 +99,7 @@ mod tests {
 
         let batches: Vec<_> = batches
             .iter()
-            .map(|it| (it.first_offset, it.last_offset, it.acknowledge_types[0]))
+            .map(|batch| (batch.first_offset, batch.last_offset, batch.acknowledge_types[0]))
             .collect();
         assert_eq!(batches, [(1, 2, ACCEPT), (3, 4, GAP), (5, 5, RELEASE)]);
     }

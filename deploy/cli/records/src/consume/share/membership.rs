@@ -72,7 +72,7 @@ impl Membership {
                             assignment
                                 .topic_partitions
                                 .into_iter()
-                                .flat_map(|it| it.partitions)
+                                .flat_map(|topic| topic.partitions)
                                 .collect(),
                         );
                     }

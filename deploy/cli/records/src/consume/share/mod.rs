@@ -139,8 +139,10 @@ impl ShareFetcher {
             .into_iter()
             .filter(|(broker, _)| self.fetching.insert(*broker))
         {
-            let (idle, connect) = (self.idle.remove(&broker), self.cluster.checkout(broker));
-            let (identity, topic) = (self.identity.clone(), self.topic.id);
+            let idle = self.idle.remove(&broker);
+            let connect = self.cluster.checkout(broker);
+            let identity = self.identity.clone();
+            let topic = self.topic.id;
             let fetch = async move {
                 let mut session = match idle {
                     Some(session) => session,

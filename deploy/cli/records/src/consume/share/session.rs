@@ -79,7 +79,8 @@ impl Session {
             }],
             ..self.request(self.epoch, &partitions)
         };
-        (self.partitions, self.epoch) = (partitions, self.epoch.checked_add(1).unwrap_or(1));
+        self.partitions = partitions;
+        self.epoch = self.epoch.checked_add(1).unwrap_or(1);
         let (_, response) = self.client.call(2, &request).await?;
         if !has_expired(&response) {
             check_error(

@@ -183,7 +183,8 @@ impl ConsumerMember {
             }
             Err(error) => return Err(error),
         };
-        let (code, what) = (response.error_code, format!("{activity} {}", link.group));
+        let code = response.error_code;
+        let what = format!("{activity} {}", link.group);
         let Err(error) = check_error(code, response.error_message.as_deref(), &what) else {
             link.finish(HEARTBEATING);
             self.accept(&response);
@@ -246,7 +247,7 @@ impl ConsumerMember {
         }
     }
 
-    /// Asks the coordinator whether more partitions will follow, which a heartbeat response does not say.
+    /// Queries the coordinator for whether more partitions will follow, which a heartbeat response omits.
     async fn has_whole_target(&self, link: &mut CoordinatorLink) -> Result<bool, CliError> {
         let request = ConsumerGroupDescribeRequest {
             group_ids: vec![link.group.clone()],
